@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_local_cluster::{Config, Elections, LocalCluster};
-use baton_net::{CertificateFiles, Certificates, Dialer, PeerTls};
+use baton_net::{CertificateFiles, Dialer, NodeCertificates, PeerTls};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
@@ -65,7 +65,8 @@ async fn only_nodes_with_their_own_certificate_join_read_and_vote() {
     let bearer = async |folder: &Path, words: &str| {
         cert(folder, &format!("node bearer {words}")).await;
         let [certificate, key, authority] = ["bearer.pem", "bearer.key", "ca.pem"].map(|file| folder.join(file));
-        let certificates = Certificates::load(CertificateFiles { certificate, key, authority, host: None }).unwrap();
+        let certificates =
+            NodeCertificates::load(CertificateFiles { certificate, key, ca: authority, host: None }).unwrap();
         Dialer::Peer(PeerTls { certificates, is_required: Arc::new(true.into()) }, port.clone())
     };
     let ask = async |dialer: &Dialer, node: &str, path: &str| {

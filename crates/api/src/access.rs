@@ -1,7 +1,8 @@
-//! `baton.admin.v1.AccessService`: API keys, and closing a cluster. The leader of the system group answers.
+//! `baton.admin.v1.AccessService`: manages API keys, and secures a cluster so that it requires TLS and a key (the API
+//! calls this closing). The leader of the system group handles all calls.
 
-mod closing;
 pub(crate) mod keys;
+mod securing;
 
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ use tonic::{Request, Response, Status};
 
 use self::keys::{KeyStore, with_uses};
 
-/// The most origins of a key: each request of a page looks through them. More are refused.
+/// The most web origins of a browser key. The list is bounded because every request from a browser searches it.
 const ORIGINS_MAX: usize = 100;
 
 pub(crate) struct AccessService {
@@ -51,14 +52,14 @@ impl pb::access_service_server::AccessService for AccessService {
                 self.keys.system.check_format(DataFormat::ARCHIVES)?;
             }
             let call = AuditedCall::new("key create", by);
-            Ok(issued(self.keys.change(call, |keyring| keyring.create(key)).await?, secret))
+            Ok(issued_key_to_pb(self.keys.change(call, |keyring| keyring.create(key)).await?, secret))
         };
         self.forwarder.serve_on_system_leader(request, here, method!(AccessServiceClient::create_key)).await
     }
 
     async fn list_keys(&self, request: Request<pb::ListKeysRequest>) -> Result<Response<pb::Keys>, Status> {
         let here = async |_| {
-            let reports = self.keys.reports(false).await;
+            let reports = self.keys.collect_reports(false).await;
             let keyring = with_uses(&self.keys.guard.all_keys(&self.keys.system.topology()), &reports);
             Ok(pb::Keys { keys: keyring.keys.values().map(|key| key_to_pb(key)).collect() })
         };
@@ -71,16 +72,16 @@ impl pb::access_service_server::AccessService for AccessService {
         by: &AuditActor,
     ) -> Result<Response<pb::IssuedKey>, Status> {
         let here = async |request: pb::RotateKeyRequest| {
-            let name = name(&request.name)?;
-            let overlap = length("overlap_ms", request.overlap_ms)?;
+            let name = parse_key_name(&request.name)?;
+            let overlap = parse_duration("overlap_ms", request.overlap_ms)?;
             let call = AuditedCall::new("key rotate", by);
-            let reports = self.keys.reports(false).await;
+            let reports = self.keys.collect_reports(false).await;
             let (secret, hash) = generate_secret();
             let rotate = |keyring: &mut Keyring| {
                 *keyring = with_uses(keyring, &reports);
                 keyring.rotate(&name, hash, generate_signing_secret(), overlap, to_millis(self.keys.system.now()))
             };
-            Ok(issued(self.keys.change(call, rotate).await?, secret))
+            Ok(issued_key_to_pb(self.keys.change(call, rotate).await?, secret))
         };
         self.forwarder.serve_on_system_leader(request, here, method!(AccessServiceClient::rotate_key)).await
     }
@@ -91,7 +92,7 @@ impl pb::access_service_server::AccessService for AccessService {
         by: &AuditActor,
     ) -> Result<Response<pb::RevokeKeyResponse>, Status> {
         let here = async |request: pb::RevokeKeyRequest| {
-            let name = name(&request.name)?;
+            let name = parse_key_name(&request.name)?;
             self.keys.change(AuditedCall::new("key revoke", by), |keyring| keyring.revoke(&name)).await?;
             Ok(pb::RevokeKeyResponse {})
         };
@@ -103,25 +104,25 @@ impl pb::access_service_server::AccessService for AccessService {
         request: Request<pb::CloseClusterRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Closing>, Status> {
-        let here = |request| self.keys.close(request, by);
+        let here = |request| self.keys.secure_cluster(request, by);
         self.forwarder.serve_on_system_leader(request, here, method!(AccessServiceClient::close_cluster)).await
     }
 }
 
 fn new_key(request: &pb::CreateKeyRequest, hash: KeyHash, issued_at: Timestamp) -> Result<ApiKey, RequestError> {
-    let name = name(&request.name)?;
+    let name = parse_key_name(&request.name)?;
     let roles = request.roles.iter().map(|role| role.parse().map_err(|error| invalid_field("roles", error)));
     let roles = roles.collect::<Result<_, _>>()?;
-    let lifetime = Some(length("lifetime_ms", request.lifetime_ms)?).filter(|lifetime| !lifetime.is_zero());
+    let lifetime = Some(parse_duration("lifetime_ms", request.lifetime_ms)?).filter(|lifetime| !lifetime.is_zero());
     let expires_at = lifetime.map(|lifetime| saturating_add(issued_at, lifetime));
     let rate = Some(request.rate).filter(|rate| *rate > 0);
     let browser = |origins| BrowserKeySettings { origins, signing: generate_signing_secret(), previous_signing: None };
-    let browser = origins(request)?.map(browser);
+    let browser = parse_origins(request)?.map(browser);
     Ok(ApiKey { name, roles, hash, previous: None, issued_at, expires_at, rate, last_used: None, browser })
 }
 
-/// Those of a browser key; `None` for any other.
-fn origins(request: &pb::CreateKeyRequest) -> Result<Option<Vec<WebOrigin>>, RequestError> {
+/// Parses the allowed origins of a browser key. Returns `None` for any other kind of key.
+fn parse_origins(request: &pb::CreateKeyRequest) -> Result<Option<Vec<WebOrigin>>, RequestError> {
     match (request.browser, request.roles.is_empty(), request.origins.len()) {
         (false, _, 0) => Ok(None),
         (false, ..) => {
@@ -140,8 +141,9 @@ fn origins(request: &pb::CreateKeyRequest) -> Result<Option<Vec<WebOrigin>>, Req
     }
 }
 
-/// Without spaces and brackets, so that it cannot pass for another one where it stands beside a person's name.
-fn name(text: &str) -> Result<KeyName, RequestError> {
+/// Parses a key name. Spaces and brackets are rejected, so that the name cannot be mistaken for another when it is
+/// shown next to a person's name.
+fn parse_key_name(text: &str) -> Result<KeyName, RequestError> {
     if text.starts_with(ApiKey::CONFIGURED_PREFIX) {
         return Err(invalid_field(
             "name",
@@ -154,13 +156,13 @@ fn name(text: &str) -> Result<KeyName, RequestError> {
     KeyName::new(text).map_err(|error| invalid_field("name", error))
 }
 
-fn length(field: &'static str, milliseconds: i64) -> Result<SignedDuration, RequestError> {
+fn parse_duration(field: &'static str, milliseconds: i64) -> Result<SignedDuration, RequestError> {
     (milliseconds >= 0)
         .then(|| SignedDuration::from_millis(milliseconds))
         .ok_or_else(|| invalid_field(field, "must not be negative"))
 }
 
-fn issued(key: ApiKey, secret: String) -> pb::IssuedKey {
+fn issued_key_to_pb(key: ApiKey, secret: String) -> pb::IssuedKey {
     let described = Some(key_to_pb(&key));
     let signing_secret = key.browser.map(|browser| browser.signing.0).unwrap_or_default();
     pb::IssuedKey { key: described, secret, signing_secret }

@@ -1,5 +1,5 @@
-//! `baton.v1.ApprovalService`: what journeys ask people. The node that leads a customer's shard takes the answer; a list is put
-//! together from all of them.
+//! `baton.v1.ApprovalService`: lists and decides the approvals that journeys request from people. A decision goes to
+//! the leader of the customer's shard, and a list is merged from all leaders.
 
 mod list;
 
@@ -33,7 +33,7 @@ impl pb::approval_service_server::ApprovalService for ApprovalService {
         &self,
         request: Request<pb::ListApprovalsRequest>,
     ) -> Result<Response<pb::ListApprovalsResponse>, Status> {
-        grpc_response(self.list_of_all(request)).await
+        grpc_response(self.list_across_shards(request)).await
     }
 
     async fn decide(
@@ -74,18 +74,19 @@ impl ApprovalService {
         let command = CustomerCommand::Approve { enrolment, approved, by: by.owner()?, reason, choice };
         let not_found = || RpcError::from(QueryError::NotFound { what: "approval", id: enrolment.to_string() });
         let known = self.customers.customer(&customer).await?;
-        known.sections().enrolments.live.get(&enrolment).and_then(question).ok_or_else(not_found)?;
+        known.sections().enrolments.live.get(&enrolment).and_then(pending_approval).ok_or_else(not_found)?;
         match self.customers.command(customer, command).await? {
             CommandResponse::Done => Ok(pb::DecideApprovalResponse {}),
-            // Another answer was quicker, or its deadline.
+            // Another decision arrived first, or the approval's deadline has passed.
             CommandResponse::Unknown => Err(not_found()),
             other => Err(QueryError::internal(format!("unexpected response to the command: {other:?}")).into()),
         }
     }
 }
 
-/// What an enrolment asks, if it waits for a person. One that a pause holds was answered already.
-fn question(enrolment: &Enrolment) -> Option<(&String, &EncodedFields, &Option<Timestamp>)> {
+/// Returns the approver, payload and deadline if the enrolment waits for an approval. An enrolment that only a pause
+/// keeps on the step has already been decided.
+fn pending_approval(enrolment: &Enrolment) -> Option<(&String, &EncodedFields, &Option<Timestamp>)> {
     match &enrolment.position.waiting {
         WaitState::Approval { who, shown, deadline } if enrolment.paused_departure.is_none() => {
             Some((who, shown, deadline))

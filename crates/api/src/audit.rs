@@ -9,7 +9,8 @@ use baton_rpc::request::validate_reason;
 use baton_rpc::status::RpcError;
 use tonic::Request;
 
-/// The customer appears by pseudonym, because an erasure does not reach the audit log.
+/// Audits an action of a support agent. The entry names the customer by pseudonym, because an erasure does not change
+/// the audit log.
 pub(crate) async fn audit_support(
     system: &SystemGroup,
     call: AuditedCall,
@@ -21,7 +22,7 @@ pub(crate) async fn audit_support(
     Ok(system.record_audit(call, customer.pseudonym().to_string(), reason).await?)
 }
 
-/// Audits one page of an export, on the node that the caller has asked.
+/// Audits one page of an export, on the node that received the call.
 pub(crate) async fn audit_export<Q>(
     system: &SystemGroup,
     request: &Request<Q>,

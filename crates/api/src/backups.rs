@@ -1,4 +1,7 @@
-//! `baton.admin.v1.BackupService`: everything a cluster knows, part by part. The node that leads a part answers.
+//! `baton.admin.v1.BackupService`: reads and restores all data of a cluster.
+//!
+//! A backup consists of *parts*, such as one shard, and each part is streamed as *pieces* of rows. The leader of a
+//! part's Raft group handles the call.
 
 mod erasures;
 mod read;
@@ -32,7 +35,7 @@ use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::backup_service_client::BackupServiceClient;
 use baton_wire::pb::admin::v1::restore_piece_request::Stage;
 use baton_worker::customers::LocalCustomers;
-use baton_worker::shards::Shards;
+use baton_worker::shards::LocalShards;
 use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt};
 use jiff::Timestamp;
@@ -44,7 +47,7 @@ use crate::events::names::NameCounter;
 
 pub(crate) struct BackupService {
     pub(crate) system: Arc<SystemGroup>,
-    pub(crate) shards: Arc<Shards>,
+    pub(crate) shards: Arc<LocalShards>,
     pub(crate) customers: Arc<LocalCustomers>,
     pub(crate) names: Arc<NameCounter>,
     pub(crate) list: Arc<SuppressionList>,
@@ -55,72 +58,71 @@ pub(crate) struct BackupService {
     pub(crate) has_archive: bool,
 }
 
-/// What is read at one instant.
+/// A unit of a backup that is read as one consistent snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Part {
+enum BackupPart {
     /// Every published document.
     Documents,
     /// The customers of a shard.
     Shard(ShardId),
-    /// How far the partitions of a shard are read. Its pieces are given back among those of the shard.
+    /// The offsets of the source partitions that a shard reads. They are restored along with the shard's pieces.
     Offsets(ShardId),
     /// API keys and browser keys.
     Keys,
 }
 
-/// Some rows of a part, on their way back.
+/// A chunk of the rows of one part, parsed from a restore request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Piece {
-    /// Of which backup.
+struct BackupPiece {
+    /// The id of the backup.
     backup: String,
-    /// Of which cluster, if the caller says.
+    /// The cluster that was backed up, if the caller names it.
     cluster: Option<ClusterId>,
     /// The newest customer time in the backup.
     backup_at: Timestamp,
     /// The earliest customer time in the backup.
     began_at: Timestamp,
-    /// The piece is of another shard, and only its merges concern this one.
+    /// The piece belongs to another shard, and only its customer merges concern this one.
     is_foreign: bool,
-    /// Its stored events follow those of the backup.
+    /// The piece is from a supplement: its stored events are newer than those of the backup.
     is_supplement: bool,
-    /// Of which part.
-    part: Part,
-    /// Where the part stood.
+    part: BackupPart,
+    /// The part's position when it was backed up.
     as_of: EpochGate,
-    /// As they were read.
+    /// The rows, encoded as `ReadPart` returned them.
     rows: Bytes,
-    /// Who asks.
+    /// The caller, for the audit log.
     by: AuditActor,
     /// Set if the backup has a different number of shards than this cluster.
     origin: Option<PieceOrigin>,
-    /// With [`Part::Keys`]: the names of keys that are not restored.
+    /// For [`BackupPart::Keys`]: the names of keys that are not restored.
     excluded_keys: Vec<String>,
-    /// With [`Part::Documents`]: what is done with it.
+    /// For [`BackupPart::Documents`]: the stage of the restore, which selects what is done with the piece.
     stage: Stage,
 }
 
 /// The pieces of a part.
-type Pieces = BoxStream<'static, Result<pb::PartPiece, Status>>;
+type PieceStream = BoxStream<'static, Result<pb::PartPiece, Status>>;
 
 #[baton_macros::grpc_service]
 impl pb::backup_service_server::BackupService for BackupService {
-    type ReadPartStream = Pieces;
+    type ReadPartStream = PieceStream;
 
-    async fn read_part(&self, request: Request<pb::ReadPartRequest>) -> Result<Response<Pieces>, Status> {
+    async fn read_part(&self, request: Request<pb::ReadPartRequest>) -> Result<Response<PieceStream>, Status> {
         grpc_response(async {
-            // The pieces may take longer: the reader waits for each.
+            // The deadline does not cover the stream of pieces: the client waits for each piece separately.
             let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             // The survivors of a disaster may have no quorum for the audit log.
             if !request.get_ref().survivors || self.system.leader().is_some() {
                 audit_export(&self.system, &request, "backup", "all data".to_owned()).await?;
             }
             let request = request.into_inner();
-            let route = self.route(part(request.shard), deadline).await?;
-            match self.read_by(route, request, deadline).await {
+            let route = self.route(parse_part(request.shard), deadline).await?;
+            match self.read_via_route(route, request, deadline).await {
                 Err(RpcError::Peer(PeerError::Unreachable { .. } | PeerError::NoLeader { .. }))
                     if request.survivors =>
                 {
-                    self.read_survivor(request, deadline).await
+                    self.read_from_survivor(request, deadline).await
                 }
                 read => read,
             }
@@ -135,9 +137,9 @@ impl pb::backup_service_server::BackupService for BackupService {
     ) -> Result<Response<pb::RestorePieceResponse>, Status> {
         grpc_response(async {
             let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
-            match self.route(part(request.get_ref().shard), deadline).await? {
+            match self.route(parse_part(request.get_ref().shard), deadline).await? {
                 LeaderRoute::Local => {
-                    let piece = piece(request.into_inner(), by)?;
+                    let piece = parse_piece(request.into_inner(), by)?;
                     Ok(deadline.run(Box::pin(self.restore_here(piece))).await??)
                 }
                 LeaderRoute::Peer(node) => {
@@ -228,21 +230,21 @@ impl BackupService {
         Err(invalid_field("shard", format!("{shard} does not exist; {advice}")))
     }
 
-    async fn route(&self, part: Part, deadline: CallDeadline) -> Result<LeaderRoute, RequestError> {
+    async fn route(&self, part: BackupPart, deadline: CallDeadline) -> Result<LeaderRoute, RequestError> {
         if !self.forwarder.may_forward() {
             return Ok(LeaderRoute::Local);
         }
-        let Part::Shard(shard) = part else { return Ok(self.forwarder.routing.system_leader()) };
+        let BackupPart::Shard(shard) = part else { return Ok(self.forwarder.routing.system_leader()) };
         self.check_shard(shard)?;
         Ok(self.forwarder.wait_for_leader(self.forwarder.routing.shard_leader(shard), shard, deadline).await)
     }
 
-    async fn read_by(
+    async fn read_via_route(
         &self,
         route: LeaderRoute,
         request: pb::ReadPartRequest,
         deadline: CallDeadline,
-    ) -> Result<Pieces, RpcError> {
+    ) -> Result<PieceStream, RpcError> {
         match route {
             LeaderRoute::Local => Ok(deadline.run(self.read_here(request)).await??),
             LeaderRoute::Peer(node) => {
@@ -254,9 +256,13 @@ impl BackupService {
         }
     }
 
-    /// From a node that has the rows. Every node has the documents.
-    async fn read_survivor(&self, request: pb::ReadPartRequest, deadline: CallDeadline) -> Result<Pieces, RpcError> {
-        let Part::Shard(shard) = part(request.shard) else {
+    /// Reads a part from any node that still has its rows. Every node has the documents.
+    async fn read_from_survivor(
+        &self,
+        request: pb::ReadPartRequest,
+        deadline: CallDeadline,
+    ) -> Result<PieceStream, RpcError> {
+        let BackupPart::Shard(shard) = parse_part(request.shard) else {
             return Ok(deadline.run(self.read_here(request)).await??);
         };
         let holders = self.forwarder.routing.replica_nodes(shard);
@@ -276,11 +282,11 @@ impl BackupService {
     }
 }
 
-fn part(shard: Option<u32>) -> Part {
-    shard.map_or(Part::Documents, |shard| Part::Shard(ShardId(shard)))
+fn parse_part(shard: Option<u32>) -> BackupPart {
+    shard.map_or(BackupPart::Documents, |shard| BackupPart::Shard(ShardId(shard)))
 }
 
-fn piece(request: pb::RestorePieceRequest, by: &AuditActor) -> Result<Piece, RequestError> {
+fn parse_piece(request: pb::RestorePieceRequest, by: &AuditActor) -> Result<BackupPiece, RequestError> {
     let stage = request.stage();
     let pb::RestorePieceRequest {
         backup,
@@ -305,7 +311,7 @@ fn piece(request: pb::RestorePieceRequest, by: &AuditActor) -> Result<Piece, Req
         return Err(invalid_field("origin", format!("is invalid: expected shard < shard_count <= {}", Slot::COUNT)));
     }
     let origin = origin.map(|origin| PieceOrigin { shard: ShardId(origin.shard), shard_count: origin.shard_count });
-    let part = if keys && shard.is_none() { Part::Keys } else { part(shard) };
+    let part = if keys && shard.is_none() { BackupPart::Keys } else { parse_part(shard) };
     let as_of = as_of_from_pb(as_of)?;
     let cluster = (!cluster_id.is_empty())
         .then(|| cluster_id.parse())
@@ -314,7 +320,7 @@ fn piece(request: pb::RestorePieceRequest, by: &AuditActor) -> Result<Piece, Req
     let backup_at = request::parse_optional_timestamp("backup_time", backup_time)?.unwrap_or(as_of.at);
     let began_at = request::parse_optional_timestamp("backup_start_time", backup_start_time)?.unwrap_or(Timestamp::MIN);
     let is_foreign = source_shard.is_some_and(|source| Some(source) != shard);
-    Ok(Piece {
+    Ok(BackupPiece {
         backup,
         cluster,
         backup_at,

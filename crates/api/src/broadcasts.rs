@@ -27,7 +27,7 @@ use jiff::SignedDuration;
 use tonic::{Request, Response, Status};
 
 use crate::definitions::DefinitionService;
-use crate::missing::no_journey;
+use crate::not_found::no_journey;
 
 /// Every kill switch has an end, because customers wait for it with a timer.
 const PAUSE_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
@@ -59,7 +59,7 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
         by: &AuditActor,
     ) -> Result<Response<pb::Broadcast>, Status> {
         grpc_response(async {
-            let deadline = Self::admit(&request)?;
+            let deadline = Self::check_request(&request)?;
             let here = |request| self.pause_here(request, by).boxed();
             self.0
                 .forwarder
@@ -75,7 +75,7 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
         by: &AuditActor,
     ) -> Result<Response<pb::Broadcast>, Status> {
         grpc_response(async {
-            let deadline = Self::admit(&request)?;
+            let deadline = Self::check_request(&request)?;
             let here = |request| self.resume_here(request, by).boxed();
             self.0
                 .forwarder
@@ -91,7 +91,7 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
         by: &AuditActor,
     ) -> Result<Response<pb::Broadcast>, Status> {
         grpc_response(async {
-            let deadline = Self::admit(&request)?;
+            let deadline = Self::check_request(&request)?;
             let here = |request| self.cancel_here(request, by).boxed();
             self.0
                 .forwarder
@@ -103,7 +103,7 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
 }
 
 impl BroadcastService {
-    fn admit(request: &Request<pb::ChangeBroadcastRequest>) -> Result<CallDeadline, RpcError> {
+    fn check_request(request: &Request<pb::ChangeBroadcastRequest>) -> Result<CallDeadline, RpcError> {
         check_workspace(request.get_ref().workspace)?;
 
         Ok(CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?)
@@ -137,7 +137,7 @@ impl BroadcastService {
             return Err(no_journey(&self.0.definitions.newest(), &journey.id).into());
         }
         // Even if it changes nothing, this waits until every shard has a correction that was just published.
-        self.0.publish(change(&journey.id, BroadcastAction::Resume, by)).await?;
+        self.0.publish(apply_request(&journey.id, BroadcastAction::Resume, by)).await?;
         if is_paused {
             self.set_kill_switch(&journey.id, None, by).await?;
         }
@@ -163,7 +163,7 @@ impl BroadcastService {
         if known.state == progress::CANCELLED && known.progress.is_some_and(|progress| progress.waiting == 0) {
             return Ok(known);
         }
-        let mut request = change(&journey.id, BroadcastAction::Cancel, by);
+        let mut request = apply_request(&journey.id, BroadcastAction::Cancel, by);
         if !self.is_published(&journey.id) {
             request.delete = DeleteSelection::Named(vec![(DocumentKind::Journey.to_string(), journey.id.to_string())]);
             request.exit = true;
@@ -172,7 +172,7 @@ impl BroadcastService {
         Ok(self.0.journeys.broadcast(&journey).await)
     }
 
-    /// The newest form of a broadcast, which may be deleted.
+    /// Returns the newest version of a broadcast, even if it has been deleted.
     async fn find(&self, id: &str) -> Result<Arc<Journey>, RpcError> {
         let id = JourneyId::new(id).map_err(|error| invalid_field("id", error))?;
         let (_, journey) = self.0.journeys.journey_at(id, None).await?;
@@ -208,6 +208,6 @@ impl BroadcastService {
     }
 }
 
-fn change(id: &JourneyId, action: BroadcastAction, by: &AuditActor) -> ApplyRequest {
+fn apply_request(id: &JourneyId, action: BroadcastAction, by: &AuditActor) -> ApplyRequest {
     ApplyRequest { broadcast: Some((id.clone(), action)), wait: true, by: by.clone(), ..ApplyRequest::default() }
 }

@@ -1,4 +1,4 @@
-//! `baton.v1.CatalogService`, answered by the leader of the system group.
+//! `baton.v1.CatalogService`: uploads and lists catalog items, on the leader of the system group.
 
 mod changes;
 
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::system::SystemGroup;
-use baton_jobs::unknown;
+use baton_jobs::unknown_id_error;
 use baton_model::text_id::{CatalogId, ItemId};
 use baton_model::value::EncodedFields;
 use baton_ports::errors::ClusterError;
@@ -25,7 +25,7 @@ use tonic::{Request, Response, Status};
 use self::changes::{ItemChange, merge};
 
 /// The bytes at which a page of items ends.
-const PAGE_WEIGHT_MAX: usize = 1 << 20;
+const PAGE_BYTES_MAX: usize = 1 << 20;
 
 pub(crate) struct CatalogService {
     pub(crate) system: Arc<SystemGroup>,
@@ -70,7 +70,7 @@ impl CatalogService {
         let mut places = Vec::new();
         let mut rejected = Vec::new();
         for (index, item) in (0..).zip(&items) {
-            match change(item, replace_fields) {
+            match parse_change(item, replace_fields) {
                 Ok(change) => {
                     changes.push(change);
                     places.push(index);
@@ -78,7 +78,7 @@ impl CatalogService {
                 Err(message) => rejected.push(pb::RejectedItem { index, message }),
             }
         }
-        // What is no id is not there.
+        // An invalid id cannot name a stored item, so there is nothing to remove.
         changes.extend(removed.iter().filter_map(|id| Some((id.parse().ok()?, ItemChange::Remove))));
         if self.readiness.disk_is_low() {
             return Err(ClusterError::unavailable("the disk is almost full").into());
@@ -108,8 +108,7 @@ impl CatalogService {
             let mut page = pb::ListItemsResponse { item_count, ..Default::default() };
             let mut weight = 0;
             for item in items(records, &catalog, after.as_ref()) {
-                if let Some(last) = page.items.last().filter(|_| page.items.len() == limit || weight > PAGE_WEIGHT_MAX)
-                {
+                if let Some(last) = page.items.last().filter(|_| page.items.len() == limit || weight > PAGE_BYTES_MAX) {
                     page.next_page_token = page::encode_token(&list, &last.id);
                     break;
                 }
@@ -120,7 +119,7 @@ impl CatalogService {
         Ok(read.await.map_err(ClusterError::unavailable)?)
     }
 
-    /// A published catalog.
+    /// Parses a catalog id, and checks that the catalog is published.
     fn catalog(&self, workspace: u32, id: &str) -> Result<CatalogId, RpcError> {
         check_workspace(workspace)?;
         let catalog: CatalogId = id.parse().map_err(|error| invalid_field("catalog", error))?;
@@ -129,12 +128,12 @@ impl CatalogService {
         if known.contains(&catalog.as_str()) {
             Ok(catalog)
         } else {
-            Err(unknown("catalog", catalog.as_str(), &known).into())
+            Err(unknown_id_error("catalog", catalog.as_str(), &known).into())
         }
     }
 }
 
-fn change(item: &pb::Item, replaces: bool) -> Result<(ItemId, ItemChange), String> {
+fn parse_change(item: &pb::Item, replaces: bool) -> Result<(ItemId, ItemChange), String> {
     let id = ItemId::new(&item.id).map_err(|error| error.to_string())?;
     let packed = match (item.fields_json.as_str(), &item.fields) {
         ("", None) => Ok(EncodedFields::default()),

@@ -1,4 +1,5 @@
-//! `baton.admin.v1.ClusterService`: what operators ask. Every node is asked for what it leads, and the answers become one.
+//! `baton.admin.v1.ClusterService`: the operators' API. For calls about all shards, each node responds for the shards
+//! that it leads, and the responses are merged.
 
 mod audit;
 mod balancer;
@@ -33,8 +34,8 @@ use baton_control::system::update::TopologyUpdate;
 use baton_control::system::update::requests::{BalancerRequest, MoveRequest};
 use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::conversations::ConversationHealth;
-use baton_jobs::embeddings::Embeddings;
-use baton_jobs::feed::FeedProgress;
+use baton_jobs::embeddings::EmbeddingsEndpoint;
+use baton_jobs::feed::FeedLeaderState;
 use baton_jobs::syncs::SyncProgress;
 use baton_model::ids::{NodeId, ShardId};
 use baton_placement::operation::OperationId;
@@ -53,11 +54,11 @@ use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use baton_worker::customers::LocalCustomers;
 use baton_worker::health::readiness::NodeReadiness;
-use baton_worker::health::vitals::Vitals;
-use baton_worker::shards::Shards;
+use baton_worker::health::vitals::NodeVitals;
+use baton_worker::shards::LocalShards;
 use tonic::{Request, Response, Status};
 
-use self::placement::{NodeDuty, begun, node, operation_to_pb};
+use self::placement::{NodeDutyChange, operation_to_pb, operations_to_pb, parse_node};
 use crate::events::warnings::EventWarnings;
 
 pub(crate) struct ClusterService {
@@ -66,16 +67,16 @@ pub(crate) struct ClusterService {
     pub(crate) definitions: Arc<DefinitionStore>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) readiness: Arc<NodeReadiness>,
-    pub(crate) shards: Arc<Shards>,
+    pub(crate) shards: Arc<LocalShards>,
     pub(crate) list: Arc<SuppressionList>,
     /// What operations wait for.
     pub(crate) waits: Arc<OperationWaits>,
     pub(crate) syncs: Arc<SyncProgress>,
-    pub(crate) feed: Arc<FeedProgress>,
+    pub(crate) feed: Arc<FeedLeaderState>,
     pub(crate) conversations: Arc<ConversationHealth>,
-    pub(crate) embeddings: Arc<Embeddings>,
+    pub(crate) embeddings: Arc<EmbeddingsEndpoint>,
     pub(crate) plans: Arc<plans::ShownPlans>,
-    pub(crate) vitals: Arc<Vitals>,
+    pub(crate) vitals: Arc<NodeVitals>,
     pub(crate) providers: Arc<ProviderHealth>,
     pub(crate) warnings: Arc<EventWarnings>,
     pub(crate) guard: Arc<NodeGatekeeper>,
@@ -134,7 +135,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
     }
 
     async fn plan_rebalance(&self, request: Request<pb::PlanRebalanceRequest>) -> Result<Response<pb::Plan>, Status> {
-        // The leader of the system group knows who is away.
+        // Only the leader of the system group tracks which nodes are unreachable.
         self.forwarder
             .serve_on_system_leader(
                 request,
@@ -151,7 +152,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
     ) -> Result<Response<pb::Operations>, Status> {
         let here = async |pb::ApplyPlanRequest { version, .. }| {
             let call = AuditedCall::new("apply-plan", by);
-            Ok(begun(
+            Ok(operations_to_pb(
                 self.system
                     .administer(call, |placing| placing.apply_plan(version, self.plans.get(version), by.as_str()))
                     .await?,
@@ -167,7 +168,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
     ) -> Result<Response<pb::Operation>, Status> {
         let here = async |pb::MoveReplicaRequest { shard, from, to, .. }| {
             let from = (from != 0).then_some(NodeId(from));
-            let request = MoveRequest { shard: ShardId(shard), from, to: node("to", to)?, by: by.to_string() };
+            let request = MoveRequest { shard: ShardId(shard), from, to: parse_node("to", to)?, by: by.to_string() };
             let call = AuditedCall::new("move", by);
             Ok(operation_to_pb(self.system.administer(call, |placing| placing.begin_move(&request)).await?))
         };
@@ -190,7 +191,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
     ) -> Result<Response<pb::TransferLeaderResponse>, Status> {
         let here = async |pb::TransferLeaderRequest { shard, to, .. }| {
             let call = AuditedCall::new("transfer", by);
-            let to = node("to", to)?;
+            let to = parse_node("to", to)?;
             self.system.administer(call, |placing| placing.choose_leader(ShardId(shard), to)).await?;
             Ok(pb::TransferLeaderResponse {})
         };
@@ -215,7 +216,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         &self,
         request: Request<pb::ListOperationsRequest>,
     ) -> Result<Response<pb::Operations>, Status> {
-        // The leader of the system group knows what they wait for.
+        // Only the leader of the system group knows what each operation waits for.
         let here = async |_| Ok(self.operations());
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::list_operations)).await
     }
@@ -251,7 +252,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
         let here = async |request: pb::SetMaintenanceRequest| {
-            let duty = if request.on { NodeDuty::Follows } else { NodeDuty::Returns };
+            let duty = if request.on { NodeDutyChange::EnterMaintenance } else { NodeDutyChange::LeaveMaintenance };
             self.set_duty(request.node, duty, by, request.reason, false).await
         };
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::set_maintenance)).await
@@ -264,7 +265,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
     ) -> Result<Response<pb::Operations>, Status> {
         let here = async |request: pb::DecommissionRequest| {
             let pb::DecommissionRequest { node, reason, dry_run, .. } = request;
-            self.set_duty(node, NodeDuty::Leaves, by, reason, dry_run).await
+            self.set_duty(node, NodeDutyChange::Decommission, by, reason, dry_run).await
         };
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::decommission)).await
     }
@@ -275,7 +276,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
         let here = async |request: pb::RecommissionRequest| {
-            self.set_duty(request.node, NodeDuty::Serves, by, String::new(), false).await
+            self.set_duty(request.node, NodeDutyChange::Recommission, by, String::new(), false).await
         };
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::recommission)).await
     }
@@ -286,7 +287,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
         let here = async |request: pb::RemoveNodeRequest| {
-            self.set_duty(request.node, NodeDuty::Gone, by, String::new(), false).await
+            self.set_duty(request.node, NodeDutyChange::Remove, by, String::new(), false).await
         };
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::remove_node)).await
     }
@@ -298,7 +299,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
     ) -> Result<Response<pb::Balancer>, Status> {
         let here = async |request: pb::PauseBalancerRequest| {
             let pb::PauseBalancerRequest { reason, duration_ms, .. } = request;
-            self.set_balancer(by, balancer::pause(reason, duration_ms)?).await
+            self.set_balancer(by, balancer::parse_pause(reason, duration_ms)?).await
         };
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::pause_balancer)).await
     }
@@ -317,7 +318,8 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::SetThrottlesRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Balancer>, Status> {
-        let here = async |request: pb::SetThrottlesRequest| self.set_balancer(by, balancer::throttle(&request)?).await;
+        let here =
+            async |request: pb::SetThrottlesRequest| self.set_balancer(by, balancer::parse_throttles(&request)?).await;
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::set_throttles)).await
     }
 
@@ -326,7 +328,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::SetKillSwitchRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::KillSwitches>, Status> {
-        let here = |request| self.turn_kill_switch(request, by);
+        let here = |request| self.set_kill_switch_here(request, by);
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::set_kill_switch)).await
     }
 
@@ -407,8 +409,8 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         grpc_response(async {
             let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             let request = request.into_inner();
-            let Some(node) = diagnostics::elsewhere(&self.forwarder, request.node)? else {
-                return Ok(diagnostics::of_this_node(&self.config, &self.metrics, &*self.clock));
+            let Some(node) = diagnostics::remote_node(&self.forwarder, request.node)? else {
+                return Ok(diagnostics::collect_local(&self.config, &self.metrics, &*self.clock));
             };
             let there = method!(ClusterServiceClient::get_diagnostics);
             Ok(self.forwarder.peer(node).call(deadline, request, there).await?)

@@ -21,9 +21,9 @@ use baton_wire::pb::v1::contact_service_client::ContactServiceClient;
 use baton_wire::pb::v1::{self as pb, ContactChange};
 use tonic::{Request, Response, Status};
 
-use self::request::{Contact, consent};
+use self::request::{ParsedContact, parse_consent};
 use crate::customers::CustomerService;
-use crate::customers::addresses::Holders;
+use crate::customers::addresses::AddressHolders;
 use crate::suppressions::import::import_name;
 
 /// How often an alias is followed. A longer chain exists only during a merge, so the caller can try again.
@@ -57,7 +57,7 @@ impl ContactService {
         check_workspace(request.workspace)?;
         self.0.system.check_format(DataFormat::CONTACT_IMPORTS)?;
         request.name = import_name(&request.name)?;
-        let consent = consent(&request, self.0.definitions.newest().current())?;
+        let consent = parse_consent(&request, self.0.definitions.newest().current())?;
         if !consent.is_empty() {
             request.purposes = consent.purposes.iter().map(ToString::to_string).collect();
             request.topics = consent.topics.iter().map(ToString::to_string).collect();
@@ -66,7 +66,7 @@ impl ContactService {
         let mut results = vec![pb::ContactResult::default(); request.contacts.len()];
         let mut valid = Vec::new();
         for (index, contact) in request.contacts.iter().enumerate() {
-            match Contact::parse(contact) {
+            match ParsedContact::parse(contact) {
                 Ok(contact) => valid.push((index, contact)),
                 Err(error) => results[index] = skipped(error.to_string()),
             }
@@ -107,13 +107,14 @@ impl ContactService {
         })
     }
 
-    /// The customers who have each contact's address. For a contact without an id, those who had it are the next best match.
+    /// The customers who have each contact's address. For a contact without an id, those who had it are the next best
+    /// match.
     async fn find(
         &self,
-        valid: &[(usize, Contact)],
+        valid: &[(usize, ParsedContact)],
         request: &pb::ImportContactsRequest,
         deadline: CallDeadline,
-    ) -> Result<Vec<Holders>, RpcError> {
+    ) -> Result<Vec<AddressHolders>, RpcError> {
         let addresses: Vec<_> = valid.iter().map(|(_, contact)| contact.email.clone()).collect();
         let mut all = self.0.holders(&addresses, true, deadline).await?;
         let id_of = |position: usize| request.contacts[valid[position].0].customer_id.as_str();
@@ -138,7 +139,7 @@ impl ContactService {
         &self,
         email: &str,
         cause: SuppressionCause,
-        contact: &Contact,
+        contact: &ParsedContact,
         request: &pb::ImportContactsRequest,
     ) -> Option<SuppressionStatement> {
         Some(SuppressionStatement {
@@ -151,8 +152,8 @@ impl ContactService {
         })
     }
 
-    /// Fills the results that are still empty. A leader answers for its own customers, and names the primary of an alias.
-    /// Returns the number of entries that the leaders have added to the suppression list.
+    /// Fills the results that are still empty. Each leader handles its own customers, and names the primary of an
+    /// alias. Returns the number of entries that the leaders added to the suppression list.
     async fn update_everywhere(
         &self,
         request: &mut pb::ImportContactsRequest,
@@ -194,7 +195,7 @@ impl ContactService {
 }
 
 /// A contact matches by id, or else by address. A second customer with the same address would get every message again.
-fn choose_customer(contact: &mut pb::Contact, parsed: &Contact, holders: &Holders) -> Result<(), String> {
+fn choose_customer(contact: &mut pb::Contact, parsed: &ParsedContact, holders: &AddressHolders) -> Result<(), String> {
     let holders: Vec<_> = holders.identified().collect();
     match holders[..] {
         _ if !contact.customer_id.is_empty() => contact.update_only |= !holders.is_empty(),

@@ -1,4 +1,5 @@
-//! `baton.v1.ConversationService`. The leader of a customer's shard has their thread and takes the actions. The queue comes from all leaders.
+//! `baton.v1.ConversationService`: conversations between customers and support agents. The leader of a customer's shard
+//! serves their thread and applies the agents' actions. The queue is merged from all leaders.
 
 mod actions;
 mod queue;
@@ -85,7 +86,8 @@ impl pb::conversation_service_server::ConversationService for ConversationServic
 
 impl ConversationService {
     async fn view(&self, id: &CustomerId) -> Result<view::ConversationView, QueryError> {
-        view::ConversationView::of(&self.messages.customers.customer(id).await?).ok_or_else(|| no_conversation(id))
+        view::ConversationView::from_customer(&self.messages.customers.customer(id).await?)
+            .ok_or_else(|| no_conversation(id))
     }
 }
 

@@ -1,5 +1,5 @@
-//! `baton.v1.CustomerService`: reads, pauses, merges, exports and erases customers. The node that leads the customer's shard answers,
-//! or any that has a replica of it if the answer may be stale.
+//! `baton.v1.CustomerService`: reads, pauses, merges, exports and erases customers. The leader of the customer's shard
+//! handles a call, or any replica if the caller accepts a stale read.
 
 pub mod addresses;
 mod contact;
@@ -81,7 +81,7 @@ impl pb::customer_service_server::CustomerService for CustomerService {
             let until = parse_optional_timestamp("until", until)?;
             self.customers.customer(&customer).await?;
             let pause = SendingPause { by, reason, since: self.clock.now(), until };
-            self.customers.done(customer, CustomerCommand::Pause(pause)).await?;
+            self.customers.execute(customer, CustomerCommand::Pause(pause)).await?;
             Ok(pb::PauseCustomerResponse {})
         };
         self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::pause)).await
@@ -95,7 +95,7 @@ impl pb::customer_service_server::CustomerService for CustomerService {
         let here = |_, customer| async move {
             let by = by.owner()?;
             self.customers.customer(&customer).await?;
-            self.customers.done(customer, CustomerCommand::Resume { by, reason: String::new() }).await?;
+            self.customers.execute(customer, CustomerCommand::Resume { by, reason: String::new() }).await?;
             Ok(pb::ResumeCustomerResponse {})
         };
         self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::resume)).await
@@ -195,7 +195,7 @@ impl pb::customer_service_server::CustomerService for CustomerService {
         &self,
         request: Request<pb::SearchCustomersRequest>,
     ) -> Result<Response<pb::SearchCustomersResponse>, Status> {
-        self.search_on(request).await
+        self.search_next_page(request).await
     }
 
     async fn find(
@@ -210,13 +210,11 @@ impl pb::customer_service_server::CustomerService for CustomerService {
     }
 }
 
-/// How new an answer has to be.
-fn level(stale: bool) -> ReadLevel {
+fn read_level(stale: bool) -> ReadLevel {
     if stale { ReadLevel::Stale } else { ReadLevel::Linearizable }
 }
 
-/// How old an answer may be.
-fn staleness(staleness: Staleness) -> pb::Staleness {
+fn staleness_to_pb(staleness: Staleness) -> pb::Staleness {
     let at_most = match staleness {
         Staleness::AtMost(age) => age.try_into().ok(),
         Staleness::Unknown => None,

@@ -1,5 +1,5 @@
-//! `baton.v1.DefinitionService`: publishes documents, on the leader of the system group, and reads them back, here: every node
-//! has them all.
+//! `baton.v1.DefinitionService`: publishes documents on the leader of the system group. Reads are served locally,
+//! because every node has all documents.
 
 mod deleting;
 mod preview;
@@ -35,7 +35,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
 use baton_worker::customers::LocalCustomers;
 use baton_worker::health::readiness::NodeReadiness;
-use baton_worker::shards::Shards;
+use baton_worker::shards::LocalShards;
 use tonic::{Request, Response, Status};
 
 use crate::journeys::JourneyService;
@@ -46,8 +46,8 @@ pub(crate) struct DefinitionService {
     pub(crate) definitions: Arc<DefinitionStore>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) readiness: Arc<NodeReadiness>,
-    pub(crate) shards: Arc<Shards>,
-    /// Asks all nodes, also for a call that was forwarded to this one.
+    pub(crate) shards: Arc<LocalShards>,
+    /// Queries all nodes, even for a call that was forwarded to this one.
     pub(crate) journeys: JourneyService,
     pub(crate) items: Arc<CatalogItems>,
     pub(crate) links: Links,
@@ -75,7 +75,7 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             if !request.prune {
                 return publish(request.dry_run).await;
             }
-            let exit = exits(request.running)?;
+            let exit = parse_exit_running(request.running)?;
             Ok(pb::ApplyResponse {
                 pruned: true,
                 ..self.delete_unused(deadline, request.dry_run, exit, publish).await?
@@ -199,7 +199,7 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
         &self,
         request: Request<pb::PreviewTemplateRequest>,
     ) -> Result<Response<pb::TemplatePreview>, Status> {
-        self.look_at_template(request).await
+        self.route_template_preview(request).await
     }
 
     async fn send_test(
@@ -220,7 +220,7 @@ impl DefinitionService {
 fn parse_apply(request: pb::ApplyRequest, by: &AuditActor) -> Result<ApplyRequest, RequestError> {
     let pb::ApplyRequest { workspace, files, running, dry_run, no_wait, edited_version, prune, .. } = request;
     check_workspace(workspace)?;
-    let exit = exits(running)?;
+    let exit = parse_exit_running(running)?;
     if exit && !prune {
         return Err(invalid_field(
             "running",
@@ -241,7 +241,7 @@ fn parse_apply(request: pb::ApplyRequest, by: &AuditActor) -> Result<ApplyReques
 }
 
 /// Whether the enrolments of deleted journeys exit.
-fn exits(running: i32) -> Result<bool, RequestError> {
+fn parse_exit_running(running: i32) -> Result<bool, RequestError> {
     let unknown = |_| {
         invalid_field(
             "running",

@@ -1,4 +1,5 @@
-//! `baton.v1.DraftService`. The leader of the system group answers all calls, and compares revisions while it is the sole writer.
+//! `baton.v1.DraftService`. The leader of the system group answers all calls, and compares revisions while it is the
+//! sole writer.
 
 use baton_model::access::{AccessRequirement, Role};
 use baton_model::format::DataFormat;
@@ -36,7 +37,7 @@ pub(crate) struct DraftService(pub(crate) DefinitionService);
 #[baton_macros::grpc_service]
 impl pb::draft_service_server::DraftService for DraftService {
     async fn list(&self, request: Request<pb::ListDraftsRequest>) -> Result<Response<pb::ListDraftsResponse>, Status> {
-        let deadline = self.admit(request.get_ref().workspace, &request)?;
+        let deadline = self.check_request(request.get_ref().workspace, &request)?;
         let here = |_| async {
             self.catch_up().await?;
             Ok(pb::ListDraftsResponse { drafts: self.all().await? })
@@ -51,7 +52,7 @@ impl pb::draft_service_server::DraftService for DraftService {
     }
 
     async fn get(&self, request: Request<pb::GetDraftRequest>) -> Result<Response<pb::Draft>, Status> {
-        let deadline = self.admit(request.get_ref().workspace, &request)?;
+        let deadline = self.check_request(request.get_ref().workspace, &request)?;
         let here = |pb::GetDraftRequest { name, .. }| async move {
             self.catch_up().await?;
             Ok(self.stored(&name).await?.ok_or(DefinitionsError::NotFound { kind: "Draft".to_owned(), id: name })?)
@@ -71,7 +72,7 @@ impl pb::draft_service_server::DraftService for DraftService {
         by: &AuditActor,
     ) -> Result<Response<pb::Draft>, Status> {
         request.get_mut().protect_others |= !AdmittedCall::allows(&request, AccessRequirement::OneOf(&[Role::Author]));
-        let deadline = self.admit(request.get_ref().workspace, &request)?;
+        let deadline = self.check_request(request.get_ref().workspace, &request)?;
         let here = |request| self.save_here(request, by);
         grpc_response(self.0.forwarder.call_system_leader(
             deadline,
@@ -84,13 +85,14 @@ impl pb::draft_service_server::DraftService for DraftService {
 }
 
 impl DraftService {
-    fn admit<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<CallDeadline, RpcError> {
+    fn check_request<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<CallDeadline, RpcError> {
         check_workspace(workspace)?;
         self.0.system.check_format(DataFormat::DRAFTS)?;
         Ok(CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?)
     }
 
-    /// A leader that was just elected may not yet have applied the last save that its predecessor acknowledged.
+    /// Waits until this node has applied all earlier writes. A newly elected leader may still lack the last save that
+    /// its predecessor acknowledged.
     async fn catch_up(&self) -> Result<(), ClusterError> {
         self.0.system.writer().await.map(drop).map_err(ClusterError::unavailable)
     }
@@ -126,7 +128,7 @@ impl DraftService {
         }
         let mut writer = self.0.system.writer().await.map_err(ClusterError::unavailable)?;
         let before = self.stored(&name).await?.unwrap_or_default();
-        // This also answers the repetition of a save whose response was lost.
+        // This also handles the retry of a save whose response was lost.
         if before.files == files && (files.is_empty() || before.base_version == base_version) {
             return Ok(before);
         }
@@ -142,7 +144,7 @@ impl DraftService {
             )
             .into());
         }
-        let abandoned = if revision == 0 { self.to_replace(protect_others.then_some(by)).await? } else { None };
+        let abandoned = if revision == 0 { self.draft_to_evict(protect_others.then_some(by)).await? } else { None };
         // A draft that is deleted and created again must not repeat a revision.
         let revision = self.0.clock.wall_now().as_microsecond().unsigned_abs().max(revision + 1);
         let update_time = Some(instant::to_pb(self.0.clock.now()));
@@ -167,7 +169,7 @@ impl DraftService {
     }
 
     /// The name of the draft that must make room for a new one, if any must.
-    async fn to_replace(&self, only_of: Option<&AuditActor>) -> Result<Option<String>, ClusterError> {
+    async fn draft_to_evict(&self, only_of: Option<&AuditActor>) -> Result<Option<String>, ClusterError> {
         let all = self.all().await?;
         if all.len() < DRAFTS_MAX {
             return Ok(None);

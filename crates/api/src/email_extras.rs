@@ -15,7 +15,7 @@ pub(crate) fn to_pb(extras: EmailExtras) -> Option<pb::EmailExtras> {
     })
 }
 
-/// Without the copies, because a test goes to one address only.
+/// Converts the extras for a test message. Copies are dropped, because a test goes to one address only.
 pub(crate) fn for_test(pb::EmailExtras { headers, attachments, .. }: pb::EmailExtras) -> EmailExtras {
     let file = |pb::EmailAttachment { name, url, provider }| EmailAttachment {
         name,

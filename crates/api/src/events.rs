@@ -1,4 +1,5 @@
-//! Hands events to the shards of their customers. `baton.v1.EventService` itself is in `baton-rpc`, with the routing of batches.
+//! Hands events to the shards of their customers. `baton.v1.EventService` itself is in `baton-rpc`, with the routing of
+//! batches.
 
 pub(crate) mod labels;
 pub mod names;
@@ -12,7 +13,7 @@ use std::time::Duration;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
-use baton_jobs::embeddings::Embeddings;
+use baton_jobs::embeddings::EmbeddingsEndpoint;
 use baton_journey::journey::JOURNEY_STARTED;
 use baton_model::conversation::{ACTION_MARK, AgentAction};
 use baton_model::event::{Event, EventWarning, MESSAGE_RECEIVED};
@@ -26,7 +27,7 @@ use baton_rpc::forward::Forwarder;
 use baton_telemetry::{Bound, Metrics};
 use baton_worker::customers::LocalCustomers;
 use baton_worker::health::readiness::NodeReadiness;
-use baton_worker::shards::Shards;
+use baton_worker::shards::LocalShards;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 
@@ -35,38 +36,38 @@ use self::warnings::EventWarnings;
 use baton_model::identity::MergeMode;
 
 /// When a client may try again after the disk was almost full: by then another node may lead.
-const DISK_FULL_AFTER: Duration = Duration::from_millis(500);
+const DISK_FULL_RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// The events of one shard, with their places in the call.
+/// The events for one shard, with their indexes in the request.
 #[derive(Default)]
-struct Part {
-    places: Vec<usize>,
+struct ShardEvents {
+    indexes: Vec<usize>,
     events: Vec<IngestEvent>,
-    /// They wait for the embeddings endpoint, apart from the shard's other events.
+    /// These events wait for the embeddings endpoint, separately from the shard's other events.
     is_embedded: bool,
 }
 
-/// An event with warnings, by its place in the part.
-struct Odd {
+/// An event with warnings, identified by its index in [`ShardEvents`].
+struct WarnedEvent {
     index: usize,
     customer: CustomerId,
     warnings: Vec<EventWarning>,
 }
 
-/// Takes events for the shards that this node leads.
+/// Ingests events into the shards that this node leads.
 pub(crate) struct LocalEvents {
     pub(crate) forwarder: Forwarder,
     pub(crate) customers: Arc<LocalCustomers>,
     pub(crate) definitions: Arc<DefinitionStore>,
     pub(crate) readiness: Arc<NodeReadiness>,
-    pub(crate) shards: Arc<Shards>,
+    pub(crate) shards: Arc<LocalShards>,
     pub(crate) list: Arc<SuppressionList>,
     pub(crate) warnings: Arc<EventWarnings>,
     pub(crate) names: Arc<NameCounter>,
     pub(crate) links: SignedLinks,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) has_archive: bool,
-    pub(crate) embeddings: Arc<Embeddings>,
+    pub(crate) embeddings: Arc<EmbeddingsEndpoint>,
 }
 
 impl EventIngester for LocalEvents {
@@ -78,17 +79,17 @@ impl EventIngester for LocalEvents {
         let count = events.len();
         if self.readiness.disk_is_low() {
             self.metrics.refusal(Bound::DiskSpace);
-            let refused = EventOutcome::Retry { reason: RetryReason::DiskFull, after: DISK_FULL_AFTER };
+            let refused = EventOutcome::Retry { reason: RetryReason::DiskFull, after: DISK_FULL_RETRY_AFTER };
             return futures::future::ready(vec![refused; count]).boxed();
         }
-        // They would not be archived, and would prevent a restore.
+        // Events before the first publish would not be archived, and would prevent a restore.
         if self.has_archive && self.customers.system.group().gate().definitions_version.0 == 0 {
             let refused = EventOutcome::Retry { reason: RetryReason::NoDocuments, after: Duration::from_secs(1) };
             return futures::future::ready(vec![refused; count]).boxed();
         }
         let embedded = self.customers_to_embed(&events);
-        let mut parts: BTreeMap<(ShardId, bool), Part> = BTreeMap::new();
-        for (place, mut event) in events.into_iter().enumerate() {
+        let mut parts: BTreeMap<(ShardId, bool), ShardEvents> = BTreeMap::new();
+        for (position, mut event) in events.into_iter().enumerate() {
             if event.event.name.as_str() == MESSAGE_RECEIVED {
                 self.hide_links(&mut event.event);
             }
@@ -104,16 +105,16 @@ impl EventIngester for LocalEvents {
             }
             let part = parts
                 .entry((self.customers.shard_of(&event.customer), is_embedded))
-                .or_insert_with(|| Part { is_embedded, ..Part::default() });
-            part.places.push(place);
+                .or_insert_with(|| ShardEvents { is_embedded, ..ShardEvents::default() });
+            part.indexes.push(position);
             part.events.push(event);
         }
         let ingest = async move {
             let answered =
                 join_all(parts.into_iter().map(|((shard, _), part)| self.ingest_part(shard, part, parked))).await;
             let mut answers = vec![EventOutcome::Unknown; count];
-            for (place, answer) in answered.into_iter().flatten() {
-                answers[place] = answer;
+            for (position, answer) in answered.into_iter().flatten() {
+                answers[position] = answer;
             }
             answers
         };
@@ -122,11 +123,16 @@ impl EventIngester for LocalEvents {
 }
 
 impl LocalEvents {
-    async fn ingest_part(&self, shard: ShardId, part: Part, parked: ParkedEventPolicy) -> Vec<(usize, EventOutcome)> {
-        let Part { mut places, mut events, is_embedded } = part;
+    async fn ingest_part(
+        &self,
+        shard: ShardId,
+        part: ShardEvents,
+        parked: ParkedEventPolicy,
+    ) -> Vec<(usize, EventOutcome)> {
+        let ShardEvents { mut indexes, mut events, is_embedded } = part;
         let Some(served) = self.shards.get(shard) else {
             let refused = EventOutcome::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
-            return places.into_iter().map(|place| (place, refused.clone())).collect();
+            return indexes.into_iter().map(|position| (position, refused.clone())).collect();
         };
         let refusals = self
             .inherit_from_plain_ids(
@@ -136,11 +142,11 @@ impl LocalEvents {
             .await;
         let mut refused = Vec::new();
         if !refusals.is_empty() {
-            for (place, event) in std::mem::take(&mut places).into_iter().zip(std::mem::take(&mut events)) {
+            for (position, event) in std::mem::take(&mut indexes).into_iter().zip(std::mem::take(&mut events)) {
                 if let Some(answer) = refusals.get(&event.customer) {
-                    refused.push((place, answer.clone()));
+                    refused.push((position, answer.clone()));
                 } else {
-                    places.push(place);
+                    indexes.push(position);
                     events.push(event);
                 }
             }
@@ -151,7 +157,7 @@ impl LocalEvents {
         if !self.definitions.newest().current().classifiers.is_empty() {
             Box::pin(self.add_labels(&mut events, is_embedded)).await;
         }
-        let odd = self.odd(&events);
+        let with_warnings = self.collect_warnings(&events);
         let watched = self.list.relevant_events(&events);
         let names: Vec<_> = events.iter().map(|one| names_of(&one.event)).collect();
         let mut answers = served.handle.ingest(events, parked).await;
@@ -159,19 +165,19 @@ impl LocalEvents {
             names.into_iter().zip(&answers).filter(|(_, answer)| matches!(answer, EventOutcome::Accepted(_)));
         self.names.count(shard, accepted.map(|(names, _)| names), self.customers.clock.now());
         self.list.follow_up(&served.replica, watched, &mut answers).await;
-        for Odd { index, customer, warnings } in odd {
+        for WarnedEvent { index, customer, warnings } in with_warnings {
             if let Some(EventOutcome::Accepted(taken)) = answers.get_mut(index) {
                 taken.warnings.extend(warnings);
                 for warning in &taken.warnings {
-                    self.warnings.note(warning, Some(&customer));
+                    self.warnings.record(warning, Some(&customer));
                 }
             }
         }
-        places.into_iter().zip(answers).chain(refused).collect()
+        indexes.into_iter().zip(answers).chain(refused).collect()
     }
 
-    /// Disables the links that a reply quotes, before it is stored. Hiding them in responses is not enough, because a reader can preview a
-    /// draft template that prints the reply in another encoding.
+    /// Disables the links that a reply quotes, before it is stored. Hiding them in responses is not enough, because a
+    /// reader can preview a draft template that prints the reply in another encoding.
     fn hide_links(&self, reply: &mut Event) {
         let mut properties = reply.properties.to_fields();
         for (_, value) in &mut properties {
@@ -183,12 +189,12 @@ impl LocalEvents {
     }
 
     /// The events that have warnings, or can get one from their decision.
-    fn odd(&self, events: &[IngestEvent]) -> Vec<Odd> {
+    fn collect_warnings(&self, events: &[IngestEvent]) -> Vec<WarnedEvent> {
         let library = self.definitions.newest();
         let taxonomy = &library.current().taxonomy;
         let warned = events.iter().enumerate().filter_map(|(index, IngestEvent { customer, event })| {
             let warnings = baton_customer::warnings(event, taxonomy);
-            (!warnings.is_empty() || event.name.as_str() == JOURNEY_STARTED).then(|| Odd {
+            (!warnings.is_empty() || event.name.as_str() == JOURNEY_STARTED).then(|| WarnedEvent {
                 index,
                 customer: customer.clone(),
                 warnings,

@@ -1,6 +1,6 @@
 //! `baton.v1.FeedService`. Any node reads the feed, and the leader of the suppression list changes its consumers.
 
-use baton_jobs::feed::Feed;
+use baton_jobs::feed::ChangeFeed;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::method;
@@ -13,13 +13,13 @@ use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use crate::audit::audit_export;
-use crate::list_leader::ListLeader;
+use crate::list_leader::ListLeaderForwarder;
 
 pub(crate) struct FeedService {
-    pub(crate) feed: Feed,
-    pub(crate) leader: ListLeader,
-    /// Becomes true when the server ends.
-    pub(crate) ending: watch::Receiver<bool>,
+    pub(crate) feed: ChangeFeed,
+    pub(crate) leader: ListLeaderForwarder,
+    /// Becomes true when the server shuts down.
+    pub(crate) shutdown: watch::Receiver<bool>,
 }
 
 #[baton_macros::grpc_service]
@@ -33,7 +33,7 @@ impl pb::feed_service_server::FeedService for FeedService {
     ) -> Result<Response<pb::Consumer>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::CreateConsumerRequest| async move { self.feed.create(request, by).await };
-        self.leader.ask(request, here, method!(FeedServiceClient::create_consumer)).await
+        self.leader.call(request, here, method!(FeedServiceClient::create_consumer)).await
     }
 
     async fn list_consumers(
@@ -42,7 +42,7 @@ impl pb::feed_service_server::FeedService for FeedService {
     ) -> Result<Response<pb::ListConsumersResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |_| async move { Ok(pb::ListConsumersResponse { consumers: self.feed.statuses().await? }) };
-        self.leader.ask(request, here, method!(FeedServiceClient::list_consumers)).await
+        self.leader.call(request, here, method!(FeedServiceClient::list_consumers)).await
     }
 
     async fn reset_consumer(
@@ -52,7 +52,7 @@ impl pb::feed_service_server::FeedService for FeedService {
     ) -> Result<Response<pb::Consumer>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::ResetConsumerRequest| async move { self.feed.reset(request, by).await };
-        self.leader.ask(request, here, method!(FeedServiceClient::reset_consumer)).await
+        self.leader.call(request, here, method!(FeedServiceClient::reset_consumer)).await
     }
 
     async fn delete_consumer(
@@ -64,7 +64,7 @@ impl pb::feed_service_server::FeedService for FeedService {
         let here = |request: pb::DeleteConsumerRequest| async move {
             self.feed.delete(&request.name, by).await.map(|()| pb::DeleteConsumerResponse {})
         };
-        self.leader.ask(request, here, method!(FeedServiceClient::delete_consumer)).await
+        self.leader.call(request, here, method!(FeedServiceClient::delete_consumer)).await
     }
 
     async fn acknowledge(
@@ -75,7 +75,7 @@ impl pb::feed_service_server::FeedService for FeedService {
         let here = |request: pb::AcknowledgeRequest| async move {
             self.feed.acknowledge(&request.consumer, &request.cursor).await.map(|()| pb::AcknowledgeResponse {})
         };
-        self.leader.ask(request, here, method!(FeedServiceClient::acknowledge)).await
+        self.leader.call(request, here, method!(FeedServiceClient::acknowledge)).await
     }
 
     async fn list_changed(
@@ -84,7 +84,7 @@ impl pb::feed_service_server::FeedService for FeedService {
     ) -> Result<Response<pb::ListChangedResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::ListChangedRequest| async move { self.feed.list_changed(&request.cursor).await };
-        self.leader.ask(request, here, method!(FeedServiceClient::list_changed)).await
+        self.leader.call(request, here, method!(FeedServiceClient::list_changed)).await
     }
 
     async fn read(&self, request: Request<pb::ReadFeedRequest>) -> Result<Response<pb::ChangeBatch>, Status> {
@@ -106,7 +106,7 @@ impl pb::feed_service_server::FeedService for FeedService {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let batches = self.feed.clone().follow(request.get_ref().clone()).await?;
         self.audit(&request).await?;
-        let mut ending = self.ending.clone();
+        let mut ending = self.shutdown.clone();
         let ended = async move { drop(ending.wait_for(|ends| *ends).await) };
         let last = stream::iter([Err(RequestError::ShuttingDown.into())]);
         Ok(Response::new(batches.take_until(ended).chain(last).map_err(Status::from).boxed()))

@@ -1,4 +1,4 @@
-//! `baton.v1.ImageService`, answered by the leader of the system group.
+//! `baton.v1.ImageService`: uploads, lists and deletes images, on the leader of the system group.
 
 use std::cmp::Reverse;
 
@@ -90,7 +90,7 @@ impl ImageService {
             bytes: content.len() as u64,
             uploaded_at: self.0.clock.now(),
         };
-        check_room(&all, &image)?;
+        check_capacity(&all, &image)?;
         writer
             .write(images::writes(&image, Some(content)), writer.version())
             .await
@@ -106,7 +106,7 @@ impl ImageService {
         let Some(image) = self.all(request.workspace).await?.into_iter().find(|image| image.id == request.id) else {
             return Ok(pb::DeleteImageResponse { deleted: false });
         };
-        if let Some(user) = user_of(&image.id, self.0.definitions.newest().current()) {
+        if let Some(user) = document_using(&image.id, self.0.definitions.newest().current()) {
             return Err(ClusterError::refused(format!("{user} uses the image: change or delete that first")).into());
         }
         self.0
@@ -132,7 +132,7 @@ impl ImageService {
     }
 }
 
-/// Only the content decides the format, whatever the file is called.
+/// Derives an image's id from its content. The content also determines the format, whatever the file is called.
 fn id_of(content: &[u8]) -> Result<String, RequestError> {
     if content.len() > BYTES_MAX {
         return Err(invalid_field(
@@ -156,7 +156,7 @@ fn id_of(content: &[u8]) -> Result<String, RequestError> {
     Ok(format!("{hash:032x}.{extension}"))
 }
 
-fn check_room(all: &[ImageRecord], new: &ImageRecord) -> Result<(), ClusterError> {
+fn check_capacity(all: &[ImageRecord], new: &ImageRecord) -> Result<(), ClusterError> {
     if all.len() < IMAGES_MAX && all.iter().chain([new]).map(|image| image.bytes).sum::<u64>() <= TOTAL_BYTES_MAX {
         return Ok(());
     }
@@ -167,7 +167,7 @@ fn check_room(all: &[ImageRecord], new: &ImageRecord) -> Result<(), ClusterError
 }
 
 /// A published document that shows an image.
-fn user_of(id: &str, definitions: &Definitions) -> Option<String> {
+fn document_using(id: &str, definitions: &Definitions) -> Option<String> {
     if definitions.brand.logo.as_ref().is_some_and(|url| url.contains(id)) {
         return Some("the brand".to_owned());
     }
@@ -191,7 +191,7 @@ mod tests {
                 bytes,
                 uploaded_at: jiff::Timestamp::UNIX_EPOCH,
             };
-            assert_eq!(check_room(&vec![image.clone(); count], &image).is_ok(), fits, "{count} of {bytes} bytes");
+            assert_eq!(check_capacity(&vec![image.clone(); count], &image).is_ok(), fits, "{count} of {bytes} bytes");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! `baton.v1.InboxService`. The key names the customer; each node on the way reads it anew.
+//! `baton.v1.InboxService`: in-app inboxes. An inbox key identifies the customer, and every node that handles the call
+//! verifies it.
 
 pub(crate) mod keys;
 
@@ -31,27 +32,27 @@ use futures::future::try_join_all;
 use jiff::Timestamp;
 use tonic::{Request, Response, Status};
 
-use self::keys::{InboxHolder, InboxKeys};
+use self::keys::{InboxGrant, InboxKeys};
 use crate::events::LocalEvents;
 use baton_rpc::forward::ALIAS_HOPS_MAX;
 use baton_rpc::status::merged_into;
 use tonic::Extensions;
 use tonic::metadata::MetadataValue;
 
-/// The most bytes of a request, which anybody may send: each message of an inbox, named three times.
+/// The most bytes of a request, which needs no API key. It is enough to name every message of an inbox three times.
 pub(crate) const REQUEST_BYTES_MAX: usize = 16 * 1024;
 
-/// For how long a key opens, unless somebody says, and at most.
-const LIFETIME: Duration = Duration::from_hours(24);
+/// The default and the maximum lifetime of an inbox key.
+const LIFETIME_DEFAULT: Duration = Duration::from_hours(24);
 const LIFETIME_MAX: Duration = Duration::from_hours(30 * 24);
 
-/// The metadata by which one node tells another whose inbox to open, because the key may name an alias.
+/// The metadata key under which a forwarding node names the inbox's customer, because the inbox key may name an alias.
 const PRIMARY_KEY: &str = "baton-customer-bin";
 
-/// So many acts wait for their customer at once, which leaves room for events.
-const ACTS_AT_ONCE: usize = 16;
+/// The most actions that are queued for a customer at once. This leaves room in the queue for events.
+const ACTIONS_AT_ONCE: usize = 16;
 
-type Filed = (OutboundMessage, InboxMessage, InboxPosition);
+type InboxItem = (OutboundMessage, InboxMessage, InboxPosition);
 
 pub(crate) struct InboxService {
     pub(crate) customers: Arc<LocalCustomers>,
@@ -64,12 +65,12 @@ pub(crate) struct InboxService {
 
 /// What a customer does with a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum InboxAct {
-    /// It is `opened`.
+enum InboxAction {
+    /// Marks the message as `opened`.
     Seen,
-    /// It is `clicked`.
+    /// Marks the message as `clicked`.
     Clicked,
-    /// It leaves the inbox.
+    /// Removes the message from the inbox.
     Dismissed,
 }
 
@@ -80,7 +81,8 @@ impl pb::inbox_service_server::InboxService for InboxService {
             let pass = request.extensions().get::<Arc<AdmittedCall>>().cloned();
             let pb::CreateInboxKeyRequest { workspace, customer_id, lifetime_seconds } = request.into_inner();
             check_workspace(workspace)?;
-            let lifetime = if lifetime_seconds == 0 { LIFETIME } else { Duration::from_secs(lifetime_seconds.into()) };
+            let lifetime =
+                if lifetime_seconds == 0 { LIFETIME_DEFAULT } else { Duration::from_secs(lifetime_seconds.into()) };
             if lifetime > LIFETIME_MAX {
                 return Err(
                     invalid_field("lifetime_seconds", format!("must be at most {}", LIFETIME_MAX.as_secs())).into()
@@ -99,13 +101,13 @@ impl pb::inbox_service_server::InboxService for InboxService {
     }
 
     async fn update(&self, request: Request<pb::UpdateInboxRequest>) -> Result<Response<pb::Inbox>, Status> {
-        let InboxHolder { customer, has_links, issued_at } =
-            self.keys.holder(&request.get_ref().inbox_key).map_err(RpcError::InboxKey)?;
+        let InboxGrant { customer, has_links, issued_at } =
+            self.keys.verify(&request.get_ref().inbox_key).map_err(RpcError::InboxKey)?;
         let here = |request, customer| async move {
             if self.is_erased_since(&customer, issued_at).await? {
                 return Ok(pb::Inbox::default());
             }
-            let inbox = self.take(customer, has_links, acts(&request)?).await?;
+            let inbox = self.apply_and_list(customer, has_links, parse_actions(&request)?).await?;
             let messages: Vec<pb::InboxMessage> = inbox.into_iter().map(to_pb).collect();
             Ok(pb::Inbox { unseen_count: messages.iter().map(|message| u32::from(!message.seen)).sum(), messages })
         };
@@ -131,25 +133,28 @@ impl pb::inbox_service_server::InboxService for InboxService {
 }
 
 impl InboxService {
-    /// Takes what the customer did, and gives the inbox as it is then, the newest first. That of an unknown customer is empty.
-    async fn take(
+    /// Applies the customer's actions, and returns the resulting inbox, newest first. An unknown customer has an empty
+    /// inbox.
+    async fn apply_and_list(
         &self,
         customer: CustomerId,
         has_links: bool,
-        mut acts: Vec<(SendId, InboxAct)>,
-    ) -> Result<Vec<Filed>, QueryError> {
-        let before = self.filed(&customer, has_links).await?;
-        let is_news = |send: &OutboundMessage, act| status(act).is_none_or(|status| send.reached_at(status).is_none());
-        acts.retain(|(id, act)| before.iter().any(|(send, ..)| send.id == *id && is_news(send, *act)));
-        acts.sort_unstable();
-        acts.dedup();
-        if acts.is_empty() {
+        mut actions: Vec<(SendId, InboxAction)>,
+    ) -> Result<Vec<InboxItem>, QueryError> {
+        let before = self.read_inbox(&customer, has_links).await?;
+        let is_news = |send: &OutboundMessage, action| {
+            status_after(action).is_none_or(|status| send.reached_at(status).is_none())
+        };
+        actions.retain(|(id, action)| before.iter().any(|(send, ..)| send.id == *id && is_news(send, *action)));
+        actions.sort_unstable();
+        actions.dedup();
+        if actions.is_empty() {
             return Ok(before);
         }
-        for some in acts.chunks(ACTS_AT_ONCE) {
-            try_join_all(some.iter().map(|(send, act)| self.act(customer.clone(), *send, *act))).await?;
+        for some in actions.chunks(ACTIONS_AT_ONCE) {
+            try_join_all(some.iter().map(|(send, action)| self.apply_action(customer.clone(), *send, *action))).await?;
         }
-        self.filed(&customer, has_links).await
+        self.read_inbox(&customer, has_links).await
     }
 
     /// A key from before an erasure does not open the inbox of a customer who has the same id afterwards.
@@ -160,44 +165,44 @@ impl InboxService {
             return Ok(false);
         };
         let tombstone =
-            self.customers.shard_with(customer)?.read_applied(move |records| erasures::tombstone(records, id)).await?;
+            self.customers.served_for(customer)?.read_applied(move |records| erasures::tombstone(records, id)).await?;
         Ok(tombstone.is_some_and(|tombstone| tombstone.erased_at > issued_at))
     }
 
-    async fn filed(&self, customer: &CustomerId, has_links: bool) -> Result<Vec<Filed>, QueryError> {
+    async fn read_inbox(&self, customer: &CustomerId, has_links: bool) -> Result<Vec<InboxItem>, QueryError> {
         let known = match self.customers.customer(customer).await {
             Err(QueryError::NotFound { .. }) => return Ok(Vec::new()),
             // Somebody else may be using that browser.
             Err(QueryError::Merged { .. }) if customer.is_visitor() => return Ok(Vec::new()),
             known => known?,
         };
-        let mut filed = known.sections().ledger.inbox();
-        // Retention removes them some weeks later at the latest.
+        let mut items = known.sections().ledger.inbox();
+        // Hide expired messages, because retention may take some weeks to delete them.
         let now = self.clock.now();
         let retention = self.customers.settings().history_retention;
-        filed.retain(|(.., place)| place.is_shown(now) && now.duration_since(place.released_at) <= retention);
-        filed.reverse();
+        items.retain(|(.., position)| position.is_shown(now) && now.duration_since(position.released_at) <= retention);
+        items.reverse();
         if !has_links {
-            for (_, message, _) in &mut filed {
+            for (_, message, _) in &mut items {
                 self.links.hide(&mut message.title);
                 self.links.hide(&mut message.text);
             }
         }
-        Ok(filed)
+        Ok(items)
     }
 
-    async fn act(&self, customer: CustomerId, send: SendId, act: InboxAct) -> Result<(), QueryError> {
-        if let Some(status) = status(act) {
+    async fn apply_action(&self, customer: CustomerId, send: SendId, action: InboxAction) -> Result<(), QueryError> {
+        if let Some(status) = status_after(action) {
             let at = self.clock.now();
             let detail = String::new();
             return self
                 .customers
-                .done(customer, CustomerCommand::Report { send, status, at, detail, attempted: true })
+                .execute(customer, CustomerCommand::Report { send, status, at, detail, attempted: true })
                 .await;
         }
         match self
             .events
-            .ingest(vec![IngestEvent { customer, event: dismissal(send) }], ParkedEventPolicy::Retry)
+            .ingest(vec![IngestEvent { customer, event: dismissal_event(send) }], ParkedEventPolicy::Retry)
             .await
             .pop()
         {
@@ -207,16 +212,16 @@ impl InboxService {
     }
 }
 
-/// What the send has reached by an act.
-fn status(act: InboxAct) -> Option<MessageStatus> {
-    match act {
-        InboxAct::Seen => Some(MessageStatus::Opened),
-        InboxAct::Clicked => Some(MessageStatus::Clicked),
-        InboxAct::Dismissed => None,
+/// Returns the status that an action gives the message, if any.
+fn status_after(action: InboxAction) -> Option<MessageStatus> {
+    match action {
+        InboxAction::Seen => Some(MessageStatus::Opened),
+        InboxAction::Clicked => Some(MessageStatus::Clicked),
+        InboxAction::Dismissed => None,
     }
 }
 
-fn dismissal(send: SendId) -> Event {
+fn dismissal_event(send: SendId) -> Event {
     Event {
         message_id: format!("dismissed-{send}").parse().expect("it is an id"),
         former_message_id: None,
@@ -232,18 +237,18 @@ fn dismissal(send: SendId) -> Event {
     }
 }
 
-fn acts(request: &pb::UpdateInboxRequest) -> Result<Vec<(SendId, InboxAct)>, RequestError> {
+fn parse_actions(request: &pb::UpdateInboxRequest) -> Result<Vec<(SendId, InboxAction)>, RequestError> {
     let lists = [
-        ("seen", &request.seen, InboxAct::Seen),
-        ("clicked", &request.clicked, InboxAct::Seen),
-        ("clicked", &request.clicked, InboxAct::Clicked),
-        ("dismissed", &request.dismissed, InboxAct::Dismissed),
+        ("seen", &request.seen, InboxAction::Seen),
+        ("clicked", &request.clicked, InboxAction::Seen),
+        ("clicked", &request.clicked, InboxAction::Clicked),
+        ("dismissed", &request.dismissed, InboxAction::Dismissed),
     ];
-    let all = lists.into_iter().flat_map(|(field, ids, act)| ids.iter().map(move |id| (field, id, act)));
-    all.map(|(field, id, act)| Ok((id.parse().map_err(|error| invalid_field(field, error))?, act))).collect()
+    let all = lists.into_iter().flat_map(|(field, ids, action)| ids.iter().map(move |id| (field, id, action)));
+    all.map(|(field, id, action)| Ok((id.parse().map_err(|error| invalid_field(field, error))?, action))).collect()
 }
 
-pub(crate) fn to_pb((send, InboxMessage { title, text, data }, place): Filed) -> pb::InboxMessage {
+pub(crate) fn to_pb((send, InboxMessage { title, text, data }, position): InboxItem) -> pb::InboxMessage {
     let data = data.to_fields();
     pb::InboxMessage {
         id: send.id.to_string(),
@@ -253,7 +258,7 @@ pub(crate) fn to_pb((send, InboxMessage { title, text, data }, place): Filed) ->
         text,
         data: Some(fields::to_pb(&data)),
         data_json: fields::exact_text(&data),
-        expire_time: place.expires_at.map(instant::to_pb),
+        expire_time: position.expires_at.map(instant::to_pb),
         seen: send.reached_at(MessageStatus::Opened).is_some(),
     }
 }

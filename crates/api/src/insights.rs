@@ -25,7 +25,7 @@ pub(crate) struct InsightService(pub(crate) JourneyService);
 impl pb::insight_service_server::InsightService for InsightService {
     async fn get_insights(&self, request: Request<pb::GetInsightsRequest>) -> Result<Response<pb::Insights>, Status> {
         let (metadata, _, request) = request.into_parts();
-        grpc_response(async { self.earnings(self.begin(&metadata, request.workspace)?, &request).await }).await
+        grpc_response(async { self.earnings(self.check_request(&metadata, request.workspace)?, &request).await }).await
     }
 
     async fn get_measures(
@@ -33,7 +33,7 @@ impl pb::insight_service_server::InsightService for InsightService {
         request: Request<pb::GetMeasuresRequest>,
     ) -> Result<Response<pb::GetMeasuresResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
-        grpc_response(async { self.measures(self.begin(&metadata, request.workspace)?, &request).await }).await
+        grpc_response(async { self.measures(self.check_request(&metadata, request.workspace)?, &request).await }).await
     }
 
     async fn get_segment_history(
@@ -41,7 +41,8 @@ impl pb::insight_service_server::InsightService for InsightService {
         request: Request<pb::GetSegmentHistoryRequest>,
     ) -> Result<Response<pb::SegmentHistory>, Status> {
         let (metadata, _, request) = request.into_parts();
-        grpc_response(async { self.segment_history(self.begin(&metadata, request.workspace)?, &request).await }).await
+        grpc_response(async { self.segment_history(self.check_request(&metadata, request.workspace)?, &request).await })
+            .await
     }
 
     async fn get_trials(
@@ -49,7 +50,7 @@ impl pb::insight_service_server::InsightService for InsightService {
         request: Request<pb::GetTrialsRequest>,
     ) -> Result<Response<pb::GetTrialsResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
-        grpc_response(async { self.trials(self.begin(&metadata, request.workspace)?, &request).await }).await
+        grpc_response(async { self.trials(self.check_request(&metadata, request.workspace)?, &request).await }).await
     }
 
     async fn list_event_names(
@@ -57,7 +58,7 @@ impl pb::insight_service_server::InsightService for InsightService {
         request: Request<pb::ListEventNamesRequest>,
     ) -> Result<Response<pb::ListEventNamesResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
-        grpc_response(async { self.0.event_names(self.begin(&metadata, request.workspace)?).await }).await
+        grpc_response(async { self.0.event_names(self.check_request(&metadata, request.workspace)?).await }).await
     }
 
     async fn get_conflicts(
@@ -67,15 +68,15 @@ impl pb::insight_service_server::InsightService for InsightService {
         let counts_withheld = AdmittedCall::key_without_read(&request).is_some() && !request.get_ref().files.is_empty();
         let (metadata, _, request) = request.into_parts();
         grpc_response(async {
-            self.conflicts(self.begin(&metadata, request.workspace)?, &request, counts_withheld).await
+            self.conflicts(self.check_request(&metadata, request.workspace)?, &request, counts_withheld).await
         })
         .await
     }
 }
 
 impl InsightService {
-    /// Checks what all methods need, and gives the call's deadline.
-    fn begin(&self, metadata: &MetadataMap, workspace: u32) -> Result<CallDeadline, RpcError> {
+    /// Checks the workspace and the data format, and returns the call's deadline.
+    fn check_request(&self, metadata: &MetadataMap, workspace: u32) -> Result<CallDeadline, RpcError> {
         check_workspace(workspace)?;
         self.0.system.check_format(DataFormat::ANALYTICS)?;
         self.0.forwarder.deadline_as_leader(metadata, SCAN_TIMEOUT_MAX)

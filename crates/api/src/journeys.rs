@@ -1,4 +1,5 @@
-//! `baton.v1.JourneyService`: what journeys do and would do, and their end for one customer.
+//! `baton.v1.JourneyService`: lists journeys, reports their statistics, previews and simulates them, and ends them for
+//! one customer.
 
 mod audience;
 mod enrolments;
@@ -34,7 +35,7 @@ use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_worker::customers::LocalCustomers;
 use tonic::{Request, Response, Status};
 
-use crate::missing::no_journey;
+use crate::not_found::no_journey;
 
 pub(crate) struct JourneyService {
     pub(crate) customers: Arc<LocalCustomers>,
@@ -60,7 +61,7 @@ impl pb::journey_service_server::JourneyService for JourneyService {
     async fn stats(&self, request: Request<pb::StatsRequest>) -> Result<Response<pb::StatsResponse>, Status> {
         grpc_response(async {
             let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
-            let mut stats = self.stats_of_all(deadline, request.get_ref()).await?;
+            let mut stats = self.stats_across_shards(deadline, request.get_ref()).await?;
             if AdmittedCall::key_without_read(&request).is_some() {
                 stats.rows.iter_mut().for_each(rows::remove_examples);
             }
@@ -95,10 +96,10 @@ impl pb::journey_service_server::JourneyService for JourneyService {
         grpc_response(async {
             let deadline = self.forwarder.deadline_as_leader(request.metadata(), SCAN_TIMEOUT_MAX)?;
             if AdmittedCall::key_without_read(&request).is_some() {
-                self.world_with(&request.get_ref().files).await?;
+                self.snapshot_with_drafts(&request.get_ref().files).await?;
                 return Ok(pb::PreviewResponse { counts_withheld: true, ..Default::default() });
             }
-            self.preview_of_all(deadline, request.get_ref()).await
+            self.preview_across_shards(deadline, request.get_ref()).await
         })
         .await
     }

@@ -1,8 +1,8 @@
 //! The gRPC services of a node, one module per service. Each method routes the call to the right node, parses the
 //! request, reads or writes, and builds the response.
 //!
-//! [`Api`] assembles the services. Each service keeps only the handles that it needs and builds its protobuf messages
-//! directly. Servers, forwarding, deadlines and the mapping from errors to gRPC statuses are in `baton-rpc`.
+//! [`NodeApi`] assembles the services. Each service keeps only the handles that it needs and builds its protobuf
+//! messages directly. Servers, forwarding, deadlines and the mapping from errors to gRPC statuses are in `baton-rpc`.
 //!
 //! This crate must not depend on HTTP routing or on node startup.
 
@@ -21,19 +21,19 @@ mod drafts;
 mod email_extras;
 pub mod events;
 mod feed;
-mod held_template;
 mod images;
 mod inboxes;
 mod insights;
+pub mod internal_client;
 mod journeys;
 mod list_leader;
 pub mod messages;
-mod missing;
 mod models;
-pub mod own_calls;
+mod not_found;
 mod patch;
 mod peers;
 mod proposals;
+mod provider_template;
 mod replay;
 mod sample;
 mod services;
@@ -44,14 +44,14 @@ mod syncs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_jobs::{blocking, text};
+use baton_jobs::{blocking, string_or_empty};
 use baton_ports::clock::Clock;
-pub use services::Api;
+pub use services::NodeApi;
 
-/// For how long one call looks through the customers of a shard.
+/// How long one call may scan the customers of a shard.
 const SCAN_MAX: Duration = Duration::from_millis(25);
 
-/// The budget of a scan for one page, from now on.
+/// Starts the time budget of one page's scan. The returned function is true once the budget is used up.
 fn page_budget(clock: Arc<dyn Clock>) -> impl Fn() -> bool {
     let began = clock.machine_now();
     move || clock.machine_now().since(began) >= SCAN_MAX

@@ -1,4 +1,5 @@
-//! Forwards the calls that the leader of the suppression list answers: those about syncs and the consumers of the change feed.
+//! Forwards the calls that the leader of the suppression list answers: those about syncs and the consumers of the
+//! change feed.
 
 use std::sync::Arc;
 
@@ -10,13 +11,14 @@ use baton_rpc::status::{RpcError, grpc_response};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-pub(crate) struct ListLeader {
+pub(crate) struct ListLeaderForwarder {
     pub(crate) list: Arc<SuppressionList>,
     pub(crate) forwarder: Forwarder,
 }
 
-impl ListLeader {
-    pub(crate) async fn ask<Q, A, H, P>(
+impl ListLeaderForwarder {
+    /// Runs `here` if this node leads the suppression list, and otherwise forwards the request with `there`.
+    pub(crate) async fn call<Q, A, H, P>(
         &self,
         request: Request<Q>,
         here: impl FnOnce(Q) -> H,

@@ -1,14 +1,14 @@
-//! `baton.v1.MessageService`: lists sends and takes reports about them. Those of one customer are known by the node that leads
-//! the customer's shard, those of all by all.
+//! `baton.v1.MessageService`: sends, lists and retries messages, and accepts delivery reports. A call about one
+//! customer goes to the leader of their shard, and other lists are merged from all leaders.
 
 mod bad_addresses;
 pub(crate) mod click_bursts;
 mod content;
+mod cursor;
 mod find;
 pub(crate) mod list;
 mod merge;
 pub mod opt_outs;
-mod place;
 mod providers;
 mod report_origins;
 pub mod reports;
@@ -77,7 +77,7 @@ impl pb::message_service_server::MessageService for MessageService {
         request: Request<pb::ListMessagesRequest>,
     ) -> Result<Response<pb::ListMessagesResponse>, Status> {
         if request.get_ref().customer_id.is_empty() {
-            return grpc_response(self.list_of_all(request)).await;
+            return grpc_response(self.list_across_shards(request)).await;
         }
         let here = |request: pb::ListMessagesRequest, customer| async move {
             if !request.page_token.is_empty() {
@@ -94,7 +94,7 @@ impl pb::message_service_server::MessageService for MessageService {
         request: Request<pb::GetMessageContentRequest>,
     ) -> Result<Response<pb::MessageContent>, Status> {
         let here = |request: pb::GetMessageContentRequest, customer| async move {
-            Ok(self.content(&customer, send_id(&request.message_id)?).await?)
+            Ok(self.content(&customer, parse_send_id(&request.message_id)?).await?)
         };
         self.forwarder.serve_for_customer(request, here, method!(MessageServiceClient::get_content)).await
     }
@@ -151,7 +151,7 @@ impl pb::message_service_server::MessageService for MessageService {
         by: &AuditActor,
     ) -> Result<Response<pb::RetryMessageResponse>, Status> {
         let here = |request: pb::RetryMessageRequest, customer| async move {
-            let send = send_id(&request.message_id)?;
+            let send = parse_send_id(&request.message_id)?;
             if !request.reason.is_empty() && self.system.format() >= DataFormat::SUPPORT_AUDIT {
                 self.customers.customer(&customer).await?;
                 audit_support(
@@ -173,7 +173,7 @@ impl pb::message_service_server::MessageService for MessageService {
         by: &AuditActor,
     ) -> Result<Response<pb::DropMessageResponse>, Status> {
         let here = |request: pb::DropMessageRequest, customer| async move {
-            self.redeliver(customer, send_id(&request.message_id)?, false, by.owner()?).await?;
+            self.redeliver(customer, parse_send_id(&request.message_id)?, false, by.owner()?).await?;
             Ok(pb::DropMessageResponse {})
         };
         self.forwarder.serve_for_customer(request, here, method!(MessageServiceClient::drop)).await
@@ -197,8 +197,8 @@ impl pb::message_service_server::MessageService for MessageService {
 }
 
 impl MessageService {
-    /// Whether the end of an attempt is on record that got as far as a provider.
-    async fn is_attempt_known(&self, customer: &CustomerId, send: SendRecord) -> Result<bool, QueryError> {
+    /// Returns whether an outcome is recorded for an attempt that reached a provider.
+    async fn has_provider_attempt(&self, customer: &CustomerId, send: SendRecord) -> Result<bool, QueryError> {
         let id = customer.clone();
         let attempts = self.customers.read(customer, move |records| attempts(records, &id, [&send])).await?;
         let reached = |attempt: &AttemptSummary| {
@@ -208,6 +208,6 @@ impl MessageService {
     }
 }
 
-fn send_id(text: &str) -> Result<SendId, RequestError> {
+fn parse_send_id(text: &str) -> Result<SendId, RequestError> {
     text.parse().map_err(|error| invalid_field("message_id", error))
 }

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::definitions::requests::{ApplyReport, ApplyRequest};
-use baton_jobs::embeddings::Embeddings;
-use baton_jobs::models::{Backend, Model, Models};
+use baton_jobs::embeddings::EmbeddingsEndpoint;
+use baton_jobs::models::{FitBackend, LearnedModel, ModelFitter};
 use baton_model::format::DataFormat;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::audit_actor::AuditActor;
@@ -26,15 +26,15 @@ use crate::definitions::DefinitionService;
 
 pub(crate) struct ModelService {
     pub(crate) publisher: DefinitionService,
-    pub(crate) models: Arc<Models>,
-    pub(crate) embeddings: Arc<Embeddings>,
+    pub(crate) models: Arc<ModelFitter>,
+    pub(crate) embeddings: Arc<EmbeddingsEndpoint>,
 }
 
 #[baton_macros::grpc_service]
 impl pb::model_service_server::ModelService for ModelService {
     async fn list(&self, request: Request<pb::ListModelsRequest>) -> Result<Response<pb::ListModelsResponse>, Status> {
         grpc_response(async {
-            let deadline = self.begin(request.get_ref().workspace, &request)?;
+            let deadline = self.check_request(request.get_ref().workspace, &request)?;
             let here = |request: pb::ListModelsRequest| async move { self.list_here(&request.id).await };
             self.publisher
                 .forwarder
@@ -46,11 +46,13 @@ impl pb::model_service_server::ModelService for ModelService {
 
     async fn fit(&self, request: Request<pb::FitModelRequest>) -> Result<Response<pb::FitModelResponse>, Status> {
         grpc_response(async {
-            let deadline = self.begin(request.get_ref().workspace, &request)?;
+            let deadline = self.check_request(request.get_ref().workspace, &request)?;
             let here = |request: pb::FitModelRequest| async move {
-                self.models.guard(deadline, &Model::named(self.store().newest().current(), &request.id)?).await?;
+                self.models
+                    .check_guardrails(deadline, &LearnedModel::find(self.store().newest().current(), &request.id)?)
+                    .await?;
                 let library = self.store().newest();
-                let model = Model::named(library.current(), &request.id)?;
+                let model = LearnedModel::find(library.current(), &request.id)?;
                 self.models.submit(&model, self.models.fit_model(deadline, &model).await?).await
             };
             self.publisher
@@ -67,10 +69,10 @@ impl pb::model_service_server::ModelService for ModelService {
         by: &AuditActor,
     ) -> Result<Response<pb::FitModelResponse>, Status> {
         grpc_response(async {
-            let deadline = self.begin(request.get_ref().workspace, &request)?;
+            let deadline = self.check_request(request.get_ref().workspace, &request)?;
             let here = |pb::RestoreFitRequest { id, number, .. }| async move {
                 let library = self.store().newest();
-                self.models.restore_fit(&Model::named(library.current(), &id)?, number, by.clone()).await
+                self.models.restore_fit(&LearnedModel::find(library.current(), &id)?, number, by.clone()).await
             };
             self.publisher
                 .forwarder
@@ -85,7 +87,7 @@ impl pb::model_service_server::ModelService for ModelService {
         request: Request<pb::CountEngagementRequest>,
     ) -> Result<Response<pb::EngagementCounts>, Status> {
         grpc_response(async {
-            self.begin(request.get_ref().workspace, &request)?;
+            self.check_request(request.get_ref().workspace, &request)?;
             let forwarder = &self.publisher.forwarder;
             self.models
                 .count(
@@ -103,7 +105,7 @@ impl pb::model_service_server::ModelService for ModelService {
         request: Request<pb::CountSignalsRequest>,
     ) -> Result<Response<pb::SignalCounts>, Status> {
         grpc_response(async {
-            self.begin(request.get_ref().workspace, &request)?;
+            self.check_request(request.get_ref().workspace, &request)?;
             let forwarder = &self.publisher.forwarder;
             self.models
                 .count_patterns(
@@ -121,7 +123,7 @@ impl pb::model_service_server::ModelService for ModelService {
         request: Request<pb::SampleBasketsRequest>,
     ) -> Result<Response<pb::Baskets>, Status> {
         grpc_response(async {
-            self.begin(request.get_ref().workspace, &request)?;
+            self.check_request(request.get_ref().workspace, &request)?;
             let forwarder = &self.publisher.forwarder;
             self.models
                 .sample(
@@ -138,7 +140,7 @@ impl pb::model_service_server::ModelService for ModelService {
         &self,
         request: Request<pb::RecommendRequest>,
     ) -> Result<Response<pb::RecommendResponse>, Status> {
-        self.begin(request.get_ref().workspace, &request)?;
+        self.check_request(request.get_ref().workspace, &request)?;
         if request.get_ref().customer_id.is_empty() || !request.get_ref().item_ids.is_empty() {
             return grpc_response(self.recommend_here(request.into_inner(), None)).await;
         }
@@ -148,7 +150,7 @@ impl pb::model_service_server::ModelService for ModelService {
 
     async fn train(&self, request: Request<pb::TrainRequest>) -> Result<Response<pb::FitModelResponse>, Status> {
         grpc_response(async {
-            let deadline = self.begin(request.get_ref().workspace, &request)?;
+            let deadline = self.check_request(request.get_ref().workspace, &request)?;
             let here = |request| self.train_here(request);
             self.publisher
                 .forwarder
@@ -159,7 +161,7 @@ impl pb::model_service_server::ModelService for ModelService {
     }
 
     async fn classify(&self, request: Request<pb::ClassifyRequest>) -> Result<Response<pb::ClassifyResponse>, Status> {
-        self.begin(request.get_ref().workspace, &request)?;
+        self.check_request(request.get_ref().workspace, &request)?;
         grpc_response(self.classify_here(request.get_ref())).await
     }
 }
@@ -169,21 +171,21 @@ impl ModelService {
         &self.publisher.definitions
     }
 
-    /// Checks what all methods need, and gives the call's deadline.
-    fn begin<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<CallDeadline, RpcError> {
+    /// Checks the workspace and the data format, and returns the call's deadline.
+    fn check_request<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<CallDeadline, RpcError> {
         check_workspace(workspace)?;
         self.publisher.system.check_format(DataFormat::LEARNING)?;
         Ok(CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?)
     }
 }
 
-impl Backend for DefinitionService {
+impl FitBackend for DefinitionService {
     fn stats<'a>(
         &'a self,
         deadline: CallDeadline,
         request: &'a pb::StatsRequest,
     ) -> BoxFuture<'a, Result<pb::StatsResponse, RpcError>> {
-        Box::pin(self.journeys.stats_of_all(deadline, request))
+        Box::pin(self.journeys.stats_across_shards(deadline, request))
     }
 
     fn publish(&self, request: ApplyRequest) -> BoxFuture<'_, Result<ApplyReport, DefinitionsError>> {

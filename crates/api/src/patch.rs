@@ -9,10 +9,12 @@ use similar::udiff::unified_diff;
 
 /// The diff from each published document to its new text.
 ///
-/// Each hunk has its whole document as context. Its line numbers may be out of date, and `git apply` must not take a similar document for it.
+/// Each hunk has its whole document as context. Its line numbers may be out of date, and `git apply` must not take a
+/// similar document for it.
 ///
-/// Baton stores documents, not files, so it does not know what follows a document. `git apply` takes a hunk that ends with a changed line
-/// for the end of the file, so such a change to a document in the middle of a file needs `--unidiff-zero`.
+/// Baton stores documents, not files, so it does not know what follows a document. `git apply` takes a hunk that ends
+/// with a changed line for the end of the file, so such a change to a document in the middle of a file needs
+/// `--unidiff-zero`.
 pub(crate) fn patch(changes: &[(&DocumentView, &str)]) -> String {
     let mut files = BTreeMap::<&str, Vec<_>>::new();
     for change in changes.iter().filter(|(published, text)| published.text != *text) {
@@ -43,7 +45,7 @@ pub(crate) fn patch(changes: &[(&DocumentView, &str)]) -> String {
     patch
 }
 
-/// So many lines after those `before`, as the header of a hunk names them.
+/// Formats the range in a hunk header, for `lines` lines after the first `before` lines.
 fn range(before: usize, lines: usize) -> String {
     format!("{},{lines}", before + usize::from(lines > 0))
 }

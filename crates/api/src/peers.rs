@@ -1,4 +1,4 @@
-//! `baton.peer.v1.PeerService`: what other nodes ask of this one. The calling side is in `baton_rpc::peer`.
+//! `baton.peer.v1.PeerService`: handles the calls of other nodes. The calling side is in `baton_rpc::peer`.
 
 use std::sync::Arc;
 
@@ -50,13 +50,13 @@ pub(crate) struct PeerService {
     pub(crate) keys: Arc<KeyStore>,
     pub(crate) definitions: DefinitionService,
     pub(crate) merges: crate::customers::CustomerService,
-    pub(crate) syncs: baton_jobs::syncs::Syncs,
+    pub(crate) syncs: baton_jobs::syncs::SyncRunner,
     /// The newest format that this node reads.
     pub(crate) format: DataFormat,
     pub(crate) configured: AdvertisedConfig,
     pub(crate) forwarder: Forwarder,
-    /// Becomes true when the server ends.
-    pub(crate) ending: watch::Receiver<bool>,
+    /// Becomes true when the server shuts down.
+    pub(crate) shutdown: watch::Receiver<bool>,
 }
 
 #[baton_macros::grpc_service]
@@ -67,7 +67,7 @@ impl pb::peer_service_server::PeerService for PeerService {
         &self,
         request: Request<Streaming<pb::RaftFrame>>,
     ) -> Result<Response<BoxStream<'static, Result<pb::RaftFrame, Status>>>, Status> {
-        Ok(Response::new(transport::accept(&*self.inbox, request.into_inner(), self.ending.clone())))
+        Ok(Response::new(transport::accept(&*self.inbox, request.into_inner(), self.shutdown.clone())))
     }
 
     async fn put_snapshot(&self, request: Request<pb::SnapshotPart>) -> Result<Response<pb::SnapshotAnswer>, Status> {
@@ -90,7 +90,7 @@ impl pb::peer_service_server::PeerService for PeerService {
         let leads = leads.map(|served| pb::Lead { shard: served.shard.0, epoch: served.group.gate().epoch.0 });
         let AdvertisedConfig { grpc_address, zone, capacity } = self.configured.clone();
         let caller = claimed_node_id(request.metadata());
-        self.note_caller(caller);
+        self.record_caller(caller);
         Ok(Response::new(pb::ReadClockResponse {
             status: Some(status_to_pb(self.leadership.system.own_status())),
             unix_ms: self.clock.wall_now().as_millisecond(),
@@ -184,7 +184,7 @@ impl pb::peer_service_server::PeerService for PeerService {
     }
 
     async fn confirm(&self, request: Request<pb::ConfirmRequest>) -> Result<Response<pb::ConfirmResponse>, Status> {
-        self.note_caller(claimed_node_id(request.metadata()));
+        self.record_caller(claimed_node_id(request.metadata()));
         let GroupConfirmation { index, digest, has_quorum, is_current } =
             self.leadership.list.confirmation(request.get_ref().suppression_list).await;
         Ok(Response::new(pb::ConfirmResponse { index, digest, has_quorum, is_current }))
@@ -217,7 +217,7 @@ impl pb::peer_service_server::PeerService for PeerService {
         grpc_response(async {
             let archiver =
                 self.archiver.as_ref().ok_or_else(|| ClusterError::refused("archive.location is not set"))?;
-            let report = archiver.answer(&request.get_ref().manifest).await.map_err(ClusterError::refused)?;
+            let report = archiver.handle_round(&request.get_ref().manifest).await.map_err(ClusterError::refused)?;
             Ok(pb::ArchiveReport { report })
         })
         .await
@@ -234,7 +234,7 @@ impl pb::peer_service_server::PeerService for PeerService {
     async fn merge(&self, request: Request<pb::MergeCall>) -> Result<Response<pb::MergeReply>, Status> {
         grpc_response(async {
             let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
-            deadline.run(Box::pin(self.merges.answer_call(request.into_inner()))).await?
+            deadline.run(Box::pin(self.merges.handle_merge_call(request.into_inner()))).await?
         })
         .await
     }
@@ -292,7 +292,7 @@ impl pb::peer_service_server::PeerService for PeerService {
 }
 
 impl PeerService {
-    fn note_caller(&self, caller: Option<NodeId>) {
+    fn record_caller(&self, caller: Option<NodeId>) {
         if let Some(caller) = caller {
             self.leadership.peers.record_call(caller);
         }
@@ -303,7 +303,7 @@ impl PeerService {
         let topology = self.leadership.system.topology();
         let peers = &self.leadership.peers;
         match topology.nodes.get(&node).and_then(|old| topology.replacement_of(old)) {
-            // It still runs somewhere, and its address leads to the new node.
+            // The replaced node still runs somewhere, but its address now leads to its replacement.
             Some(new) => peers.get(new.node).is_some_and(|peer| peer.outage.is_none()),
             None => peers.cannot_reach(node),
         }

@@ -1,4 +1,5 @@
-//! `baton.v1.ProposalService`. The leader of the system group answers all calls.
+//! `baton.v1.ProposalService`: changes to documents that wait for a person's approval. The leader of the system group
+//! handles all calls.
 
 mod drafting;
 
@@ -35,7 +36,7 @@ const COMMENT_MAX: usize = 1_000;
 
 pub(crate) struct ProposalService {
     pub(crate) publisher: DefinitionService,
-    /// Asks all nodes, also for a call that was forwarded to this one.
+    /// Queries all nodes, even for a call that was forwarded to this one.
     pub(crate) insights: InsightService,
     pub(crate) reviewer: Reviewer,
 }
@@ -89,7 +90,7 @@ impl pb::proposal_service_server::ProposalService for ProposalService {
         let here = |_, pb::DecideProposalRequest { number, comment, .. }| async move {
             self.publisher.check_disk()?;
             let approved = self.store().approve(number, by, bounded("comment", &comment, COMMENT_MAX)?).await?;
-            self.publisher.adopt(DefinitionsVersion(approved.published_version), true).await;
+            self.publisher.wait_for_adoption(DefinitionsVersion(approved.published_version), true).await;
             Ok(approved)
         };
         self.at_leader(request.get_ref().workspace, request, here, method!(ProposalServiceClient::approve)).await
@@ -167,7 +168,7 @@ impl ProposalService {
             details: Some(pb::ProposalDetails { reason, evidence, ..Default::default() }),
             ..Default::default()
         };
-        self.file(deadline, proposal, sources(files)?).await
+        self.complete_and_store(deadline, proposal, sources(files)?).await
     }
 
     /// Adds what is not stored: whether an open proposal can be published now, or what followed an approved one.

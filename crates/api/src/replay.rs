@@ -13,15 +13,18 @@ use jiff::Timestamp;
 use crate::blocking;
 
 /// What a replay decided.
-pub(crate) struct Replayed {
-    /// In order.
+pub(crate) struct ReplayedDecisions {
+    /// The decision records, oldest first.
     pub(crate) records: Vec<DecisionRecord>,
-    /// The first inputs are no longer kept.
-    pub(crate) begins_late: bool,
+    /// The customer's first inputs have expired, so the replay started later.
+    pub(crate) is_truncated: bool,
 }
 
-/// Everything that is kept of what happened to a customer.
-pub(crate) async fn recorded(customers: &LocalCustomers, customer: &CustomerId) -> Result<RecordedHistory, QueryError> {
+/// Loads all retained inputs of a customer.
+pub(crate) async fn load_history(
+    customers: &LocalCustomers,
+    customer: &CustomerId,
+) -> Result<RecordedHistory, QueryError> {
     let id = customer.clone();
     let read = customers.read(customer, move |records| {
         if has_customer(records, &id)? { inputs(records, &id, u64::MAX, usize::MAX) } else { Ok(Vec::new()) }
@@ -34,32 +37,32 @@ pub(crate) async fn recorded(customers: &LocalCustomers, customer: &CustomerId) 
     Ok(RecordedHistory { customer: customer.clone(), inputs: rows })
 }
 
-pub(crate) async fn replayed(
+pub(crate) async fn replay_history(
     customers: &LocalCustomers,
     recorded: RecordedHistory,
     documents: ReplayDocuments,
     until: Timestamp,
-) -> Result<Replayed, QueryError> {
+) -> Result<ReplayedDecisions, QueryError> {
     let begins_late = recorded.inputs.first().is_some_and(|first| first.number > InputNumber(1));
-    let settings = without_holds(customers.settings());
+    let settings = without_pauses(customers.settings());
     let cluster = customers.cluster;
     let records = blocking(move || replay(recorded, documents, cluster, &settings, until)).await?;
     let records = records.map_err(|error| QueryError::Invalid { field: "until", message: error.to_string() })?;
-    Ok(Replayed { records, begins_late })
+    Ok(ReplayedDecisions { records, is_truncated: begins_late })
 }
 
-/// What was decided about a customer until then, under the documents of then.
+/// Replays a customer's decisions up to `until`, with the documents that were in effect at the time.
 pub(crate) async fn decided_until(
     customers: &LocalCustomers,
     customer: &CustomerId,
     until: Timestamp,
-) -> Result<Replayed, QueryError> {
-    let recorded = recorded(customers, customer).await?;
-    replayed(customers, recorded, ReplayDocuments::Original(customers.definitions.newest()), until).await
+) -> Result<ReplayedDecisions, QueryError> {
+    let recorded = load_history(customers, customer).await?;
+    replay_history(customers, recorded, ReplayDocuments::Original(customers.definitions.newest()), until).await
 }
 
-/// What is held now says nothing of what was held then.
-pub(crate) fn without_holds(settings: DecisionSettings) -> DecisionSettings {
+/// Removes the current sending pauses from the settings, because they say nothing about the time that is replayed.
+pub(crate) fn without_pauses(settings: DecisionSettings) -> DecisionSettings {
     let none = DecisionSettings::default();
     DecisionSettings {
         cluster_pause: none.cluster_pause,

@@ -22,12 +22,12 @@ use baton_delivery::links::Links;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::archive::Archiver;
 use baton_jobs::conversations::ConversationHealth;
-use baton_jobs::embeddings::Embeddings;
-use baton_jobs::feed::{Feed, FeedProgress};
-use baton_jobs::models::Models;
+use baton_jobs::embeddings::EmbeddingsEndpoint;
+use baton_jobs::feed::{ChangeFeed, FeedLeaderState};
+use baton_jobs::models::ModelFitter;
 use baton_jobs::rebuilds::ErasureReplay;
 use baton_jobs::review::Reviewer;
-use baton_jobs::syncs::{SyncProgress, Syncs};
+use baton_jobs::syncs::{SyncProgress, SyncRunner};
 use baton_model::format::DataFormat;
 use baton_ports::clock::Clock;
 use baton_ports::routing::Routing;
@@ -40,10 +40,10 @@ use baton_rpc::server::routes::PortKind;
 use baton_telemetry::Metrics;
 use baton_worker::customers::LocalCustomers;
 use baton_worker::health::readiness::NodeReadiness;
-use baton_worker::health::vitals::Vitals;
+use baton_worker::health::vitals::NodeVitals;
 use baton_worker::job_runner::{Job, JobRunner};
 use baton_worker::scrub::Scrubber;
-use baton_worker::shards::Shards;
+use baton_worker::shards::LocalShards;
 use tokio::sync::Mutex;
 use tokio::sync::mpsc::Receiver;
 
@@ -62,12 +62,12 @@ use crate::events::warnings::EventWarnings;
 use crate::inboxes::InboxService;
 use crate::inboxes::keys::InboxKeys;
 use crate::insights::InsightService;
+use crate::internal_client::InternalClient;
+use crate::internal_client::batcher::LookupBatcher;
 use crate::journeys::JourneyService;
-use crate::list_leader::ListLeader;
+use crate::list_leader::ListLeaderForwarder;
 use crate::messages::MessageService;
 use crate::models::ModelService;
-use crate::own_calls::OwnCalls;
-use crate::own_calls::batcher::Batcher;
 use crate::peers::PeerService;
 use crate::proposals::ProposalService;
 use crate::sources::SourceService;
@@ -76,7 +76,7 @@ use crate::suppressions::SuppressionService;
 
 /// The parts of a node that services are built from. No service holds this.
 #[expect(missing_docs, reason = "each field is described by its type")]
-pub struct Api {
+pub struct NodeApi {
     pub config: Arc<Config>,
     pub configured: AdvertisedConfig,
     pub guard: Arc<NodeGatekeeper>,
@@ -87,9 +87,9 @@ pub struct Api {
     pub definitions: Arc<DefinitionStore>,
     pub clock: Arc<dyn Clock>,
     pub readiness: Arc<NodeReadiness>,
-    pub shards: Arc<Shards>,
+    pub shards: Arc<LocalShards>,
     pub customers: Arc<LocalCustomers>,
-    pub vitals: Arc<Vitals>,
+    pub vitals: Arc<NodeVitals>,
     pub incarnations: Arc<IncarnationTracker>,
     pub waits: Arc<OperationWaits>,
     /// The plans that operators have seen.
@@ -101,9 +101,9 @@ pub struct Api {
     pub stepping: Arc<Mutex<()>>,
     pub reviewing: Arc<Mutex<()>>,
     pub sync_progress: Arc<SyncProgress>,
-    pub feed_progress: Arc<FeedProgress>,
+    pub feed_progress: Arc<FeedLeaderState>,
     pub conversations: Arc<ConversationHealth>,
-    pub embeddings: Arc<Embeddings>,
+    pub embeddings: Arc<EmbeddingsEndpoint>,
     pub list: Arc<SuppressionList>,
     pub courier: NodeCourier,
     pub providers: Arc<ProviderHealth>,
@@ -119,13 +119,13 @@ pub struct Api {
     pub metrics: Arc<Metrics>,
 }
 
-impl Api {
+impl NodeApi {
     /// The API for the node's own use.
-    pub fn own_calls(&self) -> OwnCalls {
+    pub fn internal_client(&self) -> InternalClient {
         let port = PortKind::Public;
-        OwnCalls {
-            addresses: Batcher::default(),
-            provider_ids: Batcher::default(),
+        InternalClient {
+            addresses: LookupBatcher::default(),
+            provider_ids: LookupBatcher::default(),
             customers: self.customers(port),
             messages: self.messages(port),
             inboxes: self.inboxes(port),
@@ -150,7 +150,7 @@ impl Api {
                 merger.run(&mut *work.lock().await).await;
             }),
             Job::continuous("event-names", &counting, |(names, customers)| names.store_regularly(customers)),
-            Job::continuous("key-usage", &self.keys(), KeyStore::note_uses).on_controller(&self.system),
+            Job::continuous("key-usage", &self.keys(), KeyStore::record_uses).on_controller(&self.system),
             Arc::new(self.cluster(port)).check_job(),
             Arc::new(self.customers(port)).retention_job(),
             Arc::new(self.customers(port)).merge_repair_job(),
@@ -158,7 +158,7 @@ impl Api {
             self.reviewer().job(Box::new(self.proposals(port))),
             self.syncs().job(runner),
             Arc::clone(&self.conversations).job(Arc::clone(&self.customers)),
-            Job::continuous("embeddings", &self.embeddings, Embeddings::keep_checking),
+            Job::continuous("embeddings", &self.embeddings, EmbeddingsEndpoint::keep_checking),
         ];
         jobs.extend(self.models(port).models.jobs());
         jobs.extend(self.feed().jobs(runner));
@@ -336,8 +336,8 @@ impl Api {
     }
 
     fn models(&self, port: PortKind) -> ModelService {
-        // A fit asks all nodes, also for a call that was forwarded to this one.
-        let models = Models {
+        // A fit queries all nodes, even for a call that was forwarded to this one.
+        let models = ModelFitter {
             customers: Arc::clone(&self.customers),
             forwarder: self.forwarder(PortKind::Public),
             backend: Box::new(self.definitions(PortKind::Public)),
@@ -385,12 +385,12 @@ impl Api {
         }
     }
 
-    fn list_leader(&self, port: PortKind) -> ListLeader {
-        ListLeader { list: Arc::clone(&self.list), forwarder: self.forwarder(port) }
+    fn list_leader(&self, port: PortKind) -> ListLeaderForwarder {
+        ListLeaderForwarder { list: Arc::clone(&self.list), forwarder: self.forwarder(port) }
     }
 
-    fn feed(&self) -> Feed {
-        Feed {
+    fn feed(&self) -> ChangeFeed {
+        ChangeFeed {
             customers: Arc::clone(&self.customers),
             list: Arc::clone(&self.list),
             providers: Arc::clone(&self.providers),
@@ -401,8 +401,8 @@ impl Api {
         }
     }
 
-    fn syncs(&self) -> Syncs {
-        Syncs {
+    fn syncs(&self) -> SyncRunner {
+        SyncRunner {
             customers: Arc::clone(&self.customers),
             system: Arc::clone(&self.system),
             definitions: Arc::clone(&self.definitions),
@@ -416,7 +416,7 @@ impl Api {
         }
     }
 
-    fn peer_service(&self, ending: tokio::sync::watch::Receiver<bool>) -> PeerService {
+    fn peer_service(&self, shutdown: tokio::sync::watch::Receiver<bool>) -> PeerService {
         PeerService {
             providers: Arc::clone(&self.providers),
             inbox: Arc::clone(&self.inbox),
@@ -435,7 +435,7 @@ impl Api {
             format: DataFormat(self.config.cluster.format_max),
             configured: self.configured.clone(),
             forwarder: self.forwarder(PortKind::Peer),
-            ending,
+            shutdown,
         }
     }
 }

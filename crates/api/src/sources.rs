@@ -1,9 +1,9 @@
-//! `baton.v1.SourceService`: how sources do, put together from all nodes, and what they would make of a payload, asked here.
+//! `baton.v1.SourceService`: the status of event sources, merged from all nodes, and local dry runs of a payload.
 
 pub mod activity;
 pub mod batch;
+mod dry_run;
 mod status;
-mod trial;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use baton_control::definitions::DefinitionStore;
 use baton_control::source_credentials::SourceCredentials;
 use baton_control::system::SystemGroup;
-use baton_jobs::unknown;
+use baton_jobs::unknown_id_error;
 use baton_journey::definitions::Definitions;
 use baton_model::text_id::SourceId;
 use baton_ports::clock::Clock;
@@ -30,8 +30,8 @@ use tonic::{Request, Response, Status};
 use self::activity::SourceActivity;
 use crate::customers::CustomerService;
 
-/// How long another node may take to say how its sources do.
-const ANSWER_MAX: Duration = Duration::from_secs(2);
+/// How long another node may take to report the status of its sources.
+const PEER_CALL_MAX: Duration = Duration::from_secs(2);
 
 pub(crate) struct SourceService {
     pub(crate) customers: Arc<LocalCustomers>,
@@ -61,7 +61,7 @@ impl pb::source_service_server::SourceService for SourceService {
             }
             let there = method!(SourceServiceClient::list);
             status::merge(
-                self.forwarder.query_all_nodes(deadline.at_most(ANSWER_MAX), request.get_ref(), here, there).await,
+                self.forwarder.query_all_nodes(deadline.at_most(PEER_CALL_MAX), request.get_ref(), here, there).await,
             )
         })
         .await
@@ -76,9 +76,9 @@ impl pb::source_service_server::SourceService for SourceService {
     }
 }
 
-fn named<'a>(definitions: &'a Definitions, id: &SourceId) -> Result<&'a Arc<Source>, QueryError> {
+fn find_source<'a>(definitions: &'a Definitions, id: &SourceId) -> Result<&'a Arc<Source>, QueryError> {
     definitions.event_sources.get(id).ok_or_else(|| {
         let known: Vec<&str> = definitions.event_sources.keys().map(SourceId::as_str).collect();
-        unknown("source", id.as_str(), &known)
+        unknown_id_error("source", id.as_str(), &known)
     })
 }

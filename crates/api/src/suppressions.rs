@@ -1,5 +1,5 @@
-//! `baton.v1.SuppressionService`, answered by the leader of the system group. A request is recorded in the audit log before it is carried
-//! out.
+//! `baton.v1.SuppressionService`, answered by the leader of the system group. A request is recorded in the audit log
+//! before it is carried out.
 
 mod changes;
 pub(crate) mod import;
@@ -139,7 +139,7 @@ impl SuppressionService {
         self.system.check_format(DataFormat::SUPPRESSION_LIST).map_err(ClusterError::refused)
     }
 
-    fn destinations(&self, WrittenAddress { text, kind }: &WrittenAddress) -> Vec<DestinationAddress> {
+    fn destinations(&self, RawAddress { text, kind }: &RawAddress) -> Vec<DestinationAddress> {
         let kinds = match kind {
             Some(kind) => vec![*kind],
             None if text.contains('@') => vec![ChannelKind::Email],
@@ -164,10 +164,9 @@ pub(crate) fn statement_id(id: String) -> Result<Option<String>, RequestError> {
 
 /// An address as a person wrote it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct WrittenAddress {
-    /// The address.
+struct RawAddress {
     text: String,
-    /// Its type of channel; `None` if the address is to tell.
+    /// The type of channel. `None` if it is to be inferred from the address.
     kind: Option<ChannelKind>,
 }
 
@@ -176,7 +175,7 @@ fn parse(suppression: pb::Suppression) -> Result<NewSuppression, RequestError> {
     let cause = parse_cause(&cause)?.unwrap_or(SuppressionCause::Manual);
 
     Ok(NewSuppression {
-        address: written(address, &channel_type)?,
+        address: parse_address(address, &channel_type)?,
         cause,
         scope: parse_scope(&scope)?.unwrap_or(cause.default_scope()),
         at: parse_optional_timestamp("time", time)?,
@@ -190,7 +189,7 @@ fn parse_lift(request: pb::LiftSuppressionRequest, by: &AuditActor) -> Result<Li
         request;
     check_workspace(workspace)?;
     Ok(LiftRequest {
-        address: written(address, &channel_type)?,
+        address: parse_address(address, &channel_type)?,
         cause: parse_cause(&cause)?,
         scope: parse_scope(&scope)?,
         customer: parse_optional_id("customer_id", &customer_id, CustomerId::new)?,
@@ -200,14 +199,14 @@ fn parse_lift(request: pb::LiftSuppressionRequest, by: &AuditActor) -> Result<Li
     })
 }
 
-fn written(text: String, channel_type: &str) -> Result<WrittenAddress, RequestError> {
+fn parse_address(text: String, channel_type: &str) -> Result<RawAddress, RequestError> {
     if text.trim().is_empty() || text.len() > TEXT_BYTES_MAX || text.trim().contains(char::is_control) {
         return Err(invalid_field(
             "address",
             format!("must be one line of 1 to {TEXT_BYTES_MAX} bytes, such as `ada@example.org`"),
         ));
     }
-    Ok(WrittenAddress { text, kind: parse_kind(channel_type)? })
+    Ok(RawAddress { text, kind: parse_kind(channel_type)? })
 }
 
 fn parse_kind(name: &str) -> Result<Option<ChannelKind>, RequestError> {

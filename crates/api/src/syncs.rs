@@ -1,6 +1,6 @@
 //! `baton.v1.SyncService`. The leader of the suppression list runs the syncs, and answers all calls.
 
-use baton_jobs::syncs::{Control, Syncs};
+use baton_jobs::syncs::{SyncCommand, SyncRunner};
 use baton_model::format::DataFormat;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::method;
@@ -10,11 +10,11 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::sync_service_client::SyncServiceClient;
 use tonic::{Request, Response, Status};
 
-use crate::list_leader::ListLeader;
+use crate::list_leader::ListLeaderForwarder;
 
 pub(crate) struct SyncService {
-    pub(crate) syncs: Syncs,
-    pub(crate) leader: ListLeader,
+    pub(crate) syncs: SyncRunner,
+    pub(crate) leader: ListLeaderForwarder,
 }
 
 #[baton_macros::grpc_service]
@@ -25,7 +25,7 @@ impl pb::sync_service_server::SyncService for SyncService {
             return Ok(Response::new(pb::ListSyncsResponse::default()));
         }
         let here = |_| async { Ok(pb::ListSyncsResponse { syncs: self.syncs.statuses().await? }) };
-        self.leader.ask(request, here, method!(SyncServiceClient::list)).await
+        self.leader.call(request, here, method!(SyncServiceClient::list)).await
     }
 
     async fn preview(
@@ -34,7 +34,7 @@ impl pb::sync_service_server::SyncService for SyncService {
     ) -> Result<Response<pb::PreviewSyncResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::PreviewSyncRequest| async move { self.syncs.preview(&request.sync).await };
-        self.leader.ask(request, here, method!(SyncServiceClient::preview)).await
+        self.leader.call(request, here, method!(SyncServiceClient::preview)).await
     }
 
     async fn list_refused(
@@ -43,7 +43,7 @@ impl pb::sync_service_server::SyncService for SyncService {
     ) -> Result<Response<pb::ListRefusedResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::ListRefusedRequest| async move { self.syncs.refused(request).await };
-        self.leader.ask(request, here, method!(SyncServiceClient::list_refused)).await
+        self.leader.call(request, here, method!(SyncServiceClient::list_refused)).await
     }
 
     async fn pause(
@@ -53,8 +53,8 @@ impl pb::sync_service_server::SyncService for SyncService {
     ) -> Result<Response<pb::ControlSyncResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here =
-            |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Pause, request, by).await };
-        self.leader.ask(request, here, method!(SyncServiceClient::pause)).await
+            |request: pb::ControlSyncRequest| async move { self.syncs.control(SyncCommand::Pause, request, by).await };
+        self.leader.call(request, here, method!(SyncServiceClient::pause)).await
     }
 
     async fn resume(
@@ -64,8 +64,8 @@ impl pb::sync_service_server::SyncService for SyncService {
     ) -> Result<Response<pb::ControlSyncResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here =
-            |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Resume, request, by).await };
-        self.leader.ask(request, here, method!(SyncServiceClient::resume)).await
+            |request: pb::ControlSyncRequest| async move { self.syncs.control(SyncCommand::Resume, request, by).await };
+        self.leader.call(request, here, method!(SyncServiceClient::resume)).await
     }
 
     async fn resync(
@@ -75,8 +75,8 @@ impl pb::sync_service_server::SyncService for SyncService {
     ) -> Result<Response<pb::ControlSyncResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here =
-            |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Resync, request, by).await };
-        self.leader.ask(request, here, method!(SyncServiceClient::resync)).await
+            |request: pb::ControlSyncRequest| async move { self.syncs.control(SyncCommand::Resync, request, by).await };
+        self.leader.call(request, here, method!(SyncServiceClient::resync)).await
     }
 
     async fn confirm(
@@ -85,9 +85,10 @@ impl pb::sync_service_server::SyncService for SyncService {
         by: &AuditActor,
     ) -> Result<Response<pb::ControlSyncResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
-        let here =
-            |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Confirm, request, by).await };
-        self.leader.ask(request, here, method!(SyncServiceClient::confirm)).await
+        let here = |request: pb::ControlSyncRequest| async move {
+            self.syncs.control(SyncCommand::Confirm, request, by).await
+        };
+        self.leader.call(request, here, method!(SyncServiceClient::confirm)).await
     }
 
     async fn abandon(
@@ -97,6 +98,6 @@ impl pb::sync_service_server::SyncService for SyncService {
     ) -> Result<Response<pb::AbandonListsResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::AbandonListsRequest| async move { self.syncs.abandon(&request.sync, by).await };
-        self.leader.ask(request, here, method!(SyncServiceClient::abandon)).await
+        self.leader.call(request, here, method!(SyncServiceClient::abandon)).await
     }
 }

@@ -12,7 +12,7 @@ pub(crate) mod serve;
 pub(crate) mod test;
 pub(crate) mod validate;
 
-use baton_config::address::Addresses;
+use baton_config::address::AdvertisedAddresses;
 use baton_config::{Config, TelemetryConfig};
 use baton_ctl::{Exit, Failure};
 use baton_telemetry::log::{self, LogConfig, LogFormat};
@@ -27,7 +27,8 @@ fn start_logs(telemetry: &TelemetryConfig) -> Result<(), Failure> {
 
 /// Starts exporting traces, if that is configured.
 fn start_traces(node: &Config) -> Result<Option<Exporter>, Failure> {
-    let start = |endpoint| Exporter::start(endpoint, node.telemetry.trace_ratio, Addresses::of(node).peer);
+    let start =
+        |endpoint| Exporter::start(endpoint, node.telemetry.trace_ratio, AdvertisedAddresses::from_config(node).peer);
     node.telemetry
         .otlp_endpoint
         .as_deref()

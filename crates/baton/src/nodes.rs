@@ -9,7 +9,7 @@ use baton_config::Config;
 use baton_control::access::SOCKET_FILE;
 use baton_ctl::Failure;
 use baton_local_cluster::{LocalCluster, NodeOptions};
-use baton_node::{Birth, Node};
+use baton_node::{BootstrapMode, RunningNode};
 use baton_wire::pb::admin::v1 as admin;
 use tokio::sync::Mutex;
 use toml::{Table, Value};
@@ -20,7 +20,7 @@ pub(crate) const NODES_MAX: usize = 9;
 /// A running cluster.
 pub(crate) enum Nodes {
     /// In this process.
-    Here(Box<Node>),
+    Here(Box<RunningNode>),
     /// Processes, which end with this one.
     Processes(Box<Mutex<LocalCluster>>),
 }
@@ -44,7 +44,7 @@ impl Nodes {
             return Self::spawn(&config, count, folder, secrets, false).await;
         }
         config.storage.dir = folder.join(Self::FOLDER_HERE);
-        let node = Node::start(config, Birth::Alone).await.context("cannot start the node")?;
+        let node = RunningNode::start(config, BootstrapMode::SingleNode).await.context("cannot start the node")?;
         node.ready().await;
         Ok(Self::Here(Box::new(node)))
     }

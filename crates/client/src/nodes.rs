@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use baton_net::{Dialer, TlsError, Trust};
+use baton_net::{Dialer, TlsError, TrustedCas};
 use tonic::transport::{self, Endpoint, Error};
 
 use crate::address::Address;
@@ -28,13 +28,13 @@ const SIGN_OF_LIFE_WAIT_MAX: Duration = Duration::from_secs(3);
 pub(crate) struct Nodes {
     open: Mutex<BTreeMap<Address, Node>>,
     /// The machine's authorities are read only when they are needed.
-    trust: OnceLock<Trust>,
+    trust: OnceLock<TrustedCas>,
     key: Option<Key>,
 }
 
 impl Nodes {
     pub(crate) fn new(config: &ClientConfig) -> Result<Self, TlsError> {
-        let trust = config.authority.as_deref().map(Trust::of_file).transpose()?;
+        let trust = config.authority.as_deref().map(TrustedCas::from_file).transpose()?;
         Ok(Self {
             open: Mutex::default(),
             trust: trust.map(OnceLock::from).unwrap_or_default(),
@@ -68,7 +68,7 @@ impl Nodes {
     fn dialer(&self, address: &Address) -> Dialer {
         match address.socket() {
             Some(path) => Dialer::Socket(path.to_owned()),
-            None if address.is_tls() => Dialer::Tls(self.trust.get_or_init(Trust::of_system).clone()),
+            None if address.is_tls() => Dialer::Tls(self.trust.get_or_init(TrustedCas::from_system).clone()),
             None => Dialer::Plain,
         }
     }

@@ -7,8 +7,8 @@ use baton_model::access::{ApiKey, KEY_PREFIX, Role};
 use baton_providers::Secret;
 use serde::{Deserialize, Serialize};
 
-use super::delivery::{masked, masked_if_there};
-use super::error::ConfigError;
+use super::delivery::{masked, masked_if_set};
+use super::error::NodeConfigError;
 
 /// Secrets are hashed without a salt, so one that an operator chooses must be too long to guess.
 pub(super) const SECRET_CHARS_MIN: usize = 32;
@@ -21,7 +21,7 @@ pub struct TlsConfig {
     pub certificate: Option<PathBuf>,
     /// Its private key.
     pub key: Option<PathBuf>,
-    /// The authorities that sign the certificates of nodes.
+    /// The certificate authorities (CAs) that sign the certificates of nodes.
     #[serde(rename(deserialize = "ca"))]
     pub authority: Option<PathBuf>,
 }
@@ -32,8 +32,8 @@ impl TlsConfig {
         self.certificate.is_some()
     }
 
-    /// A key that is left out beside others.
-    pub(super) fn missing(&self) -> Option<&'static str> {
+    /// Returns a missing key if only some of the three files are configured.
+    pub(super) fn missing_key(&self) -> Option<&'static str> {
         let keys = [("tls.certificate", &self.certificate), ("tls.key", &self.key), ("tls.ca", &self.authority)];
         let (missing, _) = keys.iter().find(|(_, file)| file.is_none())?;
         keys.iter().any(|(_, file)| file.is_some()).then_some(missing)
@@ -44,20 +44,20 @@ impl TlsConfig {
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct KeyConfig {
-    /// Without any, the key can only read metrics.
+    /// The key's roles. Without any, it can only read metrics.
     pub roles: Vec<String>,
-    /// What callers send.
+    /// The secret that callers send.
     #[serde(serialize_with = "masked")]
     pub secret: Secret,
     /// A second valid secret, during a rotation.
-    #[serde(default, serialize_with = "masked_if_there", deserialize_with = "super::unless_empty")]
+    #[serde(default, serialize_with = "masked_if_set", deserialize_with = "super::non_empty_secret")]
     pub previous: Option<Secret>,
 }
 
-pub(super) fn check_keys(keys: &BTreeMap<String, KeyConfig>) -> Result<(), ConfigError> {
+pub(super) fn check_keys(keys: &BTreeMap<String, KeyConfig>) -> Result<(), NodeConfigError> {
     let mut owners = BTreeMap::new();
     for (name, key) in keys {
-        let refuse = |field: &str, message: String| Err(ConfigError::new(format!("keys.{name}{field}"), message));
+        let refuse = |field: &str, message: String| Err(NodeConfigError::new(format!("keys.{name}{field}"), message));
         if ApiKey::configured_name(name).is_none() {
             return refuse("", "has an invalid name: expected up to 57 ASCII letters, digits, `-` or `_`".to_owned());
         }
@@ -84,11 +84,11 @@ pub(super) fn check_keys(keys: &BTreeMap<String, KeyConfig>) -> Result<(), Confi
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LimitsConfig {
-    /// Connections at `node.grpc`.
+    /// The most connections to `node.grpc`.
     pub connections_max: usize,
-    /// Streams that are open there.
+    /// The most open streams on `node.grpc`.
     pub streams_max: usize,
-    /// How long a handshake may take, and the request of a unary call to arrive. Seconds.
+    /// How long a handshake may take, and how long the request of a unary call may take to arrive.
     pub request_seconds: u64,
 }
 

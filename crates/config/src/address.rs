@@ -1,4 +1,4 @@
-//! Addresses as people write them: host and port, the host by its name or its number.
+//! Parses `host:port` addresses, where the host is a name or an IP address.
 
 use std::net::ToSocketAddrs;
 use std::net::{Ipv6Addr, SocketAddr};
@@ -8,8 +8,8 @@ use serde::de::Deserializer;
 use super::parse_with::ParseWith;
 use crate::Config;
 
-/// The address to listen on that a text means, such as `127.0.0.1:7400`, `localhost:7400` or `[::1]:7400`. The name of another host than
-/// this one is looked up. An error says what is expected, and follows the name of the key.
+/// Parses a listen address such as `127.0.0.1:7400`, `localhost:7400` or `[::1]:7400`. Other host names are resolved.
+/// The error says what was expected, and is worded to follow the name of the key.
 pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
     let text = text.trim();
     if let Ok(address) = text.parse() {
@@ -23,7 +23,7 @@ pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
     }
     let (host, port) = host_and_port(text)?;
     if host.eq_ignore_ascii_case("localhost") {
-        // Clients that are told nothing call this one, whatever else the name means on a machine.
+        // Clients connect to this address by default, whatever else `localhost` resolves to.
         return Ok(([127, 0, 0, 1], port).into());
     }
     let found = (host, port)
@@ -37,7 +37,7 @@ pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
         .ok_or_else(|| format!("must have a host name that resolves (found `{text}`): use an address of this machine"))
 }
 
-/// The two parts of `host:port`. An error is as that of [`listen_address`].
+/// Splits `host:port`. Errors are worded like those of [`listen_address`].
 pub fn host_and_port(text: &str) -> Result<(&str, u16), String> {
     let advise = |advice: &str| Err(format!("{advice} (found `{text}`)"));
     if let Some((_, address)) = text.split_once("://") {
@@ -63,18 +63,18 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     deserializer.deserialize_str(ParseWith(listen_address))
 }
 
-/// Where others reach a node.
+/// The addresses at which a node is reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Addresses {
+pub struct AdvertisedAddresses {
     /// The address for other nodes.
     pub peer: String,
     /// The address for clients.
     pub grpc: String,
 }
 
-impl Addresses {
-    /// As they are configured, or else those that are bound.
-    pub fn of(config: &Config) -> Self {
+impl AdvertisedAddresses {
+    /// Returns the configured advertised addresses, or else the listen addresses.
+    pub fn from_config(config: &Config) -> Self {
         let told = |advertised: &str, bound: SocketAddr| match advertised {
             "" => bound.to_string(),
             address => address.to_owned(),

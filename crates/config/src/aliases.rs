@@ -3,8 +3,8 @@
 //! Each layer is converted to the standard names before the layers are merged, so a later layer overrides an earlier
 //! one whichever name it uses. Serialisation keeps the old names, because programs read `baton config dump`.
 
-use super::error::ConfigError;
-use super::written::Written;
+use super::error::NodeConfigError;
+use super::raw_value::RawValue;
 
 /// The table (`*` matches any name), the old name of a key in it, and its standard name.
 const ALIASES: [(&str, &str, &str); 3] = [
@@ -14,14 +14,14 @@ const ALIASES: [(&str, &str, &str); 3] = [
 ];
 
 /// Replaces the old names in one layer with the standard ones. A layer may not use both names of a key.
-pub(super) fn resolve(mut layer: Written) -> Result<Written, ConfigError> {
+pub(super) fn resolve(mut layer: RawValue) -> Result<RawValue, NodeConfigError> {
     for (table, old, standard) in ALIASES {
         layer.visit("", &format!("{table}.{old}"), &|fields, prefix, _| {
             let Some(value) = fields.remove(old) else { return Ok(()) };
-            let place = value.place.clone();
+            let place = value.origin.clone();
             let Some(other) = fields.insert(standard.to_owned(), value) else { return Ok(()) };
-            let message = format!("is an alias of `{standard}`, which is also set ({}): remove one", other.place);
-            Err(ConfigError::new(format!("{prefix}{old}"), message).placed(place))
+            let message = format!("is an alias of `{standard}`, which is also set ({}): remove one", other.origin);
+            Err(NodeConfigError::new(format!("{prefix}{old}"), message).with_origin(place))
         })?;
     }
     Ok(layer)

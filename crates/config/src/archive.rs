@@ -15,9 +15,9 @@ pub struct ArchiveConfig {
     pub s3_endpoint: Option<String>,
     /// The age public keys to encrypt to.
     pub recipients: Vec<String>,
-    /// The time from one round to the next.
+    /// The time between two rounds of archiving new log entries.
     pub interval_seconds: u32,
-    /// The time from one base to the next.
+    /// The time between two bases (full snapshots).
     pub base_hours: u32,
     /// How long a base and its log are kept after the next base is complete.
     pub keep_days: u32,

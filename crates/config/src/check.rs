@@ -1,5 +1,5 @@
-//! What the types of the configuration alone do not say: which values are in range. What is refused here would stop the node
-//! later, or have it do nothing as fast as it can.
+//! Checks the ranges of configuration values. A value that is rejected here would otherwise stop the node later, or
+//! make it spin without doing any work.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -13,7 +13,7 @@ use baton_model::ids::ClusterId;
 use baton_placement::layout::CAPACITY_MAX;
 
 use super::access::{self, SECRET_CHARS_MIN};
-use super::error::ConfigError;
+use super::error::NodeConfigError;
 use super::{ActorsSection, ClusterConfig, Config, DeliveryConfig, ProviderKind, RaftConfig, StorageConfig};
 
 /// Ten years in days: more than any retention needs, less than what calendars overflow at.
@@ -22,8 +22,8 @@ pub const DAYS_MAX: u32 = 3_660;
 /// A day in milliseconds: a longer wait between two attempts is a mistake in the unit.
 const RETRY_WAIT_MAX_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// Refuses what is out of range.
-pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
+/// Rejects values that are out of range.
+pub(super) fn check(config: &Config) -> Result<(), NodeConfigError> {
     cluster(&config.cluster)?;
     raft(&config.raft)?;
     storage(&config.storage)?;
@@ -32,11 +32,11 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
     config.sources.check()?;
     access::check_keys(&config.keys)?;
     config.oidc.check()?;
-    within("embeddings.timeout_ms", config.embeddings.timeout_ms, 10..=2_000)?;
+    check_range("embeddings.timeout_ms", config.embeddings.timeout_ms, 10..=2_000)?;
     // An opt-out is archived within ten seconds.
-    within("archive.interval_seconds", config.archive.interval_seconds, 1..=8)?;
-    within("archive.base_hours", config.archive.base_hours, 1..=168)?;
-    within("archive.keep_days", config.archive.keep_days, 0..=365)?;
+    check_range("archive.interval_seconds", config.archive.interval_seconds, 1..=8)?;
+    check_range("archive.base_hours", config.archive.base_hours, 1..=168)?;
+    check_range("archive.keep_days", config.archive.keep_days, 0..=365)?;
     // Commands that show the configuration would print a secret key.
     if config.archive.recipients.iter().any(|key| !key.starts_with("age1")) {
         return refuse(
@@ -45,7 +45,7 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
             "expected public keys that begin with `age1`, as `age-keygen -y FILE` prints them",
         );
     }
-    within("telemetry.trace_ratio", config.telemetry.trace_ratio, 0.0..=1.0)?;
+    check_range("telemetry.trace_ratio", config.telemetry.trace_ratio, 0.0..=1.0)?;
     let token = config.cluster.join_token.as_ref();
     if config.cluster.bootstrap && token.is_none_or(|token| token.expose().len() < SECRET_CHARS_MIN) {
         let advice = format!("cluster.bootstrap requires at least {SECRET_CHARS_MIN} random characters");
@@ -56,8 +56,8 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
         let advice = "cluster.bootstrap requires all nodes, and at least three; for one node, use `baton serve --init`";
         return refuse("cluster.seeds", "too short", advice);
     }
-    within("node.capacity", config.node.capacity, 1..=CAPACITY_MAX)?;
-    within("clock.time_scale", config.clock.time_scale, 1..=1_000_000)?;
+    check_range("node.capacity", config.node.capacity, 1..=CAPACITY_MAX)?;
+    check_range("clock.time_scale", config.clock.time_scale, 1..=1_000_000)?;
     if config.clock.time_scale != 1 && config.clock.test_start.is_some() {
         let advice = "clock.test_start freezes customer time, so set only one of the two";
         return refuse("clock.time_scale", config.clock.time_scale, advice);
@@ -67,13 +67,13 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
             "clock.test_start freezes customer time regardless of the system clock, so set only one of the two";
         return refuse("clock.test_offset_file", file.display(), advice);
     }
-    within("limits.connections_max", config.limits.connections_max, 1..=1_000_000)?;
-    within("limits.streams_max", config.limits.streams_max, 1..=1_000_000)?;
-    within("limits.request_seconds", config.limits.request_seconds, 1..=3_600)?;
-    if let Some(key) = config.tls.missing() {
+    check_range("limits.connections_max", config.limits.connections_max, 1..=1_000_000)?;
+    check_range("limits.streams_max", config.limits.streams_max, 1..=1_000_000)?;
+    check_range("limits.request_seconds", config.limits.request_seconds, 1..=3_600)?;
+    if let Some(key) = config.tls.missing_key() {
         return refuse(key, "missing", "TLS requires `certificate`, `key` and `ca`; create them with `baton cert`");
     }
-    if let Some((key, address)) = config.node.exposed().filter(|_| !config.tls.is_on()) {
+    if let Some((key, address)) = config.node.exposed_plaintext_listener().filter(|_| !config.tls.is_on()) {
         let advice = "other machines could connect to this address without encryption; add a `tls` section, listen on \
             127.0.0.1, or set node.insecure_plaintext";
         return refuse(key, address, advice);
@@ -81,9 +81,9 @@ pub(super) fn check(config: &Config) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// The same for what is equal on every node, also when it is changed later.
-pub fn cluster(cluster: &ClusterConfig) -> Result<(), ConfigError> {
-    within("cluster.shard_count", cluster.shard_count, 1..=4_096)?;
+/// Checks the settings that are equal on every node. Also used when they are changed later.
+pub fn cluster(cluster: &ClusterConfig) -> Result<(), NodeConfigError> {
+    check_range("cluster.shard_count", cluster.shard_count, 1..=4_096)?;
     if baton_model::time::zone(&cluster.fallback_zone).is_none() {
         return refuse(
             "cluster.fallback_time_zone",
@@ -98,10 +98,10 @@ pub fn cluster(cluster: &ClusterConfig) -> Result<(), ConfigError> {
             "expected 32 hexadecimal digits; leave it empty to generate an id when the cluster is initialised",
         );
     }
-    within("cluster.trigger_max_age_hours", cluster.trigger_max_age_hours, 1..=24 * DAYS_MAX)?;
-    within("cluster.history_days", cluster.history_days, 1..=DAYS_MAX)?;
-    within("cluster.records_days", cluster.records_days, 1..=DAYS_MAX)?;
-    within("cluster.format_max", cluster.format_max, DataFormat::OLDEST.0..=DataFormat::NEWEST.0)?;
+    check_range("cluster.trigger_max_age_hours", cluster.trigger_max_age_hours, 1..=24 * DAYS_MAX)?;
+    check_range("cluster.history_days", cluster.history_days, 1..=DAYS_MAX)?;
+    check_range("cluster.records_days", cluster.records_days, 1..=DAYS_MAX)?;
+    check_range("cluster.format_max", cluster.format_max, DataFormat::OLDEST.0..=DataFormat::NEWEST.0)?;
     if cluster.merge != MergeMode::Off && cluster.format_max < DataFormat::MERGES.0 {
         return refuse(
             "cluster.merge",
@@ -109,15 +109,15 @@ pub fn cluster(cluster: &ClusterConfig) -> Result<(), ConfigError> {
             format!("expected `off`, or cluster.format_max of at least {}", DataFormat::MERGES),
         );
     }
-    // What makes an event a repeat stands on its history row.
-    within("cluster.dedup_days", cluster.dedup_days, 1..=cluster.history_days)
+    // Duplicates are recognised by the event's history row, so the window cannot exceed the history.
+    check_range("cluster.dedup_days", cluster.dedup_days, 1..=cluster.history_days)
 }
 
-fn raft(raft: &RaftConfig) -> Result<(), ConfigError> {
-    within("raft.heartbeat_ms", raft.heartbeat_ms, HEARTBEAT_MS)?;
-    within("raft.snapshot_mib_per_second", raft.snapshot_mib_per_second, 1..=100_000)?;
-    within("raft.election_min_ms", raft.election_min_ms, ELECTION_TIMEOUT_MIN_MS)?;
-    within("raft.election_max_ms", raft.election_max_ms, ELECTION_TIMEOUT_MAX_MS)?;
+fn raft(raft: &RaftConfig) -> Result<(), NodeConfigError> {
+    check_range("raft.heartbeat_ms", raft.heartbeat_ms, HEARTBEAT_MS)?;
+    check_range("raft.snapshot_mib_per_second", raft.snapshot_mib_per_second, 1..=100_000)?;
+    check_range("raft.election_min_ms", raft.election_min_ms, ELECTION_TIMEOUT_MIN_MS)?;
+    check_range("raft.election_max_ms", raft.election_max_ms, ELECTION_TIMEOUT_MAX_MS)?;
     if raft.election_min_ms < 3 * raft.heartbeat_ms || raft.election_max_ms <= raft.election_min_ms {
         let value = format!("{} / {} / {} ms", raft.heartbeat_ms, raft.election_min_ms, raft.election_max_ms);
         let advice = "election_min_ms must be at least three times heartbeat_ms, and election_max_ms must be greater \
@@ -127,29 +127,29 @@ fn raft(raft: &RaftConfig) -> Result<(), ConfigError> {
     Ok(())
 }
 
-fn storage(storage: &StorageConfig) -> Result<(), ConfigError> {
+fn storage(storage: &StorageConfig) -> Result<(), NodeConfigError> {
     if storage.dir.as_os_str().is_empty() {
         return refuse("storage.dir", "empty", "expected the path of the node's data directory");
     }
-    // At least what a log segment takes; at most a petabyte, so that bytes can be counted.
-    within("storage.free_min_mib", storage.free_min_mib, 64..=1 << 30)?;
-    within("storage.checkpoint_seconds", storage.checkpoint_seconds, 1..=3_600)?;
-    within("storage.cache_mib", storage.cache_mib, 0..=1_048_576)?;
-    within("storage.log_for_absent_mib", storage.log_for_absent_mib, 0..=1_048_576)
+    // At least one log segment, and at most a petabyte so that the size in bytes cannot overflow.
+    check_range("storage.free_min_mib", storage.free_min_mib, 64..=1 << 30)?;
+    check_range("storage.checkpoint_seconds", storage.checkpoint_seconds, 1..=3_600)?;
+    check_range("storage.cache_mib", storage.cache_mib, 0..=1_048_576)?;
+    check_range("storage.log_for_absent_mib", storage.log_for_absent_mib, 0..=1_048_576)
 }
 
-fn actors(actors: &ActorsSection) -> Result<(), ConfigError> {
-    within("actors.threads", actors.threads, 0..=1_024)?;
-    within("actors.customer_queue_max", actors.customer_queue_max, 1..=65_536)?;
-    within("actors.shard_queue_max", actors.shard_queue_max, 1..=1 << 20)?;
-    within("actors.active_customers_max", actors.active_customers_max, 1..=10_000_000)?;
+fn actors(actors: &ActorsSection) -> Result<(), NodeConfigError> {
+    check_range("actors.threads", actors.threads, 0..=1_024)?;
+    check_range("actors.customer_queue_max", actors.customer_queue_max, 1..=65_536)?;
+    check_range("actors.shard_queue_max", actors.shard_queue_max, 1..=1 << 20)?;
+    check_range("actors.active_customers_max", actors.active_customers_max, 1..=10_000_000)?;
     if actors.memory_mib != 0 {
-        within("actors.memory_mib", actors.memory_mib, 16..=1_048_576)?;
+        check_range("actors.memory_mib", actors.memory_mib, 16..=1_048_576)?;
     }
-    within("actors.idle_seconds", actors.idle_seconds, 1..=7 * 24 * 60 * 60)
+    check_range("actors.idle_seconds", actors.idle_seconds, 1..=7 * 24 * 60 * 60)
 }
 
-fn delivery(delivery: &DeliveryConfig) -> Result<(), ConfigError> {
+fn delivery(delivery: &DeliveryConfig) -> Result<(), NodeConfigError> {
     if let Some(country) = delivery.default_country.as_ref().filter(|country| !is_country(country)) {
         return refuse(
             "delivery.default_country",
@@ -157,18 +157,18 @@ fn delivery(delivery: &DeliveryConfig) -> Result<(), ConfigError> {
             "expected a two-letter ISO 3166-1 country code such as `DE`",
         );
     }
-    within("delivery.retry_wait_ms", delivery.retry_wait_ms, 1..=RETRY_WAIT_MAX_MS)?;
-    within("delivery.retry_wait_max_ms", delivery.retry_wait_max_ms, delivery.retry_wait_ms..=RETRY_WAIT_MAX_MS)?;
-    within("delivery.attempts_max", delivery.attempts_max, 1..=1_000)?;
-    within("delivery.bounces_percent_max", delivery.bounces_percent_max, 0.001..=100.0)?;
-    within("delivery.complaints_percent_max", delivery.complaints_percent_max, 0.001..=100.0)?;
+    check_range("delivery.retry_wait_ms", delivery.retry_wait_ms, 1..=RETRY_WAIT_MAX_MS)?;
+    check_range("delivery.retry_wait_max_ms", delivery.retry_wait_max_ms, delivery.retry_wait_ms..=RETRY_WAIT_MAX_MS)?;
+    check_range("delivery.attempts_max", delivery.attempts_max, 1..=1_000)?;
+    check_range("delivery.bounces_percent_max", delivery.bounces_percent_max, 0.001..=100.0)?;
+    check_range("delivery.complaints_percent_max", delivery.complaints_percent_max, 0.001..=100.0)?;
     for (name, provider) in &delivery.providers {
         let key = |field: &str| format!("delivery.providers.{name}.{field}");
-        within(key("in_flight_max"), provider.in_flight_max, 1..=10_000)?;
-        provider.per_second.map(|rate| within(key("per_second"), rate, 0.001..=1_000_000.0)).transpose()?;
-        within(key("timeout_seconds"), provider.timeout_seconds, 1..=600)?;
+        check_range(key("in_flight_max"), provider.in_flight_max, 1..=10_000)?;
+        provider.per_second.map(|rate| check_range(key("per_second"), rate, 0.001..=1_000_000.0)).transpose()?;
+        check_range(key("timeout_seconds"), provider.timeout_seconds, 1..=600)?;
         if let ProviderKind::Smtp { port, .. } = &provider.kind {
-            within(key("port"), *port, 1..=u16::MAX)?;
+            check_range(key("port"), *port, 1..=u16::MAX)?;
         }
     }
     for (name, channel) in &delivery.channels {
@@ -183,19 +183,19 @@ fn delivery(delivery: &DeliveryConfig) -> Result<(), ConfigError> {
     Ok(())
 }
 
-fn within<T: PartialOrd + Display>(
+fn check_range<T: PartialOrd + Display>(
     key: impl Into<String>,
     value: T,
     range: RangeInclusive<T>,
-) -> Result<(), ConfigError> {
+) -> Result<(), NodeConfigError> {
     if range.contains(&value) {
         return Ok(());
     }
     refuse(key, value, format!("expected a value from {} to {}", range.start(), range.end()))
 }
 
-fn refuse(key: impl Into<String>, value: impl Display, advice: impl Into<String>) -> Result<(), ConfigError> {
-    Err(ConfigError::new(key, format!("is {value}: {}", advice.into())))
+fn refuse(key: impl Into<String>, value: impl Display, advice: impl Into<String>) -> Result<(), NodeConfigError> {
+    Err(NodeConfigError::new(key, format!("is {value}: {}", advice.into())))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Providers, and which of them carry which channel.
+//! The `delivery` section: providers, and which of them deliver each channel.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -10,20 +10,20 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DeliveryConfig {
-    /// The wait before the second attempt of a send; each further one doubles it. Milliseconds.
+    /// The wait before the second attempt of a send. It doubles with each further attempt.
     pub retry_wait_ms: u64,
-    /// The longest wait between two attempts. Milliseconds.
+    /// The longest wait between two attempts.
     pub retry_wait_max_ms: u64,
-    /// Attempts of a send, after which it is dead and waits for an operator.
+    /// The number of attempts after which a send becomes a dead letter and waits for an operator.
     pub attempts_max: u32,
-    /// Of the messages of a channel in a day, so many may bounce before it pauses. Percent.
+    /// The percentage of a channel's messages in a day that may bounce before the channel is paused.
     pub bounces_percent_max: f64,
-    /// The same of complaints.
+    /// The same limit for complaints.
     pub complaints_percent_max: f64,
     /// The country of national phone numbers whose customer has none, such as `DE`.
     pub default_country: Option<String>,
     /// The accounts at providers, by name.
-    pub providers: BTreeMap<String, ProviderConfig>,
+    pub providers: BTreeMap<String, ProviderSection>,
     /// For channels whose document names no providers: the providers to try, in order, by channel.
     pub channels: BTreeMap<String, ChannelConfig>,
 }
@@ -45,19 +45,19 @@ impl Default for DeliveryConfig {
 
 /// One account at a provider. `provider_keys.rs` reads it.
 #[derive(Debug, Clone, Serialize)]
-pub struct ProviderConfig {
+pub struct ProviderSection {
     /// Attempts in flight at once.
     pub in_flight_max: u32,
-    /// Attempts a second, of the whole cluster. Without it each node makes 1,000 at most.
+    /// Attempts per second across the cluster. Without it, each node makes at most 1,000.
     pub per_second: Option<f64>,
-    /// How long one attempt may take. Seconds.
+    /// How long one attempt may take.
     pub timeout_seconds: u64,
-    /// What it speaks.
+    /// The provider's type and its settings.
     #[serde(flatten)]
     pub kind: ProviderKind,
 }
 
-/// What a provider speaks.
+/// The type of a provider, with the settings of that type.
 #[derive(Debug, Clone, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum ProviderKind {
@@ -68,23 +68,24 @@ pub enum ProviderKind {
     },
     /// HTTP POST, signed per Standard Webhooks.
     Webhook {
-        /// Where to.
+        /// The URL to post to.
         url: String,
-        /// `whsec_…`.
+        /// The signing secret, `whsec_…`.
         #[serde(serialize_with = "masked")]
         secret: Secret,
     },
-    /// Services that journeys ask.
+    /// HTTP services that journeys call.
     Call {
-        /// The hosts that may be asked, such as `api.example.com`; those that are asked without TLS as `http://localhost:8080`.
+        /// The hosts that may be called, such as `api.example.com`. A host without TLS is written as
+        /// `http://localhost:8080`.
         hosts: Vec<String>,
-        /// What the header `authorization` says.
-        #[serde(serialize_with = "masked_if_there")]
+        /// The value of the `authorization` header.
+        #[serde(serialize_with = "masked_if_set")]
         authorization: Option<Secret>,
     },
-    /// An API, as a recipe says.
+    /// An HTTP API that a recipe describes.
     Http(RecipeConfig),
-    /// A mail relay.
+    /// An SMTP relay.
     Smtp {
         /// Its host name.
         host: String,
@@ -92,14 +93,14 @@ pub enum ProviderKind {
         port: u16,
         /// How the connection is protected.
         security: SmtpSecurity,
-        /// Who logs in, if the relay asks; with `password`.
+        /// The user name, if the relay requires a login.
         user: Option<String>,
-        /// And with what.
-        #[serde(serialize_with = "masked_if_there")]
+        /// The password of `user`.
+        #[serde(serialize_with = "masked_if_set")]
         password: Option<Secret>,
         /// The sender's mailbox.
         from: String,
-        /// Our name, which EHLO says; that of the machine if there is none.
+        /// The name to send in EHLO. Defaults to the machine's host name.
         hello_name: Option<String>,
     },
 }
@@ -107,21 +108,21 @@ pub enum ProviderKind {
 /// An account at a provider with a recipe.
 #[derive(Debug, Clone, Serialize)]
 pub struct RecipeConfig {
-    /// The name of one that the binary has, or the path of a file.
+    /// The name of a built-in recipe, or the path of a file.
     pub recipe: String,
-    /// A scheme and a host in place of the recipe's.
+    /// Overrides the recipe's scheme and host.
     pub endpoint: Option<String>,
-    /// In place of the recipe's.
+    /// Overrides the recipe's hosts.
     pub hosts: Option<Vec<String>>,
-    /// In place of the recipe's.
+    /// Overrides the recipe's platforms.
     pub platforms: Option<Vec<String>>,
-    /// What confirms a `STOP`.
+    /// The reply that confirms a `STOP`.
     pub stop_reply: Option<String>,
-    /// What confirms a `START`.
+    /// The reply that confirms a `START`.
     pub start_reply: Option<String>,
-    /// What answers `HELP`.
+    /// The reply to `HELP`.
     pub help_reply: Option<String>,
-    /// What the recipe asks for. Only it knows which of them are secret.
+    /// The settings that the recipe defines. All are masked, because only the recipe knows which are secret.
     #[serde(flatten, serialize_with = "all_masked")]
     pub keys: BTreeMap<String, Secret>,
 }
@@ -148,7 +149,7 @@ fn all_masked<S: serde::Serializer>(secrets: &BTreeMap<String, Secret>, serializ
 }
 
 #[expect(clippy::ref_option, reason = "serde passes the field by reference")]
-pub(super) fn masked_if_there<S: serde::Serializer>(secret: &Option<Secret>, serializer: S) -> Result<S::Ok, S::Error> {
+pub(super) fn masked_if_set<S: serde::Serializer>(secret: &Option<Secret>, serializer: S) -> Result<S::Ok, S::Error> {
     match secret {
         Some(secret) => masked(secret, serializer),
         None => serializer.serialize_none(),
@@ -159,6 +160,6 @@ pub(super) fn masked_if_there<S: serde::Serializer>(secret: &Option<Secret>, ser
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChannelConfig {
-    /// To try in this order.
+    /// The providers to try, in order.
     pub providers: Vec<String>,
 }

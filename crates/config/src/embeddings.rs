@@ -3,7 +3,7 @@
 use baton_providers::Secret;
 use serde::{Deserialize, Serialize};
 
-use super::delivery::masked_if_there;
+use super::delivery::masked_if_set;
 
 /// An OpenAI-compatible embeddings endpoint. It is off without a `url`.
 #[derive(Debug, Clone, Deserialize, Serialize)]
@@ -15,7 +15,7 @@ pub struct EmbeddingsConfig {
     /// The model to ask for.
     pub model: String,
     /// A bearer token.
-    #[serde(serialize_with = "masked_if_there", deserialize_with = "super::unless_empty")]
+    #[serde(serialize_with = "masked_if_set", deserialize_with = "super::non_empty_secret")]
     pub api_key: Option<Secret>,
     /// How long an event waits for it.
     pub timeout_ms: u32,

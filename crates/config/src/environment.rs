@@ -4,20 +4,23 @@ use std::ffi::OsString;
 use std::sync::Arc;
 
 use super::inline;
-use super::written::{Data, Place, Written};
+use super::raw_value::{RawData, RawValue, ValueOrigin};
 
-/// What the names of the variables begin with, in any letter case.
+/// The prefix of the variables' names, ignoring case.
 const PREFIX: &str = "BATON__";
 
-/// What variables say about the keys that are `heard`.
-pub(super) fn read(variables: impl IntoIterator<Item = (OsString, OsString)>, heard: impl Fn(&str) -> bool) -> Written {
-    let mut all = Written::nothing();
+/// Reads the variables whose keys the filter accepts.
+pub(super) fn read(
+    variables: impl IntoIterator<Item = (OsString, OsString)>,
+    accepts_key: impl Fn(&str) -> bool,
+) -> RawValue {
+    let mut all = RawValue::empty();
     for (variable, value) in variables {
         let variable = variable.to_string_lossy();
         let value = value.to_string_lossy();
-        if let Some(key) = key(&variable).filter(|key| heard(key)) {
-            let place = Place::Environment { variable: Arc::from(&*variable) };
-            all.lay_over(Written { place, data: Data::Text(inline::text(&value)) }.at(&key));
+        if let Some(key) = key(&variable).filter(|key| accepts_key(key)) {
+            let place = ValueOrigin::Environment { variable: Arc::from(&*variable) };
+            all.merge(RawValue { origin: place, data: RawData::Text(inline::unquote(&value)) }.nested_under(&key));
         }
     }
     all

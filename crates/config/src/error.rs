@@ -1,59 +1,60 @@
-//! Why a configuration cannot be used: the place, the key, what is wrong with it, and what to write.
+//! Configuration errors, which name the value's origin, its key, the problem and the expected value.
 
 use std::fmt::{self, Display};
 
 use baton_journey::suggestions::{closest_name, one_of};
 use serde::de::{self, Expected, Unexpected};
 
-use super::written::{Place, Written};
+use super::raw_value::{RawValue, ValueOrigin};
 
 /// Why a configuration cannot be used. It names keys and never shows a secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConfigError {
+pub struct NodeConfigError {
     /// Where the value was written, once that is known.
-    place: Option<Place>,
-    /// `section.key`; empty for the whole.
+    origin: Option<ValueOrigin>,
+    /// `section.key`, or empty if the error concerns the whole configuration.
     key: String,
-    /// What is wrong and what to write, as it follows the key.
+    /// The problem and the expected value, worded to follow the key.
     message: String,
 }
 
-impl ConfigError {
+impl NodeConfigError {
     pub(super) fn new(key: impl Into<String>, message: impl Into<String>) -> Self {
-        Self { place: None, key: key.into(), message: message.into() }
+        Self { origin: None, key: key.into(), message: message.into() }
     }
 
-    /// This error, of a value that was written there.
+    /// Sets the origin, unless the error already has one.
     #[must_use]
-    pub(super) fn placed(self, place: Place) -> Self {
-        Self { place: self.place.or(Some(place)), ..self }
+    pub(super) fn with_origin(self, origin: ValueOrigin) -> Self {
+        Self { origin: self.origin.or(Some(origin)), ..self }
     }
 
-    /// This error of a part of `table`, which is the value of `key`, unless it knows its place already.
+    /// Prefixes the error's key with `key`, whose value is `table`, and takes the origin from that table. Does nothing
+    /// if the error already has an origin.
     #[must_use]
-    pub(super) fn within(self, key: &str, table: &Written) -> Self {
-        if self.place.is_some() {
+    pub(super) fn nested_in(self, key: &str, table: &RawValue) -> Self {
+        if self.origin.is_some() {
             return self;
         }
-        let place = table.find(&self.key).unwrap_or(table).place.clone();
+        let origin = table.find(&self.key).unwrap_or(table).origin.clone();
         let key = [key, &self.key].into_iter().filter(|name| !name.is_empty()).collect::<Vec<_>>().join(".");
-        Self { key, ..self }.placed(place)
+        Self { key, ..self }.with_origin(origin)
     }
 
-    /// This error, with the place of its key in `all` that was written.
+    /// Looks up the origin of the error's key in the merged configuration `all`.
     #[must_use]
-    pub(super) fn located(self, all: &Written) -> Self {
+    pub(super) fn with_origin_from(self, all: &RawValue) -> Self {
         match all.find(&self.key) {
-            Some(written) => self.placed(written.place.clone()),
+            Some(written) => self.with_origin(written.origin.clone()),
             None => self,
         }
     }
 }
 
-impl Display for ConfigError {
+impl Display for NodeConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(place) = self.place.as_ref().filter(|place| **place != Place::Default) {
-            write!(f, "{place}: ")?;
+        if let Some(origin) = self.origin.as_ref().filter(|origin| **origin != ValueOrigin::Default) {
+            write!(f, "{origin}: ")?;
         }
         if !self.key.is_empty() {
             write!(f, "{} ", self.key)?;
@@ -62,15 +63,15 @@ impl Display for ConfigError {
     }
 }
 
-impl std::error::Error for ConfigError {}
+impl std::error::Error for NodeConfigError {}
 
-impl de::Error for ConfigError {
-    /// What types say that read a text themselves: as it follows the key.
+impl de::Error for NodeConfigError {
+    /// Used by types that parse a string themselves. Their message must be worded to follow the key.
     fn custom<T: Display>(message: T) -> Self {
         Self::new("", message.to_string())
     }
 
-    /// Without what was found: it may be a secret in the wrong place.
+    /// Omits the actual value, which may be a secret under the wrong key.
     fn invalid_type(_: Unexpected<'_>, expected: &dyn Expected) -> Self {
         Self::new("", format!("has an invalid value: expected {expected}"))
     }
@@ -80,7 +81,7 @@ impl de::Error for ConfigError {
     }
 
     fn unknown_field(field: &str, known: &'static [&'static str]) -> Self {
-        Self::new(field, format!("is not a known configuration key: expected {}", meant(field, known)))
+        Self::new(field, format!("is not a known configuration key: expected {}", suggest(field, known)))
     }
 
     fn missing_field(field: &'static str) -> Self {
@@ -88,7 +89,7 @@ impl de::Error for ConfigError {
     }
 }
 
-/// The key or word that was probably meant, or else all there are.
-pub(super) fn meant(name: &str, known: &[&str]) -> String {
+/// Returns the known name that was probably meant, or else a list of all of them.
+pub(super) fn suggest(name: &str, known: &[&str]) -> String {
     closest_name(name, known).map_or_else(|| one_of(known), |meant| format!("`{meant}`"))
 }

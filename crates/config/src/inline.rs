@@ -1,83 +1,83 @@
-//! Lists, tables and quoted texts in one line, as the environment has them: `[a:7401, b:7401]`, `{path=out.jsonl, type=file}`, `"12"`.
+//! Parses the one-line lists, tables and quoted strings of environment variables: `[a:7401, b:7401]`,
+//! `{path=out.jsonl, type=file}`, `"12"`.
 
 use std::str::FromStr;
 
-use super::written::{Data, Place, Written};
+use super::raw_value::{RawData, RawValue, ValueOrigin};
 
 /// The deepest nesting; the configuration itself has less.
 const DEPTH_MAX: usize = 8;
 
-/// The text that somebody means who writes `raw`: without the spaces and the double quotes around it. Single ones belong to it, unless
-/// they enclose one character alone.
-pub(super) fn text(raw: &str) -> String {
+/// Strips surrounding spaces and double quotes. Single quotes are kept, unless they enclose exactly one character.
+pub(super) fn unquote(raw: &str) -> String {
     let raw = raw.trim();
     if raw.starts_with('\'') && raw.chars().count() != 3 {
         return raw.to_owned();
     }
-    let mut line = Line { rest: raw, place: &Place::Default };
+    let mut line = InlineParser { rest: raw, origin: &ValueOrigin::Default };
     match line.quoted() {
         Some(text) if line.rest.is_empty() => text,
         _ => raw.to_owned(),
     }
 }
 
-/// The items of a list; a text without brackets is a list as well. `None` if a bracket or quote has no other one.
-pub(super) fn list(text: &str, place: &Place) -> Option<Vec<Written>> {
+/// Parses a list, whose brackets are optional. Returns `None` if a bracket or quote is unbalanced.
+pub(super) fn parse_list(text: &str, origin: &ValueOrigin) -> Option<Vec<RawValue>> {
     if text.starts_with('[') {
-        return match value(text, place)? {
-            Data::List(items) => Some(items),
-            Data::Text(_) | Data::Table(_) => None,
+        return match parse_value(text, origin)? {
+            RawData::List(items) => Some(items),
+            RawData::Text(_) | RawData::Table(_) => None,
         };
     }
     let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
-    Some(items.map(|item| Written { place: place.clone(), data: Data::Text(item.to_owned()) }).collect())
+    Some(items.map(|item| RawValue { origin: origin.clone(), data: RawData::Text(item.to_owned()) }).collect())
 }
 
-/// Makes a table of a text that is written as one.
-pub(super) fn open_table(written: &mut Written) {
-    if let Data::Text(text) = &written.data
+/// Replaces a string that has table syntax with the parsed table.
+pub(super) fn expand_table(written: &mut RawValue) {
+    if let RawData::Text(text) = &written.data
         && text.starts_with('{')
-        && let Some(table @ Data::Table(_)) = value(text, &written.place)
+        && let Some(table @ RawData::Table(_)) = parse_value(text, &written.origin)
     {
         written.data = table;
     }
 }
 
-fn value(text: &str, place: &Place) -> Option<Data> {
-    let mut line = Line { rest: text, place };
+fn parse_value(text: &str, origin: &ValueOrigin) -> Option<RawData> {
+    let mut line = InlineParser { rest: text, origin };
     let value = line.value(DEPTH_MAX)?;
     line.rest.is_empty().then_some(value.data)
 }
 
-/// What has not been read yet.
-struct Line<'t> {
+/// A parser over the unread rest of a line.
+struct InlineParser<'t> {
     rest: &'t str,
-    place: &'t Place,
+    origin: &'t ValueOrigin,
 }
 
-impl Line<'_> {
-    fn value(&mut self, depth: usize) -> Option<Written> {
+impl InlineParser<'_> {
+    fn value(&mut self, depth: usize) -> Option<RawValue> {
         let depth = depth.checked_sub(1)?;
         self.rest = self.rest.trim_start();
         let data = match self.rest.chars().next() {
-            Some('[') => Data::List(self.between(']', |line| line.value(depth))?),
-            Some('{') => Data::Table(self.between('}', |line| line.field(depth))?.into_iter().collect()),
-            Some('"' | '\'') => Data::Text(self.quoted()?),
-            _ => Data::Text(self.until([',', '[', ']', '{', '}'])?),
+            Some('[') => RawData::List(self.delimited(']', |line| line.value(depth))?),
+            Some('{') => RawData::Table(self.delimited('}', |line| line.field(depth))?.into_iter().collect()),
+            Some('"' | '\'') => RawData::Text(self.quoted()?),
+            _ => RawData::Text(self.until([',', '[', ']', '{', '}'])?),
         };
         self.rest = self.rest.trim_start();
-        Some(Written { place: self.place.clone(), data })
+        Some(RawValue { origin: self.origin.clone(), data })
     }
 
-    /// `name = value`
-    fn field(&mut self, depth: usize) -> Option<(String, Written)> {
+    /// Parses `name = value`.
+    fn field(&mut self, depth: usize) -> Option<(String, RawValue)> {
         let name = if self.rest.starts_with('"') { self.quoted()? } else { self.until(['=', ',', '}'])? };
         self.rest = self.rest.trim_start().strip_prefix('=')?;
         Some((name, self.value(depth)?))
     }
 
-    /// What stands between the bracket here and the one that closes it, with commas between.
-    fn between<T>(&mut self, close: char, item: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+    /// Parses comma-separated items from the current bracket up to `close`.
+    fn delimited<T>(&mut self, close: char, item: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
         self.rest = self.rest.get(1..)?.trim_start();
         let mut items = Vec::new();
         loop {
@@ -94,7 +94,7 @@ impl Line<'_> {
         }
     }
 
-    /// A text in double quotes, with the escapes of TOML, or in single ones, as it is.
+    /// Parses a string in double quotes with TOML escapes, or a literal string in single quotes.
     fn quoted(&mut self) -> Option<String> {
         if let Some(inner) = self.rest.strip_prefix('\'') {
             let (text, rest) = inner.split_once('\'')?;
@@ -113,9 +113,9 @@ impl Line<'_> {
         toml::Value::from_str(quoted).ok()?.as_str().map(str::to_owned)
     }
 
-    /// The words up to one of these signs; none if there are no words.
-    fn until<const SIGNS: usize>(&mut self, signs: [char; SIGNS]) -> Option<String> {
-        let end = self.rest.find(signs).unwrap_or(self.rest.len());
+    /// Consumes the text up to one of the delimiters. Returns `None` if that text is empty.
+    fn until<const SIGNS: usize>(&mut self, delimiters: [char; SIGNS]) -> Option<String> {
+        let end = self.rest.find(delimiters).unwrap_or(self.rest.len());
         let (words, rest) = self.rest.split_at(end);
         self.rest = rest;
         let words = words.trim();

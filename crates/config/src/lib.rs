@@ -2,7 +2,7 @@
 //!
 //! [`LoadedConfig`] merges four layers into a [`Config`]. Each overrides the previous one: defaults, the TOML file,
 //! `BATON__SECTION__KEY` environment variables, and command-line flags. It records the origin of every value, so a
-//! [`ConfigError`] can name the line or the variable to fix.
+//! [`NodeConfigError`] can name the line or the variable to fix.
 //!
 //! Settings that must be equal on every node are stored in the system group once the cluster is initialised, and are
 //! changed with `baton cluster settings`. This crate must not depend on the crates that run a node, such as
@@ -26,19 +26,19 @@ mod oidc;
 mod parse_with;
 mod provider_keys;
 mod public;
+mod raw_value;
 mod reader;
 mod recipe;
 mod secret_files;
 mod sources;
 mod warnings;
-mod written;
 
 pub use access::{KeyConfig, LimitsConfig, TlsConfig};
 pub use address::listen_address;
 pub use archive::ArchiveConfig;
-pub use delivery::{ChannelConfig, DeliveryConfig, ProviderConfig, ProviderKind, RecipeConfig, SmtpSecurity};
+pub use delivery::{ChannelConfig, DeliveryConfig, ProviderKind, ProviderSection, RecipeConfig, SmtpSecurity};
 pub use embeddings::EmbeddingsConfig;
-pub use error::ConfigError;
+pub use error::NodeConfigError;
 pub use listeners::NodeConfig;
 pub use loading::{ConfigRow, LoadedConfig};
 pub use oidc::OidcConfig;
@@ -60,7 +60,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Deserialize, Serialize, Default)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Who the node is and where it listens.
+    /// The node's zone, capacity and addresses.
     pub node: NodeConfig,
     /// The cluster it belongs to.
     pub cluster: ClusterConfig,
@@ -70,7 +70,7 @@ pub struct Config {
     pub keys: BTreeMap<String, KeyConfig>,
     /// Single sign-on for the console.
     pub oidc: OidcConfig,
-    /// How much its callers may hold.
+    /// The limits on connections and requests.
     pub limits: LimitsConfig,
     /// Consensus.
     pub raft: RaftConfig,
@@ -84,9 +84,9 @@ pub struct Config {
     pub clock: ClockConfig,
     /// Providers and channels.
     pub delivery: DeliveryConfig,
-    /// What sources are signed with, and the brokers that they read.
+    /// The signing secrets of sources, and the brokers that they read.
     pub sources: SourcesConfig,
-    /// The pages for customers.
+    /// The public listener.
     pub public: PublicConfig,
     /// The endpoint for classifiers.
     pub embeddings: EmbeddingsConfig,
@@ -94,41 +94,42 @@ pub struct Config {
     pub telemetry: TelemetryConfig,
 }
 
-/// The cluster, as set when it is born on this node.
+/// The `cluster` section: how to join a cluster, and the settings of one that is initialised on this node.
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ClusterConfig {
-    /// 32 hexadecimal digits; drawn at birth when empty. A fixed one makes send ids repeatable, as the demo does.
+    /// 32 hexadecimal digits, or empty for a random id. A fixed id makes send ids repeatable, as in the demo.
     pub id: String,
-    /// What lets this node join a cluster, as `baton cluster token` shows it. Needs `id` and `seeds`. Secret.
-    #[serde(serialize_with = "delivery::masked_if_there", deserialize_with = "unless_empty")]
+    /// The secret that lets this node join a cluster, as `baton cluster token` shows it. Requires `id` and `seeds`.
+    #[serde(serialize_with = "delivery::masked_if_set", deserialize_with = "non_empty_secret")]
     pub join_token: Option<Secret>,
-    /// Peer addresses of nodes that are asked to take this one, as `host:port`. Not used once it is a node.
+    /// The peer addresses of nodes to join through, as `host:port`. Unused once the node has joined.
     pub seeds: Vec<String>,
     /// The first seed initialises a cluster with `join_token` when all seeds have empty disks. `id` is then optional.
     pub bootstrap: bool,
-    /// How many shards the cluster is born with; 1 to 4,096. Never changed afterwards.
+    /// The number of shards with which the cluster is initialised, from 1 to 4,096. This value never changes
+    /// afterwards.
     pub shard_count: u32,
-    /// The zone of customers about whom nothing better is known: an IANA name.
+    /// The IANA time zone of customers whose own is unknown.
     #[serde(rename(deserialize = "fallback_time_zone"))]
     pub fallback_zone: String,
-    /// An older event updates what is known and triggers nothing. Hours.
+    /// An event older than this updates the customer but triggers nothing.
     pub trigger_max_age_hours: u32,
-    /// How long a message id alone makes an event a repeat. Days.
+    /// How long an event counts as a duplicate by its message id alone.
     pub dedup_days: u32,
-    /// How long events are kept. Days.
+    /// How long events are kept.
     pub history_days: u32,
-    /// How long decision records are kept. Days.
+    /// How long decision records are kept.
     pub records_days: u32,
     /// Whether `identify` and `alias` events merge visitors into known customers.
     pub merge: MergeMode,
-    /// The newest format that this node takes part in. Below the newest one the cluster stays as it is after an upgrade, so that its nodes
-    /// can go back to the release before.
+    /// The newest data format that this node agrees to. A lower value keeps the cluster's format unchanged after an
+    /// upgrade, so that nodes can be rolled back to the previous release.
     pub format_max: u32,
 }
 
-/// Compose sets a variable that has no value yet to the empty string.
-fn unless_empty<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Secret>, D::Error> {
+/// Treats an empty secret as absent, because Docker Compose sets a variable without a value to the empty string.
+fn non_empty_secret<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Secret>, D::Error> {
     Ok(Option::<Secret>::deserialize(deserializer)?.filter(|secret| !secret.expose().is_empty()))
 }
 
@@ -152,7 +153,7 @@ impl Default for ClusterConfig {
 }
 
 impl ClusterConfig {
-    /// The number of shards that was chosen for this node. A node at the default takes what the cluster has.
+    /// Returns the configured number of shards, or `None` at the default, where the node accepts the cluster's number.
     pub fn chosen_shard_count(&self) -> Option<u32> {
         (self.shard_count != Self::default().shard_count).then_some(self.shard_count)
     }
@@ -162,13 +163,13 @@ impl ClusterConfig {
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RaftConfig {
-    /// Between two heartbeats of a leader. Milliseconds.
+    /// The interval between a leader's heartbeats.
     pub heartbeat_ms: u64,
-    /// A follower that hears nothing for this long at least stands for election. Milliseconds.
+    /// The minimum time without contact from the leader before a follower starts an election.
     pub election_min_ms: u64,
-    /// And for this long at most. Milliseconds.
+    /// The maximum of that election timeout.
     pub election_max_ms: u64,
-    /// What one snapshot on its way to a peer takes of the network. MiB a second.
+    /// The bandwidth limit of one snapshot transfer.
     pub snapshot_mib_per_second: u64,
 }
 
@@ -193,19 +194,19 @@ pub enum RecordEngine {
 #[derive(Debug, Clone, PartialEq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct StorageConfig {
-    /// The folder of everything the node keeps.
+    /// The data directory.
     pub dir: PathBuf,
     /// Which engine holds the customers' records.
     pub customers: RecordEngine,
-    /// Below this much free space the node refuses to write. MiB.
+    /// Below this much free space, the node refuses writes.
     pub free_min_mib: u64,
-    /// A checkpoint at the latest after this time; or after 64 MiB of log. Seconds.
+    /// The longest time between checkpoints. One is also made after 64 MiB of log.
     pub checkpoint_seconds: u64,
-    /// So much log is kept for nodes that are away. MiB.
+    /// How much log is kept for unreachable nodes.
     pub log_for_absent_mib: u64,
     /// The cache of the record store, in MiB; 0 follows the machine's memory.
     pub cache_mib: u64,
-    /// Starts also on a disk that is older than others remember it.
+    /// Starts even on a disk that is older than the other nodes remember it.
     pub accept_old_disk: bool,
 }
 
@@ -235,7 +236,7 @@ pub struct ActorsSection {
     pub shard_queue_max: usize,
     /// Customers with an actor, per shard.
     pub active_customers_max: usize,
-    /// What active customers may take in memory, all shards together, in MiB; 0 follows the machine's memory.
+    /// The memory for the active customers of all shards. 0 derives it from the machine's memory.
     pub memory_mib: usize,
     /// Seconds without a command after which a customer is evicted.
     pub idle_seconds: u64,
@@ -281,13 +282,14 @@ impl Config {
 #[serde(default, deny_unknown_fields)]
 pub struct ClockConfig {
     /// Development only: customer time starts at this instant and moves only by `AdvanceClock`. RFC 3339.
-    #[serde(deserialize_with = "instant")]
+    #[serde(deserialize_with = "deserialize_instant")]
     pub test_start: Option<jiff::Timestamp>,
-    /// Development only: customer time runs so many times as fast as the clock, from the start of the node on; 1 to 1,000,000.
-    /// Not kept: a node that starts again starts at the time of the day, and a shard that was ahead stands still until then.
+    /// Development only: how many times faster than the wall clock customer time runs, from 1 to 1,000,000. The gain is
+    /// not stored. A restarted node begins at the wall-clock time, and the time of a shard that was ahead stops until
+    /// the node catches up.
     pub time_scale: u32,
-    /// Tests only: a file with milliseconds that are added to the machine's wall clock, read again and again. A missing file
-    /// adds nothing.
+    /// Tests only: a file with an offset in milliseconds for the machine's wall clock. It is read repeatedly, and a
+    /// missing file means no offset.
     pub test_offset_file: Option<PathBuf>,
 }
 
@@ -297,8 +299,8 @@ impl Default for ClockConfig {
     }
 }
 
-/// An instant, where one is written.
-fn instant<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<jiff::Timestamp>, D::Error> {
+/// Deserialises an optional RFC 3339 timestamp.
+fn deserialize_instant<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<jiff::Timestamp>, D::Error> {
     let parse = |text: &str| {
         let wanted = "expected a timestamp such as `2026-03-02T09:00:00Z`";
         text.parse().map(Some).map_err(|_| format!("is `{text}`: {wanted}"))

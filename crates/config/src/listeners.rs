@@ -1,4 +1,4 @@
-//! Who a node is and where it listens.
+//! The `node` section: a node's zone, capacity and addresses.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -13,22 +13,22 @@ use super::address;
 pub struct NodeConfig {
     /// Its failure domain.
     pub zone: String,
-    /// How much it takes beside others: one with 2 has twice the replicas, and leads twice the shards, of one with 1.
+    /// The node's relative weight. With 2, it has twice the replicas and leads twice the shards of a node with 1.
     pub capacity: u32,
-    /// Where services and operators call by gRPC. Port 0 takes a free one.
+    /// The gRPC listen address, for services and operators. Port 0 picks a free port.
     #[serde(deserialize_with = "address::deserialize")]
     pub grpc: SocketAddr,
-    /// Where load balancers and Prometheus ask over HTTP. Port 0 takes a free one.
+    /// The HTTP listen address, for load balancers and Prometheus. Port 0 picks a free port.
     #[serde(deserialize_with = "address::deserialize")]
     pub http: SocketAddr,
-    /// Where its peers call. Port 0 takes a free one.
+    /// The listen address for other nodes. Port 0 picks a free port.
     #[serde(deserialize_with = "address::deserialize")]
     pub peer: SocketAddr,
-    /// The address by which peers reach `peer` from where they are, as `host:port`; empty: as `peer` was written.
+    /// The `host:port` at which other nodes reach `peer`. If empty, `peer` is advertised as written.
     pub advertise_peer: String,
-    /// The address by which services reach `grpc`, as `host:port`; empty: as `grpc` was written.
+    /// The `host:port` at which services reach `grpc`. If empty, `grpc` is advertised as written.
     pub advertise_grpc: String,
-    /// Other addresses to dial for some advertised ones: through a forwarder or a relay, or where names differ.
+    /// Maps advertised addresses to the addresses to dial instead, for a forwarder, a relay or differing names.
     pub dial: BTreeMap<String, String>,
     /// Allows plain text on an address that other machines can reach.
     pub insecure_plaintext: bool,
@@ -51,8 +51,8 @@ impl Default for NodeConfig {
 }
 
 impl NodeConfig {
-    /// A listener that other machines reach in plain text, if that was not allowed.
-    pub fn exposed(&self) -> Option<(&'static str, SocketAddr)> {
+    /// Returns the key and address of a listener that other machines can reach in plain text, unless that is allowed.
+    pub fn exposed_plaintext_listener(&self) -> Option<(&'static str, SocketAddr)> {
         if self.insecure_plaintext {
             return None;
         }
@@ -61,15 +61,15 @@ impl NodeConfig {
             .find(|(_, address)| !address.ip().is_loopback())
     }
 
-    /// Advertises names as they were written: the address that a name has today may be another one tomorrow. `written` says what
-    /// stands behind a key of this section.
-    pub(super) fn advertise_names(&mut self, written: impl Fn(&str) -> Option<String>) {
+    /// Advertises host names as they were written, because the address of a name can change. `raw_value` returns the
+    /// configured string for a key of this section.
+    pub(super) fn advertise_names(&mut self, raw_value: impl Fn(&str) -> Option<String>) {
         let Self { grpc, peer, advertise_grpc, advertise_peer, .. } = self;
         for (key, listener, advertised) in [("grpc", grpc, advertise_grpc), ("peer", peer, advertise_peer)] {
             let is_name = |text: &String| text.parse::<SocketAddr>().is_err();
-            // Nobody else reaches a loopback address, whatever it is called, and port 0 is another one in the end.
+            // Other machines cannot reach a loopback address under any name, and port 0 is replaced by another port.
             if advertised.is_empty() && !listener.ip().is_loopback() && listener.port() != 0 {
-                *advertised = written(key).filter(is_name).unwrap_or_default();
+                *advertised = raw_value(key).filter(is_name).unwrap_or_default();
             }
         }
     }

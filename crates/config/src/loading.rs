@@ -1,13 +1,13 @@
-//! Where the configuration comes from, in which order, and how it is shown.
+//! Loads the configuration from its layers, and lists the effective values with their origins.
 
 use std::path::Path;
 
 use serde_json::Value;
 
 use super::check::check;
-use super::error::ConfigError;
+use super::error::NodeConfigError;
+use super::raw_value::{RawData, RawValue, ValueOrigin};
 use super::reader::read;
-use super::written::{Data, Place, Written};
 use super::{Config, aliases, environment, file, secret_files, warnings};
 
 /// A configuration with the origin of each value.
@@ -15,7 +15,7 @@ use super::{Config, aliases, environment, file, secret_files, warnings};
 pub struct LoadedConfig {
     /// The effective values.
     pub config: Config,
-    written: Written,
+    raw: RawValue,
 }
 
 /// One effective value.
@@ -30,39 +30,47 @@ pub struct ConfigRow {
 }
 
 impl LoadedConfig {
-    /// Reads the file, then the environment, and checks the result. `flags` come last, what nobody says is the default.
-    pub fn load(path: Option<&Path>, flags: &[(&str, Value)]) -> Result<Self, ConfigError> {
-        let written = path.map_or_else(|| Ok(Written::nothing()), file::read)?;
-        Self::over(written, environment(|_| true), flags)
+    /// Applies the file, the environment and `flags` over the defaults, in that order, and checks the result.
+    pub fn load(path: Option<&Path>, flags: &[(&str, Value)]) -> Result<Self, NodeConfigError> {
+        let raw = path.map_or_else(|| Ok(RawValue::empty()), file::read)?;
+        Self::from_layers(raw, environment(|_| true), flags)
     }
 
-    /// The same without a file, and with `own` in place of the defaults. `own` has no secrets. Of the environment counts what sets a
-    /// key that is `heard`.
-    pub fn for_trial(own: &Config, heard: impl Fn(&str) -> bool, flags: &[(&str, Value)]) -> Result<Self, ConfigError> {
-        let own = serde_json::to_value(own).unwrap_or_default();
-        Self::over(Written::from_json(&own, &Place::Default), environment(heard), flags)
+    /// Like [`Self::load`], but without a file and starting from `defaults`, which must contain no secrets. Reads only
+    /// the environment variables whose keys the filter accepts.
+    pub fn with_defaults(
+        defaults: &Config,
+        accepts_key: impl Fn(&str) -> bool,
+        flags: &[(&str, Value)],
+    ) -> Result<Self, NodeConfigError> {
+        let defaults = serde_json::to_value(defaults).unwrap_or_default();
+        Self::from_layers(RawValue::from_json(&defaults, &ValueOrigin::Default), environment(accepts_key), flags)
     }
 
-    pub(super) fn over(base: Written, environment: Written, flags: &[(&str, Value)]) -> Result<Self, ConfigError> {
-        let mut written = aliases::resolve(base)?;
-        written.lay_over(aliases::resolve(environment)?);
+    pub(super) fn from_layers(
+        base: RawValue,
+        environment: RawValue,
+        flags: &[(&str, Value)],
+    ) -> Result<Self, NodeConfigError> {
+        let mut raw = aliases::resolve(base)?;
+        raw.merge(aliases::resolve(environment)?);
         for (key, value) in flags {
-            written.lay_over(aliases::resolve(Written::from_json(value, &Place::Flag).at(key))?);
+            raw.merge(aliases::resolve(RawValue::from_json(value, &ValueOrigin::Flag).nested_under(key))?);
         }
-        secret_files::read(&mut written, secret_files::credentials_folder().as_deref())?;
-        let mut config: Config = read(&written)?;
-        check(&config).map_err(|error| error.located(&written))?;
-        config.node.advertise_names(|key| match &written.find(&format!("node.{key}"))?.data {
-            Data::Text(address) => Some(address.clone()),
-            Data::List(_) | Data::Table(_) => None,
+        secret_files::read(&mut raw, secret_files::credentials_directory().as_deref())?;
+        let mut config: Config = read(&raw)?;
+        check(&config).map_err(|error| error.with_origin_from(&raw))?;
+        config.node.advertise_names(|key| match &raw.find(&format!("node.{key}"))?.data {
+            RawData::Text(address) => Some(address.clone()),
+            RawData::List(_) | RawData::Table(_) => None,
         });
-        Ok(Self { config, written })
+        Ok(Self { config, raw })
     }
 
-    /// What is written and has no effect, or not the one that was probably meant: a line each, without secrets. A node starts all the
-    /// same.
+    /// Returns one line, without secrets, for each setting that has no effect or probably not the intended one.
+    /// Warnings do not prevent a start.
     pub fn warnings(&self) -> Vec<String> {
-        warnings::of(&self.config, &self.written).iter().map(ToString::to_string).collect()
+        warnings::collect(&self.config, &self.raw).iter().map(ToString::to_string).collect()
     }
 
     /// Logs the warnings.
@@ -88,27 +96,31 @@ impl LoadedConfig {
             }
             return;
         }
-        rows.push(ConfigRow { key: key.to_owned(), value: without_login(value.to_string()), source: self.source(key) });
+        rows.push(ConfigRow {
+            key: key.to_owned(),
+            value: without_credentials(value.to_string()),
+            source: self.source(key),
+        });
     }
 
     /// Where the value of `key` came from.
     fn source(&self, key: &str) -> String {
-        let written = self.written.find(key).or_else(|| self.written.find(&aliases::standard_name(key)?));
-        match written.map(|written| &written.place) {
-            Some(Place::File { path, .. } | Place::SecretFile { path }) => path.display().to_string(),
-            Some(Place::Environment { .. }) => "environment".to_owned(),
-            Some(Place::Flag) => "flag".to_owned(),
-            Some(Place::Default) | None => "default".to_owned(),
+        let raw = self.raw.find(key).or_else(|| self.raw.find(&aliases::standard_name(key)?));
+        match raw.map(|raw| &raw.origin) {
+            Some(ValueOrigin::File { path, .. } | ValueOrigin::SecretFile { path }) => path.display().to_string(),
+            Some(ValueOrigin::Environment { .. }) => "environment".to_owned(),
+            Some(ValueOrigin::Flag) => "flag".to_owned(),
+            Some(ValueOrigin::Default) | None => "default".to_owned(),
         }
     }
 }
 
-fn environment(heard: impl Fn(&str) -> bool) -> Written {
-    environment::read(std::env::vars_os(), heard)
+fn environment(accepts_key: impl Fn(&str) -> bool) -> RawValue {
+    environment::read(std::env::vars_os(), accepts_key)
 }
 
-/// A URL may have a user and a password in it.
-fn without_login(value: String) -> String {
+/// Hides the user and password that a URL may contain.
+fn without_credentials(value: String) -> String {
     let host = value.split_once("://").and_then(|(_, rest)| rest.split('/').next());
     match host.and_then(|host| host.rsplit_once('@')) {
         Some((login, _)) => value.replacen(&format!("//{login}@"), "//(hidden)@", 1),

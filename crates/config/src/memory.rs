@@ -1,4 +1,4 @@
-//! The sizes that follow the memory which a node may use, unless they are configured.
+//! The sizes that are derived from the node's memory limit, unless they are configured.
 
 use crate::{ActorsSection, StorageConfig};
 

@@ -6,10 +6,10 @@ use baton_model::access::Role;
 use baton_providers::Secret;
 use serde::{Deserialize, Serialize};
 
-use super::delivery::masked_if_there;
-use super::error::ConfigError;
+use super::delivery::masked_if_set;
+use super::error::NodeConfigError;
 
-/// A login outlasts the user's account at the provider, so it lasts a week at most.
+/// A session stays valid after the user's account at the provider is removed, so it lasts a week at most.
 const SESSION_HOURS_MAX: u32 = 168;
 
 /// The `oidc` section. It is off without an `issuer`.
@@ -21,7 +21,7 @@ pub struct OidcConfig {
     /// The id under which Baton is registered there.
     pub client_id: String,
     /// The secret of that registration.
-    #[serde(serialize_with = "masked_if_there", deserialize_with = "super::unless_empty")]
+    #[serde(serialize_with = "masked_if_set", deserialize_with = "super::non_empty_secret")]
     pub client_secret: Option<Secret>,
     /// The URL of `/console/callback` as browsers reach it.
     pub redirect_url: String,
@@ -54,8 +54,8 @@ impl Default for OidcConfig {
 }
 
 impl OidcConfig {
-    pub(super) fn check(&self) -> Result<(), ConfigError> {
-        let refuse = |key: &str, message: &str| Err(ConfigError::new(format!("oidc.{key}"), message.to_owned()));
+    pub(super) fn check(&self) -> Result<(), NodeConfigError> {
+        let refuse = |key: &str, message: &str| Err(NodeConfigError::new(format!("oidc.{key}"), message.to_owned()));
         if !(1..=SESSION_HOURS_MAX).contains(&self.session_hours) {
             return refuse(
                 "session_hours",

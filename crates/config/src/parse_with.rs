@@ -1,10 +1,10 @@
-//! Reads a text by a function, so that what the function says is an error of its key.
+//! A serde visitor that parses a string with a function, so that a parse error is attributed to the value's key.
 
 use std::fmt;
 
 use serde::de::{Error, Visitor};
 
-/// Takes a text that the function understands. Its error follows the name of the key: `is ..: expected ..`.
+/// Parses a string with the function, whose error must be worded to follow the name of the key: `is ..: expected ..`.
 pub(super) struct ParseWith<T>(pub(super) fn(&str) -> Result<T, String>);
 
 impl<T> Visitor<'_> for ParseWith<T> {

@@ -1,6 +1,8 @@
-//! The keys of a provider as they are read: those of all types in one table, of which its type then takes what is its own.
+//! Deserialises a provider. The keys of all provider types are read into one struct, and the `type` then selects those
+//! that apply.
 //!
-//! serde would read a type that is flattened and tagged from values that it has guessed before, where a password of digits is a number.
+//! A flattened, tagged enum would not work: serde would first buffer the values with guessed types, which turns a
+//! password of digits into a number.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,15 +13,16 @@ use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use super::delivery::{ProviderConfig, ProviderKind, RecipeConfig, SmtpSecurity};
+use super::delivery::{ProviderKind, ProviderSection, RecipeConfig, SmtpSecurity};
 
-/// How long an attempt may take if the provider does not say.
+/// The default timeout of a delivery attempt.
 const TIMEOUT_SECONDS: u64 = 10;
 
-/// The same for a mail relay, which may read and check the mail for so long before it answers (RFC 5321 §4.5.3.2).
+/// The default timeout for an SMTP relay, which may check an email for this long before it responds (RFC 5321
+/// §4.5.3.2).
 const SMTP_TIMEOUT_SECONDS: u64 = 600;
 
-/// The word behind `type`.
+/// The value of the key `type`.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum ProviderType {
@@ -55,14 +58,15 @@ struct ProviderKeys {
     stop_reply: Option<String>,
     start_reply: Option<String>,
     help_reply: Option<String>,
-    /// Those that only a recipe knows. The format has texts, lists and tables, so nothing is guessed.
+    /// The keys that only a recipe defines. The deserialiser yields only strings, lists and tables, so no type is
+    /// guessed.
     #[serde(flatten)]
     others: BTreeMap<String, Value>,
 }
 
 impl ProviderKeys {
-    /// The provider, or the key that it lacks.
-    fn provider(self) -> Result<ProviderConfig, &'static str> {
+    /// Builds the provider's configuration. The error is the name of a missing key.
+    fn into_provider(self) -> Result<ProviderSection, &'static str> {
         let timeout_seconds = self.timeout_seconds.unwrap_or(match self.r#type {
             ProviderType::Smtp => SMTP_TIMEOUT_SECONDS,
             ProviderType::File | ProviderType::Webhook | ProviderType::Call | ProviderType::Http => TIMEOUT_SECONDS,
@@ -88,10 +92,10 @@ impl ProviderKeys {
                 hello_name: self.hello_name,
             },
         };
-        Ok(ProviderConfig { in_flight_max, per_second, timeout_seconds, kind })
+        Ok(ProviderSection { in_flight_max, per_second, timeout_seconds, kind })
     }
 
-    /// A recipe may ask for keys that other types have.
+    /// Builds the configuration of a recipe, whose keys may have the same names as those of other provider types.
     fn recipe(self) -> Result<RecipeConfig, &'static str> {
         let Self { recipe, endpoint, hosts, platforms, stop_reply, start_reply, help_reply, .. } = self;
         let path = self.path.map(|path| path.display().to_string());
@@ -121,9 +125,9 @@ impl ProviderKeys {
     }
 }
 
-impl<'de> Deserialize<'de> for ProviderConfig {
+impl<'de> Deserialize<'de> for ProviderSection {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // Around the keys, so that a key that is missing is one of this provider.
+        // The newtype makes the reader attribute a missing key to this provider.
         deserializer.deserialize_newtype_struct("ProviderConfig", ProviderVisitor)
     }
 }
@@ -131,13 +135,13 @@ impl<'de> Deserialize<'de> for ProviderConfig {
 struct ProviderVisitor;
 
 impl<'de> Visitor<'de> for ProviderVisitor {
-    type Value = ProviderConfig;
+    type Value = ProviderSection;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("the keys of a provider")
     }
 
-    fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<ProviderConfig, D::Error> {
-        ProviderKeys::deserialize(deserializer)?.provider().map_err(D::Error::missing_field)
+    fn visit_newtype_struct<D: Deserializer<'de>>(self, deserializer: D) -> Result<ProviderSection, D::Error> {
+        ProviderKeys::deserialize(deserializer)?.into_provider().map_err(D::Error::missing_field)
     }
 }

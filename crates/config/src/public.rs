@@ -1,4 +1,5 @@
-//! The port for the world, with the pages for customers and the Segment API: where it is served, and where the world finds it.
+//! The `public` section: the address and the URL of the public listener, which serves recipient pages and the Segment
+//! API.
 
 use std::net::SocketAddr;
 
@@ -8,15 +9,16 @@ use serde::{Deserialize, Serialize};
 use super::address::listen_address;
 use super::parse_with::ParseWith;
 
-/// The longest URL: with a link behind it, it has to fit into one line of a mail, which has 998 characters (RFC 5322).
+/// The longest URL. With a link's path appended, it must fit into one line of an email, which has 998 characters (RFC
+/// 5322).
 const URL_BYTES_MAX: usize = 200;
 
 /// The `public` section.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, Default)]
 #[serde(default, deny_unknown_fields)]
 pub struct PublicConfig {
-    /// Where it is served; nowhere if left out. Port 0 takes a free one. What is there needs a link or a key, so any address may be
-    /// named; behind a proxy that speaks TLS.
+    /// The listen address, or `None` for no public listener. Port 0 picks a free port. Any address is allowed, because
+    /// the routes need a link or a key. It belongs behind a proxy that terminates TLS.
     #[serde(deserialize_with = "listen")]
     pub listen: Option<SocketAddr>,
     /// The URL under which customers reach the pages of the nodes; without it messages have no links.
@@ -31,7 +33,8 @@ impl PublicConfig {
         rest.find('/').map_or("", |at| &rest[at..])
     }
 
-    /// Whether links go in plain text, and not only to this machine: no mail program unsubscribes there.
+    /// Returns whether links use plain HTTP to a host other than this machine. Email clients do not unsubscribe through
+    /// such links.
     pub(super) fn is_plaintext(&self) -> bool {
         let host = self.url.as_deref().and_then(|url| url.strip_prefix("http://"));
         let is_here = |host: &str| ["localhost", "127.", "[::1]"].iter().any(|here| host.starts_with(here));
@@ -40,7 +43,7 @@ impl PublicConfig {
 }
 
 fn listen<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<SocketAddr>, D::Error> {
-    // A variable that is set and empty is how compose files leave one out.
+    // Compose files omit a value by setting its variable to the empty string.
     let parse = |text: &str| if text.is_empty() { Ok(None) } else { listen_address(text).map(Some) };
     deserializer.deserialize_str(ParseWith(parse))
 }
@@ -49,7 +52,7 @@ pub(super) fn url<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<S
     deserializer.deserialize_str(ParseWith(parse_url))
 }
 
-/// A URL that links can be put behind, without a slash at its end.
+/// Parses a base URL to which paths can be appended, and removes a trailing slash.
 fn parse_url(text: &str) -> Result<Option<String>, String> {
     let text = text.trim();
     if text.is_empty() {
@@ -90,12 +93,12 @@ fn parse_url(text: &str) -> Result<Option<String>, String> {
 
 #[cfg(test)]
 mod tests {
-    //! URLs as people write them.
+    //! Tests the parsing of the public URL.
 
     use super::*;
 
     #[test]
-    fn a_url_is_one_that_links_can_follow() {
+    fn a_url_must_be_a_valid_base_for_links() {
         let right = [
             ("https://news.shop.example", "https://news.shop.example", ""),
             ("HTTPS://News.Shop.Example/Mail/ ", "https://news.shop.example/Mail", "/Mail"),

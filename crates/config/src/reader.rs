@@ -1,4 +1,4 @@
-//! What was written, as the types of the configuration want it: a serde format over [`Written`].
+//! A serde deserialiser over [`RawValue`], which parses each string as the type that its key requires.
 
 use std::collections::BTreeMap;
 
@@ -6,80 +6,80 @@ use baton_journey::suggestions::one_of;
 use serde::de::value::{MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeOwned, Deserializer, IntoDeserializer, Visitor};
 
-use super::error::{ConfigError, meant};
+use super::error::{NodeConfigError, suggest};
 use super::inline;
-use super::written::{Data, Written};
+use super::raw_value::{RawData, RawValue};
 
-/// Reads a typed value of everything that was written.
-pub(super) fn read<T: DeserializeOwned>(written: &Written) -> Result<T, ConfigError> {
-    T::deserialize(Reader { key: String::new(), written: written.clone() })
+/// Deserialises the merged raw values.
+pub(super) fn read<T: DeserializeOwned>(raw: &RawValue) -> Result<T, NodeConfigError> {
+    T::deserialize(ValueDeserializer { key: String::new(), raw: raw.clone() })
 }
 
 /// Reads the value of one key.
-struct Reader {
-    /// `section.key`; empty for the whole.
+struct ValueDeserializer {
+    /// `section.key`, or empty for the root.
     key: String,
-    written: Written,
+    raw: RawValue,
 }
 
-impl Reader {
-    fn refuse(&self, message: impl Into<String>) -> ConfigError {
-        ConfigError::new(self.key.clone(), message).placed(self.written.place.clone())
+impl ValueDeserializer {
+    fn error(&self, message: impl Into<String>) -> NodeConfigError {
+        NodeConfigError::new(self.key.clone(), message).with_origin(self.raw.origin.clone())
     }
 
-    /// The characters of a single value.
-    fn text(&self, wanted: &str) -> Result<&str, ConfigError> {
-        match &self.written.data {
-            Data::Text(text) => Ok(text),
-            Data::List(_) => Err(self.refuse(format!("is a list: expected {wanted}"))),
-            Data::Table(_) => Err(self.refuse(format!("is a table: expected {wanted}"))),
+    /// Returns the string of a scalar value. `expected` describes the type for the error.
+    fn text(&self, expected: &str) -> Result<&str, NodeConfigError> {
+        match &self.raw.data {
+            RawData::Text(text) => Ok(text),
+            RawData::List(_) => Err(self.error(format!("is a list: expected {expected}"))),
+            RawData::Table(_) => Err(self.error(format!("is a table: expected {expected}"))),
         }
     }
 
-    /// A number, if `parse` finds one.
-    fn number<T>(&self, wanted: &str, parse: impl Fn(&str) -> Option<T>) -> Result<T, ConfigError> {
-        let text = self.text(wanted)?;
-        // TOML allows them between digits.
-        parse(&text.replace('_', "")).ok_or_else(|| self.refuse(format!("is `{text}`: expected {wanted}")))
+    /// Parses a number with `parse`.
+    fn number<T>(&self, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Result<T, NodeConfigError> {
+        let text = self.text(expected)?;
+        // TOML allows underscores between digits.
+        parse(&text.replace('_', "")).ok_or_else(|| self.error(format!("is `{text}`: expected {expected}")))
     }
 
-    fn whole<T: TryFrom<i128>>(&self) -> Result<T, ConfigError> {
-        let wanted = format!("a whole number{}, 0 or more", unit(&self.key));
-        self.number(&wanted, |text| whole(text)?.try_into().ok())
+    fn whole<T: TryFrom<i128>>(&self) -> Result<T, NodeConfigError> {
+        let expected = format!("a whole number{}, 0 or more", unit(&self.key));
+        self.number(&expected, |text| parse_integer(text)?.try_into().ok())
     }
 
-    fn items(&self) -> Result<Vec<Self>, ConfigError> {
-        let items = match &self.written.data {
-            Data::List(items) => Some(items.clone()),
-            Data::Text(text) => inline::list(text, &self.written.place),
-            Data::Table(_) => None,
+    fn items(&self) -> Result<Vec<Self>, NodeConfigError> {
+        let items = match &self.raw.data {
+            RawData::List(items) => Some(items.clone()),
+            RawData::Text(text) => inline::parse_list(text, &self.raw.origin),
+            RawData::Table(_) => None,
         };
-        let items = items.ok_or_else(|| self.refuse("is not a list: expected a list such as `[\"a\", \"b\"]`"))?;
-        Ok(items.into_iter().map(|written| Self { key: self.key.clone(), written }).collect())
+        let items = items.ok_or_else(|| self.error("is not a list: expected a list such as `[\"a\", \"b\"]`"))?;
+        Ok(items.into_iter().map(|raw| Self { key: self.key.clone(), raw }).collect())
     }
 
-    fn fields(&self) -> Result<BTreeMap<String, Self>, ConfigError> {
-        let mut table = self.written.clone();
-        inline::open_table(&mut table);
+    fn fields(&self) -> Result<BTreeMap<String, Self>, NodeConfigError> {
+        let mut table = self.raw.clone();
+        inline::expand_table(&mut table);
         let fields = match table.data {
-            Data::Table(fields) => fields,
-            Data::Text(text) if text.is_empty() => BTreeMap::new(),
-            Data::Text(_) | Data::List(_) => return Err(self.refuse("is not a table: expected keys with values")),
+            RawData::Table(fields) => fields,
+            RawData::Text(text) if text.is_empty() => BTreeMap::new(),
+            RawData::Text(_) | RawData::List(_) => return Err(self.error("is not a table: expected keys with values")),
         };
         let key = |name: &str| if self.key.is_empty() { name.to_owned() } else { format!("{}.{name}", self.key) };
-        Ok(fields.into_iter().map(|(name, written)| (name.clone(), Self { key: key(&name), written })).collect())
+        Ok(fields.into_iter().map(|(name, raw)| (name.clone(), Self { key: key(&name), raw })).collect())
     }
 }
 
-/// Decimal digits, or others behind `0x`, `0o` or `0b`.
-fn whole(text: &str) -> Option<i128> {
+/// Parses a decimal integer, or one with the prefix `0x`, `0o` or `0b`.
+fn parse_integer(text: &str) -> Option<i128> {
     let radixes = [("0x", 16), ("0o", 8), ("0b", 2)];
     let other = radixes.into_iter().find_map(|(prefix, radix)| Some((text.strip_prefix(prefix)?, radix)));
     let (digits, radix) = other.unwrap_or((text, 10));
     i128::from_str_radix(digits, radix).ok()
 }
 
-/// What a number is of, as the name of its key says.
+/// Returns the unit that a key's name implies, for error messages.
 fn unit(key: &str) -> &'static str {
     let units = [
         ("_ms", " of milliseconds"),
@@ -93,14 +93,14 @@ fn unit(key: &str) -> &'static str {
 
 macro_rules! whole_numbers {
     ($($deserialize:ident $visit:ident $number:ident)*) => {$(
-        fn $deserialize<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ConfigError> {
+        fn $deserialize<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, NodeConfigError> {
             visitor.$visit(self.whole::<$number>()?)
         }
     )*};
 }
 
-impl<'de> Deserializer<'de> for Reader {
-    type Error = ConfigError;
+impl<'de> Deserializer<'de> for ValueDeserializer {
+    type Error = NodeConfigError;
 
     whole_numbers! {
         deserialize_u16 visit_u16 u16
@@ -108,45 +108,49 @@ impl<'de> Deserializer<'de> for Reader {
         deserialize_u64 visit_u64 u64
     }
 
-    fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ConfigError> {
+    fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, NodeConfigError> {
         visitor.visit_f64(self.number("a number", |text| text.parse().ok())?)
     }
 
-    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ConfigError> {
+    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, NodeConfigError> {
         let text = self.text("true or false")?;
         match text.to_ascii_lowercase().as_str() {
             "true" | "yes" | "on" | "1" => visitor.visit_bool(true),
             "false" | "no" | "off" | "0" => visitor.visit_bool(false),
-            _ => Err(self.refuse(format!("is `{text}`: expected true or false"))),
+            _ => Err(self.error(format!("is `{text}`: expected true or false"))),
         }
     }
 
-    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ConfigError> {
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, NodeConfigError> {
         let text = self.text("a string")?.to_owned();
-        visitor.visit_string(text).map_err(|error: ConfigError| error.within(&self.key, &self.written))
+        visitor.visit_string(text).map_err(|error: NodeConfigError| error.nested_in(&self.key, &self.raw))
     }
 
-    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ConfigError> {
+    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, NodeConfigError> {
         self.deserialize_string(visitor)
     }
 
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ConfigError> {
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, NodeConfigError> {
         visitor.visit_some(self)
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, ConfigError> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, NodeConfigError> {
         let key = self.key.clone();
-        let written = self.written.clone();
-        visitor.visit_newtype_struct(self).map_err(|error: ConfigError| error.within(&key, &written))
+        let raw = self.raw.clone();
+        visitor.visit_newtype_struct(self).map_err(|error: NodeConfigError| error.nested_in(&key, &raw))
     }
 
-    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ConfigError> {
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, NodeConfigError> {
         visitor.visit_seq(SeqDeserializer::new(self.items()?.into_iter()))
     }
 
-    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ConfigError> {
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, NodeConfigError> {
         let read = visitor.visit_map(MapDeserializer::new(self.fields()?.into_iter()));
-        read.map_err(|error: ConfigError| error.within(&self.key, &self.written))
+        read.map_err(|error: NodeConfigError| error.nested_in(&self.key, &self.raw))
     }
 
     fn deserialize_struct<V: Visitor<'de>>(
@@ -154,34 +158,34 @@ impl<'de> Deserializer<'de> for Reader {
         _: &'static str,
         _: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, ConfigError> {
+    ) -> Result<V::Value, NodeConfigError> {
         self.deserialize_map(visitor)
     }
 
-    /// One of a few words, however people join and capitalise them: `StartTLS` is `start_tls`.
+    /// Matches a variant regardless of case and word separators: `StartTLS` is `start_tls`.
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         _: &'static str,
         words: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, ConfigError> {
+    ) -> Result<V::Value, NodeConfigError> {
         let text = self.text(&one_of(words))?;
         let plain = |word: &str| word.to_lowercase().replace(['_', '-', ' '], "");
         match words.iter().find(|word| plain(word) == plain(text)) {
             Some(word) => visitor.visit_enum((*word).into_deserializer()),
-            None => Err(self.refuse(format!("is `{text}`: expected {}", meant(text, words)))),
+            None => Err(self.error(format!("is `{text}`: expected {}", suggest(text, words)))),
         }
     }
 
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ConfigError> {
-        match self.written.data {
-            Data::Text(_) => self.deserialize_string(visitor),
-            Data::List(_) => self.deserialize_seq(visitor),
-            Data::Table(_) => self.deserialize_map(visitor),
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, NodeConfigError> {
+        match self.raw.data {
+            RawData::Text(_) => self.deserialize_string(visitor),
+            RawData::List(_) => self.deserialize_seq(visitor),
+            RawData::Table(_) => self.deserialize_map(visitor),
         }
     }
 
-    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ConfigError> {
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, NodeConfigError> {
         visitor.visit_unit()
     }
 
@@ -190,7 +194,7 @@ impl<'de> Deserializer<'de> for Reader {
     }
 }
 
-impl IntoDeserializer<'_, ConfigError> for Reader {
+impl IntoDeserializer<'_, NodeConfigError> for ValueDeserializer {
     type Deserializer = Self;
 
     fn into_deserializer(self) -> Self {

@@ -1,7 +1,7 @@
-//! Secrets in files of their own: `password_file` names a file that holds what `password` would say.
+//! Reads secrets from files: `password_file` names a file that contains the value of `password`.
 //!
-//! The files are read before any value gets its type, so the rest of the configuration knows one form only. No error repeats what such a
-//! key says: it may be the secret itself, behind the wrong key.
+//! The files are read before deserialisation, so the rest of the configuration sees only the plain key. No error quotes
+//! the value of such a key, because it may be the secret itself under the wrong key.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -9,8 +9,8 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::error::ConfigError;
-use super::written::{Data, Place, Written};
+use super::error::NodeConfigError;
+use super::raw_value::{RawData, RawValue, ValueOrigin};
 
 /// The keys that take a secret; `*` is any name.
 const SECRETS: &[&str] = &[
@@ -31,29 +31,29 @@ const SECRETS: &[&str] = &[
 /// No password or token is longer. A longer file is the wrong one, and is refused.
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 
-/// The folder in which systemd has put the credentials of this service, if it has.
-pub(super) fn credentials_folder() -> Option<PathBuf> {
-    std::env::var_os("CREDENTIALS_DIRECTORY").filter(|folder| !folder.is_empty()).map(PathBuf::from)
+/// Returns the directory with the systemd credentials of this service, if there is one.
+pub(super) fn credentials_directory() -> Option<PathBuf> {
+    std::env::var_os("CREDENTIALS_DIRECTORY").filter(|directory| !directory.is_empty()).map(PathBuf::from)
 }
 
-/// Puts each secret in the place of the key that names its file. Relative paths begin at `credentials`, if there are any.
-pub(super) fn read(all: &mut Written, credentials: Option<&Path>) -> Result<(), ConfigError> {
-    read_of_recipes(all, credentials)?;
+/// Replaces each `_file` key with the secret in its file. Relative paths are resolved against `credentials`, if given.
+pub(super) fn read(all: &mut RawValue, credentials: Option<&Path>) -> Result<(), NodeConfigError> {
+    read_recipe_secrets(all, credentials)?;
     SECRETS.iter().try_for_each(|secret| {
-        all.visit("", secret, &|fields, prefix, name| replace(fields, prefix, name, credentials, Lines::One))
+        all.visit("", secret, &|fields, prefix, name| replace(fields, prefix, name, credentials, LineLimit::One))
     })
 }
 
 /// How many lines a secret may have.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Lines {
+enum LineLimit {
     One,
-    /// As a private key.
+    /// Any number, as in a private key.
     Any,
 }
 
 /// Every key of a provider with a recipe may come from a file.
-fn read_of_recipes(all: &mut Written, credentials: Option<&Path>) -> Result<(), ConfigError> {
+fn read_recipe_secrets(all: &mut RawValue, credentials: Option<&Path>) -> Result<(), NodeConfigError> {
     let providers = all
         .table()
         .and_then(|all| all.get_mut("delivery")?.table())
@@ -61,48 +61,51 @@ fn read_of_recipes(all: &mut Written, credentials: Option<&Path>) -> Result<(), 
     for (name, fields) in providers.into_iter().flatten().filter_map(|(name, value)| Some((name, value.table()?))) {
         if fields
             .get("type")
-            .is_some_and(|kind| matches!(&kind.data, Data::Text(kind) if kind.eq_ignore_ascii_case("http")))
+            .is_some_and(|kind| matches!(&kind.data, RawData::Text(kind) if kind.eq_ignore_ascii_case("http")))
         {
             let keys: Vec<String> =
                 fields.keys().filter_map(|key| key.strip_suffix("_file")).map(str::to_owned).collect();
             let prefix = format!("delivery.providers.{name}.");
-            keys.iter().try_for_each(|key| replace(fields, &prefix, key, credentials, Lines::Any))?;
+            keys.iter().try_for_each(|key| replace(fields, &prefix, key, credentials, LineLimit::Any))?;
         }
     }
     Ok(())
 }
 
 fn replace(
-    fields: &mut BTreeMap<String, Written>,
+    fields: &mut BTreeMap<String, RawValue>,
     prefix: &str,
     name: &str,
     credentials: Option<&Path>,
-    lines: Lines,
-) -> Result<(), ConfigError> {
-    let Some(Written { place, data }) = fields.remove(&format!("{name}_file")) else { return Ok(()) };
-    let refused = |message: String| ConfigError::new(format!("{prefix}{name}_file"), message).placed(place.clone());
+    lines: LineLimit,
+) -> Result<(), NodeConfigError> {
+    let Some(RawValue { origin: place, data }) = fields.remove(&format!("{name}_file")) else { return Ok(()) };
+    let refused =
+        |message: String| NodeConfigError::new(format!("{prefix}{name}_file"), message).with_origin(place.clone());
     if let Some(other) = fields.get(name) {
-        return Err(refused(format!("conflicts with `{name}` ({}): remove one of them", other.place)));
+        return Err(refused(format!("conflicts with `{name}` ({}): remove one of them", other.origin)));
     }
     let path = match data {
-        Data::Text(path) if !path.is_empty() => PathBuf::from(path),
-        Data::Text(_) | Data::List(_) | Data::Table(_) => {
+        RawData::Text(path) if !path.is_empty() => PathBuf::from(path),
+        RawData::Text(_) | RawData::List(_) | RawData::Table(_) => {
             return Err(refused("must be the path of a file".to_owned()));
         }
     };
     let (path, within) = match credentials {
         _ if path.is_absolute() => (path, String::new()),
-        Some(folder) => (folder.join(path), format!(" in {}", folder.display())),
+        Some(directory) => (directory.join(path), format!(" in {}", directory.display())),
         None => (path, " in the working directory".to_owned()),
     };
-    let secret = secret_in(&path, lines).map_err(|wrong| refused(format!("refers to a file{within} that {wrong}")))?;
-    let place = Place::SecretFile { path: Arc::from(path) };
-    fields.insert(name.to_owned(), Written { place, data: Data::Text(secret) });
+    let secret =
+        read_secret(&path, lines).map_err(|wrong| refused(format!("refers to a file{within} that {wrong}")))?;
+    let place = ValueOrigin::SecretFile { path: Arc::from(path) };
+    fields.insert(name.to_owned(), RawValue { origin: place, data: RawData::Text(secret) });
     Ok(())
 }
 
-/// What a file holds, without what editors add: a byte order mark, and line breaks at its end. Spaces may belong to a password.
-fn secret_in(path: &Path, lines: Lines) -> Result<String, String> {
+/// Reads a secret without what editors add: a byte order mark and trailing line breaks. Spaces are kept, because they
+/// may belong to a password.
+fn read_secret(path: &Path, lines: LineLimit) -> Result<String, String> {
     let mut bytes = Vec::new();
     let length = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
     let length = length.map_err(|error| format!("cannot be read: {error}"))?;
@@ -115,7 +118,7 @@ fn secret_in(path: &Path, lines: Lines) -> Result<String, String> {
     if secret.trim().is_empty() {
         return Err("is empty: it must contain the secret".to_owned());
     }
-    if lines == Lines::One && secret.contains(['\r', '\n']) {
+    if lines == LineLimit::One && secret.contains(['\r', '\n']) {
         return Err("has several lines: it must contain only the secret".to_owned());
     }
     Ok(secret.to_owned())

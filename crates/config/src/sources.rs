@@ -1,4 +1,4 @@
-//! What documents of kind `Source` name and the operator has: secrets of webhooks, and connections to brokers.
+//! The `sources` section: the webhook secrets and broker connections that `Source` documents refer to by name.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,28 +9,28 @@ use baton_source::BrokerKind;
 use serde::{Deserialize, Serialize};
 
 use super::address::host_and_port;
-use super::delivery::{masked, masked_if_there};
-use super::error::ConfigError;
+use super::delivery::{masked, masked_if_set};
+use super::error::NodeConfigError;
 
 /// The `sources` section.
 #[derive(Debug, Clone, Default, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SourcesConfig {
-    /// By the name that `webhook.secret` says.
+    /// The signing secrets, by the name in a source's `webhook.secret`.
     pub secrets: BTreeMap<String, SigningConfig>,
-    /// By the name that `kafka.connection` or `nats.connection` says.
+    /// The broker connections, by the name in a source's `kafka.connection` or `nats.connection`.
     pub connections: BTreeMap<String, ConnectionConfig>,
 }
 
-/// What a sender signs with.
+/// The secret with which a webhook's sender signs its requests.
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct SigningConfig {
-    /// As the sender shows it.
+    /// The secret, as the sender displays it.
     #[serde(serialize_with = "masked")]
     pub secret: Secret,
-    /// Another one that is valid, while the sender changes from one to the other.
-    #[serde(default, serialize_with = "masked_if_there")]
+    /// A second valid secret, during a rotation.
+    #[serde(default, serialize_with = "masked_if_set")]
     pub previous: Option<Secret>,
 }
 
@@ -38,61 +38,63 @@ pub struct SigningConfig {
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct ConnectionConfig {
-    /// What it speaks.
+    /// The type of broker.
     pub r#type: BrokerKind,
     /// Some of its brokers, as `host:port`.
     pub servers: Vec<String>,
-    /// How the way there is protected.
+    /// How the connection is protected.
     #[serde(default)]
     pub security: BrokerSecurity,
-    /// Whom to trust instead of the machine's authorities. PEM.
+    /// A PEM file with the CAs to trust instead of the system's.
     #[serde(rename(deserialize = "ca"))]
     pub authority: Option<PathBuf>,
-    /// What Baton shows; with `key`. PEM.
+    /// A PEM file with Baton's client certificate. Requires `key`.
     pub certificate: Option<PathBuf>,
-    /// Its private key. PEM.
+    /// A PEM file with the certificate's private key.
     pub key: Option<PathBuf>,
-    /// Who logs in; with `password`.
+    /// The user name. Requires `password`.
     pub user: Option<String>,
-    /// And with what.
-    #[serde(default, serialize_with = "masked_if_there")]
+    /// The password of `user`.
+    #[serde(default, serialize_with = "masked_if_set")]
     pub password: Option<Secret>,
-    /// Kafka: how; `plain` if left out.
+    /// Kafka: the SASL mechanism, `plain` by default.
     pub mechanism: Option<SaslMechanism>,
-    /// Kafka: the consumer group that is named; `baton` if left out.
+    /// Kafka: the consumer group, `baton` by default.
     pub group: Option<String>,
     /// NATS: a token in place of a user.
-    #[serde(default, serialize_with = "masked_if_there")]
+    #[serde(default, serialize_with = "masked_if_set")]
     pub token: Option<Secret>,
     /// NATS: a `.creds` file in place of a user.
     pub credentials: Option<PathBuf>,
 }
 
-/// How the way to a broker is protected.
+/// How the connection to a broker is protected.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum BrokerSecurity {
-    /// By TLS.
+    /// TLS.
     #[default]
     Tls,
-    /// Not at all.
+    /// No encryption.
     Plaintext,
 }
 
 impl SourcesConfig {
-    /// Refuses what would never work.
-    pub(super) fn check(&self) -> Result<(), ConfigError> {
+    /// Rejects settings that could never work.
+    pub(super) fn check(&self) -> Result<(), NodeConfigError> {
         for (name, signing) in &self.secrets {
             if signing.secret.expose().trim().is_empty() {
-                return Err(ConfigError::new(
+                return Err(NodeConfigError::new(
                     format!("sources.secrets.{name}.secret"),
                     "is empty: expected the sender's signing secret",
                 ));
             }
         }
         self.connections.iter().try_for_each(|(name, connection)| {
-            let fault = connection.fault();
-            fault.map_or(Ok(()), |(key, what)| Err(ConfigError::new(format!("sources.connections.{name}.{key}"), what)))
+            let fault = connection.first_problem();
+            fault.map_or(Ok(()), |(key, what)| {
+                Err(NodeConfigError::new(format!("sources.connections.{name}.{key}"), what))
+            })
         })
     }
 
@@ -115,14 +117,14 @@ impl SourcesConfig {
 }
 
 impl SigningConfig {
-    /// Those that are valid.
-    pub fn valid(&self) -> Vec<&str> {
+    /// Returns the current secret, and the previous one if it is set.
+    pub fn valid_secrets(&self) -> Vec<&str> {
         [Some(&self.secret), self.previous.as_ref()].into_iter().flatten().map(Secret::expose).collect()
     }
 }
 
 impl ConnectionConfig {
-    /// As the adapters take it.
+    /// Converts the settings for the broker adapters.
     pub fn connection(&self) -> BrokerConnection {
         let Self { servers, security, authority, certificate, key, user, password, mechanism, group, .. } =
             self.clone();
@@ -149,7 +151,7 @@ impl ConnectionConfig {
     }
 
     /// The first key that is wrong, and why.
-    fn fault(&self) -> Option<(&'static str, String)> {
+    fn first_problem(&self) -> Option<(&'static str, String)> {
         let is_kafka = self.r#type == BrokerKind::Kafka;
         let is_plain = self.security == BrokerSecurity::Plaintext;
         let logins = [self.user.is_some(), self.token.is_some(), self.credentials.is_some()];

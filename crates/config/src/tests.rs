@@ -10,7 +10,7 @@ use super::{ChannelConfig, Config, LoadedConfig};
 
 const PAGE: &str = include_str!("../../../docs/reference/configuration.md");
 
-/// Every type of provider, with the keys that it cannot do without.
+/// Every type of provider, with its required keys.
 const PROVIDERS: &[(&str, &[&str])] = &[
     ("file", &["path = 'messages.jsonl'"]),
     ("webhook", &["url = 'http://127.0.0.1:9/'", "secret = 'whsec_c2VjcmV0'"]),
@@ -20,15 +20,15 @@ const PROVIDERS: &[(&str, &[&str])] = &[
 ];
 
 /// A row of a table `Key | Default | Description`.
-struct Row {
-    /// Without its marks.
+struct DocumentedKey {
+    /// The heading above the table, without Markdown syntax.
     heading: &'static str,
     key: &'static str,
     default: &'static str,
     meaning: &'static str,
 }
 
-fn rows() -> Vec<Row> {
+fn rows() -> Vec<DocumentedKey> {
     let mut heading = "";
     let mut rows = Vec::new();
     for line in PAGE.lines() {
@@ -39,7 +39,7 @@ fn rows() -> Vec<Row> {
         if let [key, default, meaning] = cells[..]
             && key.starts_with('`')
         {
-            rows.push(Row { heading, key: key.trim_matches('`'), default, meaning });
+            rows.push(DocumentedKey { heading, key: key.trim_matches('`'), default, meaning });
         }
     }
     rows
@@ -56,20 +56,19 @@ fn provider(kind: &str, keys: &[&str]) -> String {
 }
 
 /// Compares keys and defaults of the code with those of the rows below some headings.
-fn compare(code: &BTreeSet<(String, String)>, is_meant: impl Fn(&Row) -> bool) {
+fn compare(code: &BTreeSet<(String, String)>, is_selected: impl Fn(&DocumentedKey) -> bool) {
     // The page documents the standard name of a key that has two.
     let name = |key: &String| standard_name(key).unwrap_or_else(|| key.clone());
     let code: BTreeSet<_> = code.iter().map(|(key, default)| (name(key), default.clone())).collect();
-    // A key that stands again further below has that default.
-    let page: BTreeMap<_, _> = rows().into_iter().filter(is_meant).map(|row| (row.key, row.default)).collect();
+    // If a key is listed twice, the later default wins.
+    let page: BTreeMap<_, _> = rows().into_iter().filter(is_selected).map(|row| (row.key, row.default)).collect();
     let page: BTreeSet<_> = page.into_iter().map(|(key, default)| (key.to_owned(), default.to_owned())).collect();
     let missing: Vec<_> = code.difference(&page).collect();
     let unknown: Vec<_> = page.difference(&code).collect();
     assert!(missing.is_empty() && unknown.is_empty(), "the page lacks {missing:?}, the code does not know {unknown:?}");
 }
 
-/// As the page shows a value.
-fn shown(value: &Value) -> String {
+fn format_as_documented(value: &Value) -> String {
     if value.is_null() { "none".to_owned() } else { format!("`{value}`") }
 }
 
@@ -79,7 +78,7 @@ fn the_page_has_every_key_with_its_default_and_no_other() {
     let mut code = BTreeSet::new();
     for (section, keys) in config.as_object().unwrap() {
         let keys = keys.as_object().unwrap().iter();
-        code.extend(keys.map(|(key, default)| (format!("{section}.{key}"), shown(default))));
+        code.extend(keys.map(|(key, default)| (format!("{section}.{key}"), format_as_documented(default))));
     }
     compare(&code, |row| row.key.contains('.'));
 }
@@ -96,7 +95,7 @@ fn the_page_has_every_type_of_provider_with_its_keys() {
             |key: &str| key == "type" || required.iter().any(|line| line.starts_with(&format!("{key} =")));
         let provider = serde_json::to_value(&config.delivery.providers["one"]).unwrap();
         let keys = provider.as_object().unwrap().iter();
-        let default = |key, value| if is_required(key) { "required".to_owned() } else { shown(value) };
+        let default = |key, value| if is_required(key) { "required".to_owned() } else { format_as_documented(value) };
         let code = keys.map(|(key, value)| (key.clone(), default(key, value))).collect();
         compare(&code, |row| [*kind, "Providers"].contains(&row.heading));
     }
@@ -106,7 +105,7 @@ fn the_page_has_every_type_of_provider_with_its_keys() {
 }
 
 #[test]
-fn what_the_page_calls_required_is() {
+fn keys_documented_as_required_are_required() {
     for (kind, required) in PROVIDERS {
         for left_out in *required {
             let others: Vec<&str> = required.iter().copied().filter(|line| line != left_out).collect();
@@ -117,7 +116,7 @@ fn what_the_page_calls_required_is() {
 }
 
 #[test]
-fn ranges_are_those_that_are_checked() {
+fn documented_ranges_match_the_checks() {
     let number = |word: &str| word.trim_end_matches(['.', ';', ':']).replace(',', "");
     let mut ranges = 0;
     for row in rows() {
@@ -160,7 +159,9 @@ fn the_page_has_every_key_of_secrets_and_connections() {
     let toml = "[sources]\nsecrets.one.secret = 's'\nconnections.one = {type = 'nats', servers = ['localhost:4222']}";
     let sources = serde_json::to_value(load(toml).unwrap().sources).unwrap();
     for (table, heading) in [("secrets", "Webhook secrets"), ("connections", "Connections")] {
-        let default = |key: &str, value| if required.contains(&key) { "required".to_owned() } else { shown(value) };
+        let default = |key: &str, value| {
+            if required.contains(&key) { "required".to_owned() } else { format_as_documented(value) }
+        };
         let keys = sources[table]["one"].as_object().unwrap().iter();
         compare(&keys.map(|(key, value)| (key.clone(), default(key, value))).collect(), |row| row.heading == heading);
     }

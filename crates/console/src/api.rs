@@ -10,7 +10,7 @@ use axum::http::header::AUTHORIZATION;
 use baton_journey::text::edit;
 use baton_journey::text::path::DocumentPath;
 use baton_model::access::SsoUser;
-use baton_net::Origin;
+use baton_net::ConnectionOrigin;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use baton_wire::pb::v1 as pb;
@@ -46,7 +46,7 @@ const TIMEOUT: &str = "8S";
 #[derive(Clone)]
 pub(crate) struct Api {
     pub(crate) node: Arc<dyn Node>,
-    pub(crate) origin: Arc<Origin>,
+    pub(crate) origin: Arc<ConnectionOrigin>,
     pub(crate) key: Option<String>,
     pub(crate) person: Option<Arc<SsoUser>>,
 }

@@ -18,7 +18,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::map_response;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use baton_net::Origin;
+use baton_net::ConnectionOrigin;
 
 use crate::acts::Act;
 use crate::address::Address;
@@ -63,7 +63,7 @@ pub(crate) fn router(console: Console) -> Router {
 /// The first steps are the home page until a message has been sent, or until they are hidden.
 async fn home(
     State(console): State<Console>,
-    Extension(origin): Extension<Arc<Origin>>,
+    Extension(origin): Extension<Arc<ConnectionOrigin>>,
     headers: HeaderMap,
 ) -> Redirect {
     let is_new = match caller(&console, origin, headers) {
@@ -75,7 +75,7 @@ async fn home(
 
 async fn show(
     State(console): State<Console>,
-    Extension(origin): Extension<Arc<Origin>>,
+    Extension(origin): Extension<Arc<ConnectionOrigin>>,
     Path(page): Path<String>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
@@ -117,7 +117,7 @@ async fn framed(
 
 async fn act(
     State(console): State<Console>,
-    Extension(origin): Extension<Arc<Origin>>,
+    Extension(origin): Extension<Arc<ConnectionOrigin>>,
     Path(act): Path<String>,
     headers: HeaderMap,
     body: Body,
@@ -193,7 +193,7 @@ async fn save(caller: &Caller, body: Body) -> Response {
     saved.await.unwrap_or_else(|problem| editor::submit::unsaved(&problem, &body))
 }
 
-fn caller(console: &Console, origin: Arc<Origin>, headers: HeaderMap) -> Option<Caller> {
+fn caller(console: &Console, origin: Arc<ConnectionOrigin>, headers: HeaderMap) -> Option<Caller> {
     Some(Caller { node: Arc::clone(console.0.get()?), origin, headers })
 }
 

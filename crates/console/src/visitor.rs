@@ -10,7 +10,7 @@ use axum::http::HeaderMap;
 use axum::http::header::{AUTHORIZATION, COOKIE, HOST};
 use axum::http::uri::Authority;
 use baton_model::access::{AccessError, CallerTransport, Principal, SsoUser};
-use baton_net::Origin;
+use baton_net::ConnectionOrigin;
 use baton_ports::gatekeeper::IncomingCall;
 use baton_wire::methods;
 use jiff::{SignedDuration, Timestamp};
@@ -57,7 +57,7 @@ pub(crate) struct Visitor {
 /// Somebody at the door.
 pub(crate) struct Caller {
     pub(crate) node: Arc<dyn Node>,
-    pub(crate) origin: Arc<Origin>,
+    pub(crate) origin: Arc<ConnectionOrigin>,
     pub(crate) headers: HeaderMap,
 }
 
@@ -80,7 +80,7 @@ impl Caller {
         key: Option<String>,
         person: Option<Arc<SsoUser>>,
     ) -> Result<Visitor, AccessError> {
-        let Origin { transport, address: from, .. } = *self.origin;
+        let ConnectionOrigin { transport, address: from, .. } = *self.origin;
         let visit =
             IncomingCall { method: methods::by_path(PAGES), transport, from, key: key.clone(), person: person.clone() };
         let principal = self.node.gatekeeper().admit(&visit)?;

@@ -19,7 +19,7 @@ use baton_model::access::{
 };
 use baton_model::ids::NodeId;
 use baton_model::redaction::SignedLinks;
-use baton_net::{Certificates, PeerTls};
+use baton_net::{NodeCertificates, PeerTls};
 use baton_ports::clock::Clock;
 use baton_ports::gatekeeper::{Gatekeeper, IncomingCall, NodeListing};
 use baton_ports::public_paths::{CONFIRM, SURVEY, TRACK, UNSUBSCRIBE};
@@ -41,7 +41,7 @@ pub const SOCKET_FILE: &str = "admin.sock";
 /// Decides which clients and nodes may call this node.
 pub struct NodeGatekeeper {
     /// The TLS certificates, if any are configured.
-    pub certificates: Option<Arc<Certificates>>,
+    pub certificates: Option<Arc<NodeCertificates>>,
     /// The node's metrics.
     pub metrics: Arc<Metrics>,
     /// The keys of this node's configuration. The cluster does not store them.
@@ -64,7 +64,7 @@ impl NodeGatekeeper {
     /// Creates a gatekeeper that knows only the configured keys, and no nodes yet.
     pub fn new(
         keys: &BTreeMap<String, KeyConfig>,
-        certificates: Option<Arc<Certificates>>,
+        certificates: Option<Arc<NodeCertificates>>,
         is_secured: bool,
         clock: Arc<dyn Clock>,
         metrics: Arc<Metrics>,

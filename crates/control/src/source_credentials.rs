@@ -53,7 +53,7 @@ impl SourceCredentials {
     /// Returns the secrets that a webhook may be signed with. The error describes a configuration problem.
     pub fn secrets(&self, Signature { scheme, secret }: &Signature) -> Result<Vec<&str>, String> {
         let key = format!("`sources.secrets.{secret}`");
-        let valid = self.secrets.get(secret).ok_or_else(|| format!("{key} is not configured"))?.valid();
+        let valid = self.secrets.get(secret).ok_or_else(|| format!("{key} is not configured"))?.valid_secrets();
         if valid.iter().any(|secret| scheme.takes(secret)) {
             Ok(valid)
         } else {

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_config::{DeliveryConfig, ProviderConfig, ProviderKind, SmtpSecurity};
+use baton_config::{DeliveryConfig, ProviderKind, ProviderSection, SmtpSecurity};
 use baton_model::capabilities::Capabilities;
 use baton_model::text_id::ChannelId;
 use baton_ports::callbacks::CallbackReferences;
@@ -119,7 +119,7 @@ impl Providers {
     /// Makes everything of them that needs no file and no connection.
     pub fn of(config: &DeliveryConfig) -> Result<Self, ProviderError> {
         let mut accounts = BTreeMap::new();
-        let ready = |(name, provider): (&String, &ProviderConfig)| -> Result<_, ProviderError> {
+        let ready = |(name, provider): (&String, &ProviderSection)| -> Result<_, ProviderError> {
             let transport = transport(name, provider, &mut accounts)?;
             let secrets =
                 if let Transport::Http(provider) = &transport { provider.secrets() } else { secrets(&provider.kind) };
@@ -172,7 +172,7 @@ impl Providers {
     }
 }
 
-fn limits(name: &str, config: &ProviderConfig) -> Result<Limits, ProviderError> {
+fn limits(name: &str, config: &ProviderSection) -> Result<Limits, ProviderError> {
     let rate = config.per_second.map_or_else(|| Rate::new(PER_SECOND, config.in_flight_max), Rate::strict);
     let rate = rate.map_err(|error| wrong(name, "per_second", format!("is not a valid rate: {error}")))?;
     let breaker = BreakerConfig { failures_max: FAILURES_MAX, open_for: OPEN_FOR };
@@ -204,7 +204,7 @@ fn secrets(kind: &ProviderKind) -> Vec<Secret> {
 /// An account with a recipe is added to `accounts`.
 fn transport(
     name: &str,
-    config: &ProviderConfig,
+    config: &ProviderSection,
     accounts: &mut BTreeMap<String, Arc<RecipeAccount>>,
 ) -> Result<Transport, ProviderError> {
     let timeout = Duration::from_secs(config.timeout_seconds);

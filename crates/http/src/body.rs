@@ -1,4 +1,4 @@
-//! Reads and unpacks bodies, within bounds of size and time, and within one bound of memory for all of them.
+//! Reads and decompresses request bodies, with limits on size and time, and one memory budget for all of them.
 
 use std::io::Read;
 use std::time::Duration;
@@ -13,83 +13,90 @@ use futures::StreamExt;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
-use crate::answer::Refused;
+use crate::response::IngressError;
 
-/// What all requests in flight may have beyond the size of one call each. Further batches are told to come back; single calls and small
-/// batches never wait for large ones.
+/// The memory that all requests in flight may use beyond the size of one event each. Further batches must retry, so
+/// single events and small batches never wait for large ones.
 const BUDGET_BYTES: usize = 32 * 1024 * 1024;
 
-/// The longest that a body may take: with the wait for the shards, less than its connection has.
+/// How long a body may take to arrive. Together with the wait for the shards, this is below the connection's request
+/// timeout.
 const READ_MAX: Duration = Duration::from_secs(20);
 
 /// The memory and the time that bodies may take.
-pub(crate) struct Budget {
+pub(crate) struct BodyBudget {
     bytes: Semaphore,
     read_max: Duration,
 }
 
-/// What one request holds of the budget.
-pub(crate) struct Held<'b> {
-    budget: &'b Budget,
+/// One request's share of the budget.
+pub(crate) struct BodyReservation<'b> {
+    budget: &'b BodyBudget,
     bytes: SemaphorePermit<'b>,
 }
 
-/// A body that has arrived.
-pub(crate) struct Arrived {
-    pub(crate) unpacked: Bytes,
-    /// As it came, if that was packed.
-    pub(crate) packed: Option<Bytes>,
+/// A completely received body.
+pub(crate) struct ReceivedBody {
+    pub(crate) decompressed: Bytes,
+    /// The original bytes, if the body was compressed.
+    pub(crate) compressed: Option<Bytes>,
 }
 
-impl Budget {
+impl BodyBudget {
     pub(crate) fn new(request_max: Duration) -> Self {
         Self { bytes: Semaphore::new(BUDGET_BYTES), read_max: request_max.min(READ_MAX) }
     }
 
-    /// For a request that holds nothing yet.
-    pub(crate) fn hold(&self) -> Held<'_> {
-        Held { budget: self, bytes: self.bytes.try_acquire_many(0).expect("the semaphore is never closed") }
+    /// Returns an empty reservation for a new request.
+    pub(crate) fn reserve(&self) -> BodyReservation<'_> {
+        BodyReservation { budget: self, bytes: self.bytes.try_acquire_many(0).expect("the semaphore is never closed") }
     }
 }
 
-impl Held<'_> {
-    /// A body that has at most `bytes_max`, packed and unpacked. Only what has arrived is held, so a slow sender holds little.
-    pub(crate) async fn read(&mut self, headers: &HeaderMap, body: Body, bytes_max: usize) -> Result<Arrived, Refused> {
+impl BodyReservation<'_> {
+    /// Reads a body of at most `bytes_max`, both before and after decompression. Only received bytes are reserved, so a
+    /// slow sender uses little of the budget.
+    pub(crate) async fn read(
+        &mut self,
+        headers: &HeaderMap,
+        body: Body,
+        bytes_max: usize,
+    ) -> Result<ReceivedBody, IngressError> {
         let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
         let is_packed = match header(CONTENT_ENCODING).map(str::to_ascii_lowercase).as_deref() {
             None | Some("" | "identity") => false,
             Some("gzip" | "x-gzip") => true,
-            Some(_) => return Err(Refused::Encoding),
+            Some(_) => return Err(IngressError::Encoding),
         };
         if header(CONTENT_LENGTH).and_then(|length| length.parse().ok()).is_some_and(|length: usize| length > bytes_max)
         {
-            return Err(Refused::TooLarge(bytes_max));
+            return Err(IngressError::TooLarge(bytes_max));
         }
         let arrived =
-            timeout(self.budget.read_max, self.arrive(body, bytes_max)).await.map_err(|_| AccessError::Slow)??;
+            timeout(self.budget.read_max, self.receive(body, bytes_max)).await.map_err(|_| AccessError::Slow)??;
         if !is_packed {
-            return Ok(Arrived { unpacked: arrived.into(), packed: None });
+            return Ok(ReceivedBody { decompressed: arrived.into(), compressed: None });
         }
-        let unpacked = unpack(&arrived, bytes_max)?;
-        self.grow_to(arrived.len() + unpacked.len())?;
-        Ok(Arrived { unpacked: unpacked.into(), packed: Some(arrived.into()) })
+        let decompressed = decompress(&arrived, bytes_max)?;
+        self.grow_to(arrived.len() + decompressed.len())?;
+        Ok(ReceivedBody { decompressed: decompressed.into(), compressed: Some(arrived.into()) })
     }
 
-    /// The request takes so many bytes from now on.
-    pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), Refused> {
+    /// Grows the reservation to cover a request of `bytes`.
+    pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), IngressError> {
         let more = bytes.saturating_sub(CALL_BYTES_MAX + self.bytes.num_permits());
         let more = u32::try_from(more).ok().and_then(|more| self.budget.bytes.try_acquire_many(more).ok());
-        self.bytes.merge(more.ok_or(Refused::Memory)?);
+        self.bytes.merge(more.ok_or(IngressError::Memory)?);
         Ok(())
     }
 
-    async fn arrive(&mut self, body: Body, bytes_max: usize) -> Result<Vec<u8>, Refused> {
+    async fn receive(&mut self, body: Body, bytes_max: usize) -> Result<Vec<u8>, IngressError> {
         let mut chunks = body.into_data_stream();
         let mut bytes = Vec::new();
         while let Some(chunk) = chunks.next().await {
-            let chunk = chunk.map_err(|_| Refused::Malformed("the body is truncated".to_owned()))?;
+            let chunk = chunk.map_err(|_| IngressError::Malformed("the body is truncated".to_owned()))?;
             if bytes.len() + chunk.len() > bytes_max {
-                return Err(Refused::TooLarge(bytes_max));
+                return Err(IngressError::TooLarge(bytes_max));
             }
             self.grow_to(bytes.len() + chunk.len())?;
             bytes.extend_from_slice(&chunk);
@@ -98,11 +105,11 @@ impl Held<'_> {
     }
 }
 
-fn unpack(packed: &[u8], bytes_max: usize) -> Result<Vec<u8>, Refused> {
+fn decompress(compressed: &[u8], bytes_max: usize) -> Result<Vec<u8>, IngressError> {
     let mut bytes = Vec::new();
-    let read = MultiGzDecoder::new(packed).take(bytes_max as u64 + 1).read_to_end(&mut bytes);
-    read.map_err(|error| Refused::Malformed(format!("the body is declared as gzip but is invalid: {error}")))?;
-    if bytes.len() > bytes_max { Err(Refused::TooLarge(bytes_max)) } else { Ok(bytes) }
+    let read = MultiGzDecoder::new(compressed).take(bytes_max as u64 + 1).read_to_end(&mut bytes);
+    read.map_err(|error| IngressError::Malformed(format!("the body is declared as gzip but is invalid: {error}")))?;
+    if bytes.len() > bytes_max { Err(IngressError::TooLarge(bytes_max)) } else { Ok(bytes) }
 }
 
 #[cfg(test)]
@@ -111,13 +118,14 @@ mod tests {
 
     #[tokio::test]
     async fn when_large_bodies_hold_the_budget_small_ones_are_read() {
-        let budget = Budget::new(READ_MAX);
+        let budget = BodyBudget::new(READ_MAX);
         let headers = HeaderMap::new();
-        let read = async |bytes: usize| budget.hold().read(&headers, Body::from("x".repeat(bytes)), usize::MAX).await;
-        let mut large = budget.hold();
+        let read =
+            async |bytes: usize| budget.reserve().read(&headers, Body::from("x".repeat(bytes)), usize::MAX).await;
+        let mut large = budget.reserve();
         large.grow_to(CALL_BYTES_MAX + BUDGET_BYTES).unwrap();
-        assert!(matches!(read(CALL_BYTES_MAX + 1).await, Err(Refused::Memory)));
-        assert_eq!(read(CALL_BYTES_MAX).await.unwrap().unpacked.len(), CALL_BYTES_MAX);
+        assert!(matches!(read(CALL_BYTES_MAX + 1).await, Err(IngressError::Memory)));
+        assert_eq!(read(CALL_BYTES_MAX).await.unwrap().decompressed.len(), CALL_BYTES_MAX);
         drop(large);
         assert!(read(CALL_BYTES_MAX + 1).await.is_ok());
     }

@@ -1,10 +1,7 @@
-//! The webhooks of providers, on the listener that the whole world may reach.
+//! The webhooks of providers, on the public listener.
 //!
-//! | request | answer |
-//! |---|---|
-//! | `POST` or `GET /providers/NAME`, maybe with `/REF` | 200 once all that it tells is durable; 503 if it has to come again |
-//!
-//! A request proves itself as the provider's recipe says.
+//! `POST` or `GET /providers/NAME`, optionally followed by `/REF`, responds with 200 once everything that it reports is
+//! durable, or with 503 if it must be retried. The provider's recipe defines how a request is authenticated.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -18,36 +15,36 @@ use axum::http::header::{AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE, WWW_AUTHENT
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
-use baton_net::Origin;
+use baton_net::ConnectionOrigin;
 use baton_ports::callbacks::{CallbackReceiver, CallbackRequest, CallbackResponse};
 use baton_ports::gatekeeper::Gatekeeper;
 use baton_ports::public_paths::PROVIDERS;
 use encoding_rs::{Encoding, UTF_8};
 
-use crate::answer::Refused;
-use crate::body::Budget;
-use crate::guard::Caller;
+use crate::body::BodyBudget;
+use crate::guard::CallerOrigin;
+use crate::response::IngressError;
 use crate::webhook::{url_of, without_credentials};
 use crate::write_key;
 
-/// The largest request; a larger one is answered 400. Providers post inbound mail of up to 30 MB with its attachments. All requests
-/// together stay within the [`Budget`].
+/// The largest request body. A larger one gets 400. Providers post inbound emails of up to 30 MB with attachments. All
+/// requests together stay within the [`BodyBudget`].
 const BODY_BYTES_MAX: usize = 32 << 20;
 
-/// The most parts of a body that are not files; further ones are ignored. An inbound mail has some dozens.
+/// The most parts of a multipart body that are not files. Further ones are ignored. An inbound email has a few dozen.
 const PARTS_MAX: usize = 1_000;
 
 /// The most bytes of the part `charsets`, which names an encoding for each of the others. A larger one is ignored.
 const CHARSETS_BYTES_MAX: usize = 64 << 10;
 
-/// What the routes ask.
+/// The state of the routes.
 pub(crate) struct CallbackApi {
     gatekeeper: Arc<dyn Gatekeeper>,
     callbacks: Arc<dyn CallbackReceiver>,
-    /// Under which the world reaches this listener.
+    /// The public URL of this listener.
     url: Option<String>,
-    /// Of its own: a body is read before anybody knows whose it is.
-    budget: Budget,
+    /// A separate budget, because a body is read before its sender is authenticated.
+    budget: BodyBudget,
 }
 
 impl CallbackApi {
@@ -58,38 +55,39 @@ impl CallbackApi {
         url: Option<String>,
         request_max: Duration,
     ) -> Self {
-        Self { gatekeeper, callbacks, url, budget: Budget::new(request_max) }
+        Self { gatekeeper, callbacks, url, budget: BodyBudget::new(request_max) }
     }
 
-    /// The routes, with and without `path` before them: a proxy may leave it in requests or take it out.
+    /// Returns the routes, both with and without the prefix `path`, because a proxy may keep or strip it.
     pub(crate) fn router(self, path: &str) -> Router {
         let mut router = Router::new();
         for before in crate::server::prefixes(path) {
             for after in ["", "/", "/{reference}"] {
-                router = router.route(&format!("{before}{PROVIDERS}{{provider}}{after}"), post(take).get(take));
+                router = router.route(&format!("{before}{PROVIDERS}{{provider}}{after}"), post(handle).get(handle));
             }
         }
         router.with_state(Arc::new(self))
     }
 
-    async fn take(
+    async fn receive(
         &self,
-        origin: &Origin,
+        origin: &ConnectionOrigin,
         segments: Vec<String>,
         request: Request,
-    ) -> Result<CallbackResponse, Refused> {
+    ) -> Result<CallbackResponse, IngressError> {
         let (head, body) = request.into_parts();
         let url = url_of(self.url.as_deref(), origin, &head, 1 + segments.len());
         let mut segments = segments.into_iter();
-        let provider = segments.next().filter(|provider| self.callbacks.serves(provider)).ok_or(Refused::NoProvider)?;
-        let mut held = self.budget.hold();
-        let mut body = held.read(&head.headers, body, BODY_BYTES_MAX).await?.unpacked;
+        let provider =
+            segments.next().filter(|provider| self.callbacks.serves(provider)).ok_or(IngressError::UnknownProvider)?;
+        let mut held = self.budget.reserve();
+        let mut body = held.read(&head.headers, body, BODY_BYTES_MAX).await?.decompressed;
         let mut headers = without_credentials(&head.headers);
         if let Some(boundary) =
             headers.get("content-type").and_then(|media_type| multer::parse_boundary(media_type).ok())
         {
             let form = as_form(body, boundary).await;
-            body = form.map_err(|error| Refused::Malformed(format!("the multipart body is invalid: {error}")))?;
+            body = form.map_err(|error| IngressError::Malformed(format!("the multipart body is invalid: {error}")))?;
             headers.insert("content-type".to_owned(), "application/x-www-form-urlencoded".to_owned());
         }
         let password = write_key::password(&head.headers).or_else(|| bearer_token(&head.headers));
@@ -97,27 +95,27 @@ impl CallbackApi {
             .callbacks
             .receive(CallbackRequest { provider, reference: segments.next(), url, headers, password, body })
             .await?;
-        // It has earned its place at a full port.
+        // The sender is authenticated, so a full port must not evict its connection.
         origin.admitted.get_or_init(|| None);
         Ok(receipt)
     }
 }
 
-async fn take(
+async fn handle(
     State(api): State<Arc<CallbackApi>>,
-    ConnectInfo(Caller(origin)): ConnectInfo<Caller>,
+    ConnectInfo(CallerOrigin(origin)): ConnectInfo<CallerOrigin>,
     Path(segments): Path<Vec<String>>,
     request: Request,
 ) -> Response {
-    match api.take(&origin, segments, request).await {
+    match api.receive(&origin, segments, request).await {
         Ok(CallbackResponse { content_type, body }) => (
             [(CONTENT_TYPE, content_type.as_str()), (CACHE_CONTROL, "no-store"), (X_CONTENT_TYPE_OPTIONS, "nosniff")],
             body,
         )
             .into_response(),
         Err(refused) => {
-            let mut response = refused.tell(&*api.gatekeeper).await;
-            // Amazon SNS shows its password only when it is asked.
+            let mut response = refused.count_and_respond(&*api.gatekeeper).await;
+            // Amazon SNS sends its password only after a challenge.
             if response.status() == StatusCode::UNAUTHORIZED {
                 response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"baton\""));
             }
@@ -131,8 +129,8 @@ fn bearer_token(headers: &HeaderMap) -> Option<String> {
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim().to_owned())
 }
 
-/// The parts that are no files, in UTF-8. A part names its encoding in its own header, or, as in `SendGrid`'s inbound mail, the part
-/// `charsets` names the encodings of all.
+/// Converts the parts that are not files to a UTF-8 form. A part names its encoding in its own header, or the part
+/// `charsets` names all encodings, as in `SendGrid`'s inbound email.
 async fn as_form(body: Bytes, boundary: String) -> multer::Result<Bytes> {
     let mut parts = multer::Multipart::new(futures::stream::iter([Ok::<_, Infallible>(body)]), boundary);
     let mut fields = Vec::new();

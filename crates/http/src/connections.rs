@@ -1,5 +1,5 @@
-//! A listener that holds at most so many connections open, and none that only costs: a leak in a prober, or a client that sends a request
-//! byte by byte, cannot use up the node's files.
+//! A listener with a connection limit and timeouts. A prober that leaks connections, or a client that sends a request
+//! byte by byte, cannot use up the node's file descriptors.
 
 use std::future::Future;
 use std::io;
@@ -10,68 +10,73 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use axum::serve::Listener;
-use baton_net::{Incoming, Listening, Origin, Protocol};
+use baton_net::{ConnectionOrigin, IncomingConnections, ListenerConfig, PortProtocol};
 use futures::StreamExt;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
 
-use crate::HttpEntrance;
+use crate::HttpAccess;
 
-/// The most connections at once of those who run the node. Further ones are served for a moment, and older ones make room.
+/// The most connections to the operators' listener. Further ones are served briefly, and older ones are evicted.
 pub(crate) const CONNECTIONS_MAX: usize = 256;
 
-/// The same of the world: customers, their mail providers, and whoever sends events.
+/// The most connections to the public listener, from recipients, their email providers and senders of events.
 pub(crate) const PUBLIC_CONNECTIONS_MAX: usize = 1_024;
 
-/// How long a request may take from its first byte to the first one of its answer.
+/// The longest time from the first byte of a request to the first byte of its response.
 const REQUEST_MAX: Duration = Duration::from_secs(30);
 
-/// How long a connection may stay without a request: longer than proxies keep theirs, so that none of them sends one while it is closed.
+/// How long a connection may be idle. This exceeds the idle timeouts of proxies, so that none sends a request just as
+/// the connection is closed.
 const IDLE_MAX: Duration = Duration::from_secs(90);
 
 pub(crate) struct BoundedListener {
-    incoming: Incoming,
+    incoming: IncomingConnections,
     pub(crate) address: SocketAddr,
-    patience: Patience,
+    timeouts: Timeouts,
 }
 
 #[derive(Clone, Copy)]
-struct Patience {
+struct Timeouts {
     request_max: Duration,
     idle_max: Duration,
 }
 
-/// A connection and its time.
-pub(crate) struct Connection {
-    stream: baton_net::Connection,
-    patience: Patience,
-    /// A request has begun that nobody has answered yet.
-    is_asking: bool,
-    /// When it is closed.
-    end: Pin<Box<Sleep>>,
+/// A connection that is closed when a request or an idle period takes too long.
+pub(crate) struct TimedConnection {
+    stream: baton_net::CheckedConnection,
+    timeouts: Timeouts,
+    /// A request has begun, and its response has not.
+    has_pending_request: bool,
+    deadline: Pin<Box<Sleep>>,
 }
 
 impl BoundedListener {
-    pub(crate) fn bind(address: SocketAddr, entrance: HttpEntrance, connections_max: usize) -> io::Result<Self> {
-        let HttpEntrance { gatekeeper, certificates } = entrance;
+    pub(crate) fn bind(address: SocketAddr, entrance: HttpAccess, connections_max: usize) -> io::Result<Self> {
+        let HttpAccess { gatekeeper, certificates } = entrance;
         let count = Arc::new(move |reason| gatekeeper.count_refusal(reason));
-        let listening =
-            Listening { certificates, protocol: Protocol::Http, connections_max, greeting_max: IDLE_MAX, count };
-        let (incoming, address) = listening.on(address)?;
-        Ok(Self { incoming, address, patience: Patience { request_max: REQUEST_MAX, idle_max: IDLE_MAX } })
+        let listening = ListenerConfig {
+            certificates,
+            protocol: PortProtocol::Http,
+            connections_max,
+            handshake_timeout: IDLE_MAX,
+            count_closed: count,
+        };
+        let (incoming, address) = listening.bind(address)?;
+        Ok(Self { incoming, address, timeouts: Timeouts { request_max: REQUEST_MAX, idle_max: IDLE_MAX } })
     }
 }
 
 impl Listener for BoundedListener {
-    type Io = Connection;
-    /// A connection has its origin.
+    type Io = TimedConnection;
+    /// Unused, because each connection carries its own origin.
     type Addr = ();
 
-    async fn accept(&mut self) -> (Connection, ()) {
+    async fn accept(&mut self) -> (TimedConnection, ()) {
         let stream = self.incoming.next().await.expect("connections never end");
-        let patience = self.patience;
-        let end = Box::pin(sleep(self.patience.idle_max));
-        (Connection { stream, patience, is_asking: false, end }, ())
+        let timeouts = self.timeouts;
+        let end = Box::pin(sleep(self.timeouts.idle_max));
+        (TimedConnection { stream, timeouts, has_pending_request: false, deadline: end }, ())
     }
 
     fn local_addr(&self) -> io::Result<()> {
@@ -79,40 +84,42 @@ impl Listener for BoundedListener {
     }
 }
 
-impl Connection {
-    pub(crate) fn origin(&self) -> &Arc<Origin> {
+impl TimedConnection {
+    pub(crate) fn origin(&self) -> &Arc<ConnectionOrigin> {
         self.stream.origin()
     }
 
-    fn end_in(&mut self, left: Duration) {
-        self.end.as_mut().reset(Instant::now() + left);
+    fn reset_deadline(&mut self, left: Duration) {
+        self.deadline.as_mut().reset(Instant::now() + left);
     }
 
-    /// An error once the time of a connection that stands still is over.
-    fn poll_end<T>(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<T>> {
-        ready!(self.end.as_mut().poll(cx));
+    /// Returns a timeout error once the deadline has passed.
+    fn poll_deadline<T>(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<T>> {
+        ready!(self.deadline.as_mut().poll(cx));
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
-impl AsyncRead for Connection {
+impl AsyncRead for TimedConnection {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let Poll::Ready(read) = Pin::new(&mut self.stream).poll_read(cx, buffer) else { return self.poll_end(cx) };
-        if !self.is_asking {
-            self.is_asking = true;
-            let request_max = self.patience.request_max;
-            self.end_in(request_max);
+        let Poll::Ready(read) = Pin::new(&mut self.stream).poll_read(cx, buffer) else { return self.poll_deadline(cx) };
+        if !self.has_pending_request {
+            self.has_pending_request = true;
+            let request_max = self.timeouts.request_max;
+            self.reset_deadline(request_max);
         }
         Poll::Ready(read)
     }
 }
 
-impl AsyncWrite for Connection {
+impl AsyncWrite for TimedConnection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        let Poll::Ready(written) = Pin::new(&mut self.stream).poll_write(cx, bytes) else { return self.poll_end(cx) };
-        self.is_asking = false;
-        let idle_max = self.patience.idle_max;
-        self.end_in(idle_max);
+        let Poll::Ready(written) = Pin::new(&mut self.stream).poll_write(cx, bytes) else {
+            return self.poll_deadline(cx);
+        };
+        self.has_pending_request = false;
+        let idle_max = self.timeouts.idle_max;
+        self.reset_deadline(idle_max);
         Poll::Ready(written)
     }
 
@@ -127,7 +134,7 @@ impl AsyncWrite for Connection {
 
 #[cfg(test)]
 mod tests {
-    //! A listener with one place.
+    //! Tests the timeouts, on a listener that allows one connection.
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpStream;
@@ -136,9 +143,10 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_request_that_comes_byte_by_byte_ends_and_an_answered_one_may_be_followed_by_another() {
-        let mut listener = BoundedListener::bind(([127, 0, 0, 1], 0).into(), crate::guard::tests::open(), 1).unwrap();
-        listener.patience = Patience { request_max: Duration::from_millis(100), idle_max: Duration::from_mins(1) };
+    async fn slow_requests_time_out_and_a_response_resets_the_deadline() {
+        let mut listener =
+            BoundedListener::bind(([127, 0, 0, 1], 0).into(), crate::guard::tests::allow_all(), 1).unwrap();
+        listener.timeouts = Timeouts { request_max: Duration::from_millis(100), idle_max: Duration::from_mins(1) };
         let mut client = TcpStream::connect(listener.address).await.unwrap();
         client.write_all(b"ask").await.unwrap();
         let (mut server, ()) = Listener::accept(&mut listener).await;

@@ -1,4 +1,4 @@
-//! What stands before the routes of those who run the node: each needs what the table of methods says.
+//! Access control for the operators' routes. The role table says what each route requires.
 
 use std::sync::Arc;
 
@@ -10,26 +10,26 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::serve::IncomingStream;
 use baton_model::access::{AccessError, CallerTransport};
-use baton_net::{Certificates, Origin};
+use baton_net::{ConnectionOrigin, NodeCertificates};
 use baton_ports::gatekeeper::{FAILURE_DELAY, Gatekeeper, IncomingCall};
 use baton_wire::methods;
 
 use crate::connections::BoundedListener;
 
-/// Who is let in, and how.
+/// The authentication and TLS settings of an HTTP listener.
 #[derive(Clone)]
-pub struct HttpEntrance {
-    /// Decides about each request.
+pub struct HttpAccess {
+    /// Admits or refuses each request.
     pub gatekeeper: Arc<dyn Gatekeeper>,
-    /// Without them the port takes plain text alone.
-    pub certificates: Option<Arc<Certificates>>,
+    /// Without certificates, the port accepts only plain text.
+    pub certificates: Option<Arc<NodeCertificates>>,
 }
 
 /// Who is at the other end of a connection.
 #[derive(Clone)]
-pub(crate) struct Caller(pub(crate) Arc<Origin>);
+pub(crate) struct CallerOrigin(pub(crate) Arc<ConnectionOrigin>);
 
-impl Connected<IncomingStream<'_, BoundedListener>> for Caller {
+impl Connected<IncomingStream<'_, BoundedListener>> for CallerOrigin {
     fn connect_info(stream: IncomingStream<'_, BoundedListener>) -> Self {
         Self(Arc::clone(stream.io().origin()))
     }
@@ -37,7 +37,7 @@ impl Connected<IncomingStream<'_, BoundedListener>> for Caller {
 
 pub(crate) async fn guard(
     State(gatekeeper): State<Arc<dyn Gatekeeper>>,
-    ConnectInfo(Caller(origin)): ConnectInfo<Caller>,
+    ConnectInfo(CallerOrigin(origin)): ConnectInfo<CallerOrigin>,
     request: Request,
     next: Next,
 ) -> Response {
@@ -67,14 +67,17 @@ pub(crate) async fn guard(
     }
 }
 
-/// For routes that let their callers in by themselves.
-pub(crate) async fn with_origin(ConnectInfo(Caller(origin)): ConnectInfo<Caller>, mut request: Request) -> Request {
+/// Attaches the connection's origin to the request, for routes that authenticate callers themselves.
+pub(crate) async fn with_origin(
+    ConnectInfo(CallerOrigin(origin)): ConnectInfo<CallerOrigin>,
+    mut request: Request,
+) -> Request {
     request.extensions_mut().insert(origin);
     request
 }
 
 /// Scheme and host that a request was sent to.
-pub(crate) fn asked_for<'a>(origin: &Origin, headers: &'a HeaderMap) -> (&'a str, &'a str) {
+pub(crate) fn scheme_and_host<'a>(origin: &ConnectionOrigin, headers: &'a HeaderMap) -> (&'a str, &'a str) {
     let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
     let is_tls = origin.transport == CallerTransport::Tls || header("x-forwarded-proto") == Some("https");
     (if is_tls { "https" } else { "http" }, header(HOST.as_str()).unwrap_or_default())
@@ -100,7 +103,7 @@ pub(crate) fn status_of(refusal: &AccessError) -> StatusCode {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    //! A cluster that is open. Keys are tested on real nodes.
+    //! A fake for an unsecured cluster. API keys are tested on real nodes.
 
     use baton_model::access::Principal;
     use baton_model::ids::NodeId;
@@ -108,13 +111,13 @@ pub(crate) mod tests {
 
     use super::*;
 
-    pub(crate) fn open() -> HttpEntrance {
-        HttpEntrance { gatekeeper: Arc::new(Open), certificates: None }
+    pub(crate) fn allow_all() -> HttpAccess {
+        HttpAccess { gatekeeper: Arc::new(AllowAll), certificates: None }
     }
 
-    struct Open;
+    struct AllowAll;
 
-    impl Gatekeeper for Open {
+    impl Gatekeeper for AllowAll {
         fn admit(&self, _: &IncomingCall) -> Result<Principal, AccessError> {
             Ok(Principal::Anonymous)
         }

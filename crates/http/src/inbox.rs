@@ -1,9 +1,7 @@
-//! Inboxes, on the listener that the whole world may reach. The key to one comes as a bearer token, so any page may ask.
+//! In-app inboxes, on the public listener. The inbox key is a bearer token, so requests from any origin are allowed.
 //!
-//! | request | answer |
-//! |---|---|
-//! | `GET /inbox` | `baton.v1.Inbox` as JSON |
-//! | `POST /inbox` with `seen`, `clicked`, `dismissed` | the same, once that is durable |
+//! * `GET /inbox` returns `baton.v1.Inbox` as JSON.
+//! * `POST /inbox` with `seen`, `clicked` or `dismissed` returns the same, once the change is durable.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,40 +17,40 @@ use serde_json::json;
 use tokio::sync::Semaphore;
 use tower_http::cors::{Any, CorsLayer};
 
-use crate::answer;
-use crate::body::Budget;
+use crate::body::BodyBudget;
+use crate::response;
 
-/// The most bytes of a body: each message of an inbox, named three times.
+/// The most bytes of a body: enough to name every message of an inbox three times.
 const BODY_BYTES_MAX: usize = 16 * 1024;
 
-/// Requests that are answered at once. Each reads a customer; further ones are told to come back.
+/// The most concurrent requests, each of which reads a customer. Further ones must retry.
 const REQUESTS_MAX: usize = 256;
 
-/// How long a browser may remember that its page may ask. Chromium remembers two hours at most.
-const PREFLIGHT_KEPT: Duration = Duration::from_hours(2);
+/// How long a browser may cache a CORS preflight. Chromium allows two hours at most.
+const PREFLIGHT_MAX_AGE: Duration = Duration::from_hours(2);
 
 struct InboxApi {
     calls: Arc<dyn InboxCalls>,
-    budget: Budget,
-    places: Semaphore,
+    budget: BodyBudget,
+    permits: Semaphore,
 }
 
-/// The routes, with and without `path` before them. `request_max` is the time for a body to arrive.
+/// Returns the routes, both with and without the prefix `path`. `request_max` is the time for a body to arrive.
 pub(crate) fn router(calls: Arc<dyn InboxCalls>, path: &str, request_max: Duration) -> Router {
-    let api = InboxApi { calls, budget: Budget::new(request_max), places: Semaphore::new(REQUESTS_MAX) };
+    let api = InboxApi { calls, budget: BodyBudget::new(request_max), permits: Semaphore::new(REQUESTS_MAX) };
     let cors = CorsLayer::new()
         .allow_origin(Any)
         .allow_methods([Method::GET, Method::POST])
         .allow_headers([AUTHORIZATION, CONTENT_TYPE])
         .expose_headers([RETRY_AFTER])
-        .max_age(PREFLIGHT_KEPT);
+        .max_age(PREFLIGHT_MAX_AGE);
     let route = |router: Router<_>, before| router.route(&format!("{before}/inbox"), get(serve).post(serve));
     crate::server::prefixes(path).fold(Router::new(), route).route_layer(cors).with_state(Arc::new(api))
 }
 
 async fn serve(State(api): State<Arc<InboxApi>>, request: Request) -> Response {
     let error = match api.inbox(request).await {
-        Ok(inbox) => return answer::json_text(StatusCode::OK, &inbox),
+        Ok(inbox) => return response::json_text(StatusCode::OK, &inbox),
         Err(error) => error,
     };
     let (status, code, advice) = match error {
@@ -60,7 +58,7 @@ async fn serve(State(api): State<Arc<InboxApi>>, request: Request) -> Response {
         InboxError::Invalid(_) => (StatusCode::BAD_REQUEST, "malformed", None),
         InboxError::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, "not_yet", Some([(RETRY_AFTER, "1")])),
     };
-    (advice, answer::json(status, &json!({"success": false, "code": code, "message": error.to_string()})))
+    (advice, response::json(status, &json!({"success": false, "code": code, "message": error.to_string()})))
         .into_response()
 }
 
@@ -75,12 +73,12 @@ impl InboxApi {
         let mut change = InboxChange::default();
         if head.method == Method::POST {
             let example = r#"send a JSON body of at most 16 KiB, such as {"seen": ["ID"], "dismissed": ["ID"]}"#;
-            let body = self.budget.hold().read(&head.headers, body, BODY_BYTES_MAX).await;
-            let body = body.map_err(|_| InboxError::Invalid(example.to_owned()))?.unpacked;
+            let body = self.budget.reserve().read(&head.headers, body, BODY_BYTES_MAX).await;
+            let body = body.map_err(|_| InboxError::Invalid(example.to_owned()))?.decompressed;
             change =
                 serde_json::from_slice(&body).map_err(|error| InboxError::Invalid(format!("{error}: {example}")))?;
         }
-        let _place = self.places.try_acquire().map_err(|_| InboxError::Unavailable)?;
+        let _permit = self.permits.try_acquire().map_err(|_| InboxError::Unavailable)?;
         self.calls.inbox(key, change).await
     }
 }

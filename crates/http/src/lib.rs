@@ -10,19 +10,19 @@
 //! | `/metrics` | All metrics, as `OpenMetrics`, or in the Prometheus text format if `Accept` prefers it |
 //!
 //! [`HttpServer::bind_public`] opens the public listener, which serves preference pages for recipients, tracked links,
-//! inboxes, the Segment HTTP API, and the webhooks of sources and providers. [`Public`] contains their handlers, and
-//! [`HttpEntrance`] configures TLS and authentication for either listener.
+//! inboxes, the Segment HTTP API, and the webhooks of sources and providers. [`PublicHandlers`] contains their
+//! handlers, and [`HttpAccess`] configures TLS and authentication for either listener.
 //!
 //! The crate reaches the rest of the node through the traits of `baton-ports`. It must not depend on shards or on the
 //! meaning of events.
 
-mod answer;
 mod body;
 mod callback;
 mod connections;
 mod guard;
 mod inbox;
 mod public;
+mod response;
 mod routes;
 mod segment;
 mod server;
@@ -30,5 +30,5 @@ mod track;
 mod webhook;
 mod write_key;
 
-pub use guard::HttpEntrance;
-pub use server::{BindError, HttpServer, Public};
+pub use guard::HttpAccess;
+pub use server::{BindError, HttpServer, PublicHandlers};

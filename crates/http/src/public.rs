@@ -1,18 +1,16 @@
-//! The pages for customers, on a listener that the whole world may reach.
+//! The pages for recipients, on the public listener. A `GET` never changes anything, because email scanners follow
+//! links too.
 //!
-//! | path | answer |
-//! |---|---|
-//! | `GET /unsubscribe/LINK` | the topics of the customer whom the link names; changes nothing, since programs that scan mail follow links, too |
-//! | `POST /unsubscribe/LINK` | what the mail provider (RFC 8058) or the page asks for is done |
-//! | `GET /survey/LINK` | the answer that the link stands for, with a form to confirm it; changes nothing |
-//! | `POST /survey/LINK` | the answer is recorded, with the form's comment |
-//! | `GET /confirm/LINK` | the consent that the link asks for, with a form to confirm it; changes nothing |
-//! | `POST /confirm/LINK` | the consent is recorded |
-//! | `GET /sign-up/TOPIC` | the topic's sign-up form, which other sites may embed |
-//! | `POST /sign-up/TOPIC` | the address is asked to confirm |
-//! | `GET /images/ID` | an uploaded image |
+//! * `/unsubscribe/LINK`: `GET` shows the customer's topics. `POST` applies the change from the page or from an email
+//!   provider (RFC 8058).
+//! * `/survey/LINK`: `GET` shows the link's answer with a form to confirm it. `POST` records the answer and the
+//!   comment.
+//! * `/confirm/LINK`: `GET` shows the requested consent with a form to confirm it. `POST` records the consent.
+//! * `/sign-up/TOPIC`: `GET` shows the sign-up form, which other sites may embed. `POST` requests a confirmation from
+//!   the address.
+//! * `/images/ID`: `GET` returns an uploaded image.
 //!
-//! Without a valid link there is nothing to see about a customer. Nothing is stored in the browser, and nothing runs there.
+//! Nothing about a customer is shown without a valid link. The pages store nothing in the browser and run no scripts.
 
 mod form;
 mod image;
@@ -38,40 +36,42 @@ use baton_ports::public_paths::{CONFIRM, IMAGES, SIGN_UP, SURVEY, UNSUBSCRIBE};
 use baton_ports::surveys::SurveyService;
 use tokio::sync::Semaphore;
 
-use self::page::Page;
+use self::page::RecipientPage;
 
-/// What a browser may do with any response: send its forms back. A page adds its style and its logo.
+/// The base Content Security Policy, which only allows submitting forms to this origin. A page adds its style and its
+/// logo.
 const POLICY: &str = "default-src 'none'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// The most bytes of a form: each of several hundred topics, twice.
+/// The most bytes of a form: enough to name several hundred topics twice.
 const FORM_BYTES_MAX: usize = 128 * 1024;
 
-/// Requests that are answered at once. Each asks the node that leads the customer's shard; further ones are told to come back.
+/// The most concurrent requests, each of which calls the leader of the customer's shard. Further ones must retry.
 const REQUESTS_MAX: usize = 64;
 
 /// Images that are read from the disk at once. Further requests wait, because email programs do not try again.
 const IMAGE_READS_MAX: usize = 4;
 
-/// When those come back.
-const BUSY_FOR: Duration = Duration::from_secs(5);
+/// The `Retry-After` of a request that is refused because the server is busy.
+const BUSY_RETRY_AFTER: Duration = Duration::from_secs(5);
 
-struct Pages {
+struct PagesState {
     preferences: Arc<dyn PreferenceService>,
     surveys: Arc<dyn SurveyService>,
-    places: Semaphore,
-    /// Sign-ups and images need no link, so they must not take the places of unsubscribes.
-    sign_up_places: Semaphore,
-    image_places: Semaphore,
+    permits: Semaphore,
+    /// Sign-ups and images need no link, so they have their own permits and cannot crowd out unsubscribes.
+    sign_up_permits: Semaphore,
+    image_permits: Semaphore,
 }
 
-/// The routes. `path` is that of the address under which customers reach them: a proxy may leave it in requests or take it out.
+/// Returns the routes, both with and without `path`. That is the path of the public URL, which a proxy may keep or
+/// strip.
 pub(crate) fn router(preferences: Arc<dyn PreferenceService>, surveys: Arc<dyn SurveyService>, path: &str) -> Router {
-    let pages = Arc::new(Pages {
+    let pages = Arc::new(PagesState {
         preferences,
         surveys,
-        places: Semaphore::new(REQUESTS_MAX),
-        sign_up_places: Semaphore::new(REQUESTS_MAX),
-        image_places: Semaphore::new(IMAGE_READS_MAX),
+        permits: Semaphore::new(REQUESTS_MAX),
+        sign_up_permits: Semaphore::new(REQUESTS_MAX),
+        image_permits: Semaphore::new(IMAGE_READS_MAX),
     });
     let router = crate::server::prefixes(path).fold(Router::new(), |router, before| {
         router
@@ -81,13 +81,14 @@ pub(crate) fn router(preferences: Arc<dyn PreferenceService>, surveys: Arc<dyn S
             .route(&format!("{before}{IMAGES}{{name}}"), get(image::serve))
             .route(&format!("{before}{SURVEY}{{link}}"), get(survey::show).post(survey::answer))
     });
-    // A link that was cut at its path is one that was cut.
-    let router = router.fallback(async |page: Page| page.refused(&PreferencesError::InvalidLink));
-    router.layer(DefaultBodyLimit::max(FORM_BYTES_MAX)).with_state(pages).layer(map_response(guarded))
+    // An unknown path is treated as a truncated link.
+    let router = router.fallback(async |page: RecipientPage| page.error_response(&PreferencesError::InvalidLink));
+    router.layer(DefaultBodyLimit::max(FORM_BYTES_MAX)).with_state(pages).layer(map_response(add_security_headers))
 }
 
-/// Every answer, also one that no page gives: links never leave the page, and nobody keeps or finds it.
-async fn guarded(mut response: Response) -> Response {
+/// Adds the headers that keep links out of referrers, caches and search engines. Applies to every response, not only to
+/// pages.
+async fn add_security_headers(mut response: Response) -> Response {
     let headers = response.headers_mut();
     headers.entry(CONTENT_SECURITY_POLICY).or_insert(HeaderValue::from_static(POLICY));
     headers.insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));

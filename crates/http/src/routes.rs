@@ -1,4 +1,4 @@
-//! The paths and their answers.
+//! The routes `/livez`, `/readyz` and `/metrics`.
 
 use std::sync::Arc;
 
@@ -12,9 +12,9 @@ use baton_ports::readiness::{Readiness, ReadinessBlocker};
 use baton_telemetry::{METRICS_CONTENT_TYPE, Metrics, PLAIN_METRICS_CONTENT_TYPE};
 use serde_json::json;
 
-/// What the paths ask.
+/// The state of the routes.
 #[derive(Clone)]
-struct Sources {
+struct ProbeState {
     readiness: Arc<dyn Readiness>,
     metrics: Arc<Metrics>,
 }
@@ -24,15 +24,15 @@ pub(crate) fn router(readiness: Arc<dyn Readiness>, metrics: Arc<Metrics>) -> Ro
         .route("/livez", get(livez))
         .route("/readyz", get(readyz))
         .route("/metrics", get(encode_metrics))
-        .with_state(Sources { readiness, metrics })
+        .with_state(ProbeState { readiness, metrics })
 }
 
 async fn livez() -> &'static str {
     "alive\n"
 }
 
-async fn readyz(State(sources): State<Sources>) -> Response {
-    let obstacles = sources.readiness.blockers();
+async fn readyz(State(state): State<ProbeState>) -> Response {
+    let obstacles = state.readiness.blockers();
     let status = if obstacles.is_empty() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let reasons: Vec<_> = obstacles
         .iter()
@@ -42,17 +42,17 @@ async fn readyz(State(sources): State<Sources>) -> Response {
     (status, [(CONTENT_TYPE, "application/json")], body).into_response()
 }
 
-async fn encode_metrics(State(sources): State<Sources>, headers: HeaderMap) -> Response {
+async fn encode_metrics(State(state): State<ProbeState>, headers: HeaderMap) -> Response {
     let accepted: Vec<&str> = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok()).collect();
     let (content_type, text) = if prefers_plain(&accepted.join(",")) {
-        (PLAIN_METRICS_CONTENT_TYPE, sources.metrics.encode_plain())
+        (PLAIN_METRICS_CONTENT_TYPE, state.metrics.encode_plain())
     } else {
-        (METRICS_CONTENT_TYPE, sources.metrics.encode())
+        (METRICS_CONTENT_TYPE, state.metrics.encode())
     };
     ([(CONTENT_TYPE, content_type)], text).into_response()
 }
 
-/// Whether `Accept` names plain text, and `OpenMetrics` not or as second best. Who takes anything gets `OpenMetrics`.
+/// Returns whether `Accept` prefers plain text to `OpenMetrics`. A client that accepts anything gets `OpenMetrics`.
 fn prefers_plain(accept: &str) -> bool {
     let weight = |wanted: &str| {
         let ranges = accept.split(',').filter_map(|range| {
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn plain_text_is_for_those_who_ask_for_it() {
+    fn plain_text_is_served_only_when_preferred() {
         for (accept, expected) in [
             ("", false),
             ("*/*", false),
@@ -79,7 +79,8 @@ mod tests {
             ("text/plain", true),
             ("Text/Plain; version=0.0.4; charset=utf-8", true),
             ("text/plain;q=0", false),
-            // As Prometheus 2.42 and 3 ask by default, and with the plain text as the only `scrape_protocols`.
+            // The default headers of Prometheus 2.42 and 3, and the header with plain text as the only
+            // `scrape_protocols`.
             (
                 "application/openmetrics-text;version=1.0.0,application/openmetrics-text;version=0.0.1;q=0.75,text/plain;version=0.0.4;q=0.5,*/*;q=0.1",
                 false,

@@ -23,16 +23,16 @@ use tokio::time::timeout;
 
 use crate::callback::CallbackApi;
 use crate::connections::{BoundedListener, CONNECTIONS_MAX, PUBLIC_CONNECTIONS_MAX};
-use crate::guard::{Caller, HttpEntrance, guard, with_origin};
+use crate::guard::{CallerOrigin, HttpAccess, guard, with_origin};
 use crate::segment::SegmentApi;
-use crate::segment::paths::Paths;
+use crate::segment::paths::PathNormaliser;
 use crate::webhook::WebhookApi;
 use crate::{inbox, public, routes, track};
 
 /// How long requests in flight may take once the server is told to stop. Then they are cut off.
 const DRAIN_MAX: Duration = Duration::from_secs(5);
 
-/// A server that listens, but does not answer yet.
+/// A server that is bound, but not serving yet.
 pub struct HttpServer {
     listener: BoundedListener,
     address: SocketAddr,
@@ -40,27 +40,27 @@ pub struct HttpServer {
     drain_max: Duration,
 }
 
-/// What is served to the world.
-pub struct Public {
-    /// Under which the world reaches it, if that is configured.
+/// The settings and handlers of the public listener.
+pub struct PublicHandlers {
+    /// The public URL, if one is configured.
     pub url: Option<String>,
     /// The path of that URL, such as `/mail`, or empty.
     pub path: String,
     /// How long the body of a request may take to arrive.
     pub request_max: Duration,
-    /// Answers customers.
+    /// Handles the preference pages.
     pub preferences: Arc<dyn PreferenceService>,
-    /// Takes the answers to surveys.
+    /// Records the answers to surveys.
     pub surveys: Arc<dyn SurveyService>,
     /// Follows tracked links.
     pub tracker: Arc<dyn TrackingService>,
-    /// Answers apps that show an inbox.
+    /// Serves in-app inboxes.
     pub inboxes: Arc<dyn InboxCalls>,
-    /// Takes events.
+    /// Ingests the events of the Segment API.
     pub intake: Arc<dyn AnalyticsIntake>,
-    /// Takes what is posted to sources.
+    /// Handles the webhooks of sources.
     pub webhooks: Arc<dyn SourceWebhooks>,
-    /// Takes what providers tell.
+    /// Handles the webhooks of providers.
     pub callbacks: Arc<dyn CallbackReceiver>,
 }
 
@@ -74,70 +74,83 @@ pub struct BindError {
 }
 
 impl HttpServer {
-    /// Listens on `address` for those who run the node; port 0 takes a free one.
+    /// Binds the operators' listener. Port 0 picks a free port.
     pub fn bind(
         address: SocketAddr,
-        entrance: HttpEntrance,
+        access: HttpAccess,
         readiness: Arc<dyn Readiness>,
         metrics: Arc<Metrics>,
         console: &Console,
     ) -> Result<Self, BindError> {
-        let guard = from_fn_with_state(Arc::clone(&entrance.gatekeeper), guard);
+        let guard = from_fn_with_state(Arc::clone(&access.gatekeeper), guard);
         let console = console.router().route_layer(map_request(with_origin));
         let router = routes::router(readiness, metrics).route_layer(guard).merge(console);
-        Self::serving(address, entrance, router, CONNECTIONS_MAX)
+        Self::bind_router(address, access, router, CONNECTIONS_MAX)
     }
 
-    /// Listens on `address` for the world.
-    pub fn bind_public(address: SocketAddr, entrance: HttpEntrance, public: Public) -> Result<Self, BindError> {
-        let Public { url, path, request_max, preferences, surveys, tracker, inboxes, intake, webhooks, callbacks } =
-            public;
+    /// Binds the public listener.
+    pub fn bind_public(address: SocketAddr, access: HttpAccess, public: PublicHandlers) -> Result<Self, BindError> {
+        let PublicHandlers {
+            url,
+            path,
+            request_max,
+            preferences,
+            surveys,
+            tracker,
+            inboxes,
+            intake,
+            webhooks,
+            callbacks,
+        } = public;
         let callbacks =
-            CallbackApi::new(Arc::clone(&entrance.gatekeeper), callbacks, url.clone(), request_max).router(&path);
+            CallbackApi::new(Arc::clone(&access.gatekeeper), callbacks, url.clone(), request_max).router(&path);
         let webhooks =
-            WebhookApi::new(Arc::clone(&entrance.gatekeeper), webhooks, url.clone(), request_max).router(&path);
-        let paths =
-            Paths { gatekeeper: Arc::clone(&entrance.gatekeeper), intake: Arc::clone(&intake), prefix: path.clone() };
-        let events = SegmentApi::new(Arc::clone(&entrance.gatekeeper), intake, url, request_max)
+            WebhookApi::new(Arc::clone(&access.gatekeeper), webhooks, url.clone(), request_max).router(&path);
+        let paths = PathNormaliser {
+            gatekeeper: Arc::clone(&access.gatekeeper),
+            intake: Arc::clone(&intake),
+            prefix: path.clone(),
+        };
+        let events = SegmentApi::new(Arc::clone(&access.gatekeeper), intake, url, request_max)
             .router(&path)
             .merge(webhooks)
             .merge(callbacks)
             .merge(track::router(tracker, &path))
             .merge(inbox::router(inboxes, &path, request_max));
-        Self::serving(
+        Self::bind_router(
             address,
-            entrance,
-            paths.before(events.merge(public::router(preferences, surveys, &path))),
+            access,
+            paths.wrap(events.merge(public::router(preferences, surveys, &path))),
             PUBLIC_CONNECTIONS_MAX,
         )
     }
 
-    fn serving(
+    fn bind_router(
         address: SocketAddr,
-        entrance: HttpEntrance,
+        access: HttpAccess,
         router: Router,
         connections_max: usize,
     ) -> Result<Self, BindError> {
-        let listener = BoundedListener::bind(address, entrance, connections_max)
-            .map_err(|source| BindError { address, source })?;
+        let listener =
+            BoundedListener::bind(address, access, connections_max).map_err(|source| BindError { address, source })?;
         Ok(Self { address: listener.address, listener, router, drain_max: DRAIN_MAX })
     }
 
-    /// Where it listens.
+    /// Returns the bound address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Answers until `shutdown` ends, then lets requests in flight finish, for at most five seconds.
+    /// Serves until `shutdown` completes, and then lets requests in flight finish, for at most five seconds.
     pub fn run(self, shutdown: BoxFuture<'static, ()>) -> BoxFuture<'static, io::Result<()>> {
         Box::pin(async move {
             let (stopping, stopped) = oneshot::channel();
             let shutdown = async move {
                 shutdown.await;
-                // Only this function waits for it.
+                // Only this function has the receiver, so a failed send does not matter.
                 let _ = stopping.send(());
             };
-            let served = axum::serve(self.listener, self.router.into_make_service_with_connect_info::<Caller>())
+            let served = axum::serve(self.listener, self.router.into_make_service_with_connect_info::<CallerOrigin>())
                 .with_graceful_shutdown(shutdown);
             let served = served.into_future();
             tokio::pin!(served);
@@ -153,7 +166,8 @@ impl HttpServer {
     }
 }
 
-/// What stands before the routes of the world: nothing, or the path of the public URL. A proxy may leave it in requests or take it out.
+/// Returns the prefixes of public routes: the empty one, and the path of the public URL. A proxy may keep or strip that
+/// path.
 pub(crate) fn prefixes(path: &str) -> impl Iterator<Item = &str> {
     std::iter::once("").chain(Some(path).filter(|path| !path.is_empty()))
 }

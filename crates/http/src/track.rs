@@ -1,9 +1,8 @@
-//! Tracked links, on the listener that the whole world may reach.
+//! Tracked links, on the public listener.
 //!
-//! | request | answer |
-//! |---|---|
-//! | `GET /track/LINK` | 302 to the page that the link was made for, or an image of one pixel; whether or not the cluster can note it |
-//! | `HEAD /track/LINK` | the same, and nothing is noted: programs that scan mail ask so |
+//! * `GET /track/LINK` redirects (302) to the link's target, or returns a one-pixel image, whether or not the cluster
+//!   can record the visit.
+//! * `HEAD /track/LINK` gives the same response but records nothing, because email scanners use it.
 
 use std::sync::Arc;
 
@@ -21,10 +20,11 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 const PIXEL: &[u8] =
     b"GIF89a\x01\0\x01\0\x80\0\0\0\0\0\0\0\0!\xf9\x04\x01\0\0\0\0,\0\0\0\0\x01\0\x01\0\0\x02\x02D\x01\0;";
 
-/// What a URL in a mail may have and a header may not, beside all that is not ASCII.
+/// The ASCII characters that a URL in an email may contain but a header may not. Non-ASCII characters are always
+/// escaped.
 const ESCAPED: &AsciiSet = &CONTROLS.add(b' ');
 
-/// The routes, with and without `path` before them: a proxy may leave it in requests or take it out.
+/// Returns the routes, both with and without the prefix `path`, because a proxy may keep or strip it.
 pub(crate) fn router(tracker: Arc<dyn TrackingService>, path: &str) -> Router {
     let routes = crate::server::prefixes(path).map(|before| format!("{before}{TRACK}{{link}}"));
     routes.fold(Router::new(), |router, route| router.route(&route, get(follow))).with_state(tracker)

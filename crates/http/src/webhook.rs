@@ -1,12 +1,11 @@
-//! The webhooks of sources, on the listener that the whole world may reach.
+//! The webhooks of sources, on the public listener.
 //!
-//! | request | answer |
-//! |---|---|
-//! | `POST /in/SOURCE` | 200 once each event is durable or set aside; 503 if the request has to come again |
-//! | `GET`, `HEAD` | 200: senders ask whether the URL is there |
-//! | `OPTIONS` | the handshake of `CloudEvents` for webhooks |
+//! * `POST /in/SOURCE` responds with 200 once each event is durable or set aside, or with 503 if the request must be
+//!   retried.
+//! * `GET` and `HEAD` respond with 200, because senders check that the URL exists.
+//! * `OPTIONS` is the webhook handshake of `CloudEvents`.
 //!
-//! A request is signed, or has a key, also in an open cluster.
+//! A delivery needs a signature or a key, even in an unsecured cluster.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -22,7 +21,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use baton_model::access::{AccessError, Principal};
 use baton_model::source::SourceCounts;
-use baton_net::Origin;
+use baton_net::ConnectionOrigin;
 use baton_ports::gatekeeper::{Gatekeeper, IncomingCall};
 use baton_ports::webhooks::{SourceWebhooks, WebhookAuth, WebhookReceipt, WebhookRequest};
 use baton_telemetry::trace::Span;
@@ -30,24 +29,24 @@ use baton_wire::limits::PAYLOAD_BYTES_MAX;
 use baton_wire::methods;
 use serde_json::json;
 
-use crate::answer::{self, Refused};
-use crate::body::{Arrived, Budget};
-use crate::guard::{Caller, asked_for};
+use crate::body::{BodyBudget, ReceivedBody};
+use crate::guard::{CallerOrigin, scheme_and_host};
+use crate::response::{self, IngressError};
 use crate::write_key;
 
 const ROUTE: &str = "/in/{source}";
 
-/// Headers that no expression sees.
+/// The headers that are hidden from a source's expressions.
 const CREDENTIALS: [&str; 4] = ["authorization", "proxy-authorization", "cookie", "x-write-key"];
 
-/// What the routes ask.
+/// The state of the routes.
 pub(crate) struct WebhookApi {
     gatekeeper: Arc<dyn Gatekeeper>,
     webhooks: Arc<dyn SourceWebhooks>,
-    /// Under which the world reaches this listener.
+    /// The public URL of this listener.
     url: Option<String>,
-    /// Of its own: a body is read before anybody knows whose it is.
-    budget: Budget,
+    /// A separate budget, because a body is read before its sender is authenticated.
+    budget: BodyBudget,
 }
 
 impl WebhookApi {
@@ -58,28 +57,37 @@ impl WebhookApi {
         url: Option<String>,
         request_max: Duration,
     ) -> Self {
-        Self { gatekeeper, webhooks, url, budget: Budget::new(request_max) }
+        Self { gatekeeper, webhooks, url, budget: BodyBudget::new(request_max) }
     }
 
-    /// The routes, with and without `path` before them: a proxy may leave it in requests or take it out.
+    /// Returns the routes, both with and without the prefix `path`, because a proxy may keep or strip it.
     pub(crate) fn router(self, path: &str) -> Router {
         let mut router = Router::new();
         for before in crate::server::prefixes(path) {
             for after in ["", "/"] {
-                router = router.route(&format!("{before}{ROUTE}{after}"), post(take).get(look).options(shake_hands));
+                router = router.route(
+                    &format!("{before}{ROUTE}{after}"),
+                    post(handle).get(handle_probe).options(handle_handshake),
+                );
             }
         }
         router.with_state(Arc::new(self))
     }
 
-    async fn take(&self, origin: &Origin, source: String, request: Request) -> Result<WebhookReceipt, Refused> {
+    async fn receive(
+        &self,
+        origin: &ConnectionOrigin,
+        source: String,
+        request: Request,
+    ) -> Result<WebhookReceipt, IngressError> {
         let (head, body) = request.into_parts();
         let proof = self.webhooks.required_auth(&source)?;
         if proof == WebhookAuth::Key {
             self.admit(origin, &head)?;
         }
-        let mut held = self.budget.hold();
-        let Arrived { unpacked, packed } = held.read(&head.headers, body, PAYLOAD_BYTES_MAX).await?;
+        let mut held = self.budget.reserve();
+        let ReceivedBody { decompressed: unpacked, compressed: packed } =
+            held.read(&head.headers, body, PAYLOAD_BYTES_MAX).await?;
         let url = url_of(self.url.as_deref(), origin, &head, 2);
         let headers = without_credentials(&head.headers);
         // A signature is verified only later, so its sender must not choose what is sampled.
@@ -87,12 +95,12 @@ impl WebhookApi {
             Span::server("POST /in/{source}", &if proof == WebhookAuth::Key { head.headers } else { HeaderMap::new() });
         let request = WebhookRequest { source, auth: proof, url, headers, body: unpacked, compressed_body: packed };
         let receipt = span.trace().scope(self.webhooks.receive(request)).await?;
-        // It has earned its place at a full port.
+        // The sender is authenticated, so a full port must not evict its connection.
         origin.admitted.get_or_init(|| None);
         Ok(receipt)
     }
 
-    fn admit(&self, origin: &Origin, head: &Parts) -> Result<(), AccessError> {
+    fn admit(&self, origin: &ConnectionOrigin, head: &Parts) -> Result<(), AccessError> {
         let mut query = form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
         let in_query = || query.find(|(name, _)| name == "access_token").map(|(_, key)| key.into_owned());
         let key = write_key::in_headers(&head.headers).or_else(in_query);
@@ -105,7 +113,7 @@ impl WebhookApi {
         };
         let principal = self.gatekeeper.admit(&visit)?;
         match &principal {
-            // Senders of CloudEvents name themselves there, without a scheme.
+            // Only an `ConnectionOrigin` with a scheme indicates a browser. Senders of CloudEvents set it without one.
             Principal::Key(key)
                 if head.headers.get(ORIGIN).is_some_and(|page| page.as_bytes().starts_with(b"http")) =>
             {
@@ -117,47 +125,48 @@ impl WebhookApi {
     }
 }
 
-/// The URL as the sender has it. Its route has so many segments; `public` stands before them.
-pub(crate) fn url_of(public: Option<&str>, origin: &Origin, head: &Parts, segments: usize) -> String {
+/// Reconstructs the URL that the sender used. The route is the last `segments` segments of the path, and `public` is
+/// the base URL before them.
+pub(crate) fn url_of(public: Option<&str>, origin: &ConnectionOrigin, head: &Parts, segments: usize) -> String {
     let target = head.uri.path_and_query().map_or("", |target| target.as_str());
-    let (scheme, host) = asked_for(origin, &head.headers);
+    let (scheme, host) = scheme_and_host(origin, &head.headers);
     let route = head.uri.path().trim_end_matches('/').rmatch_indices('/').nth(segments - 1).map_or(0, |(at, _)| at);
     public.map_or_else(|| format!("{scheme}://{host}{target}"), |url| format!("{url}{}", &target[route..]))
 }
 
-async fn take(
+async fn handle(
     State(api): State<Arc<WebhookApi>>,
-    ConnectInfo(Caller(origin)): ConnectInfo<Caller>,
+    ConnectInfo(CallerOrigin(origin)): ConnectInfo<CallerOrigin>,
     Path(source): Path<String>,
     request: Request,
 ) -> Response {
-    match api.take(&origin, source, request).await {
+    match api.receive(&origin, source, request).await {
         Ok(WebhookReceipt { counts: SourceCounts { events, unmatched, set_aside, .. }, set_aside: reasons }) => {
             let body = json!({"success": true, "events": events, "unmatched": unmatched, "set_aside": set_aside, "reasons": reasons});
-            answer::json(StatusCode::OK, &body)
+            response::json(StatusCode::OK, &body)
         }
-        Err(refused) => refused.tell(&*api.gatekeeper).await,
+        Err(refused) => refused.count_and_respond(&*api.gatekeeper).await,
     }
 }
 
-async fn look(State(api): State<Arc<WebhookApi>>, Path(source): Path<String>) -> Response {
+async fn handle_probe(State(api): State<Arc<WebhookApi>>, Path(source): Path<String>) -> Response {
     match api.webhooks.required_auth(&source) {
-        Ok(_) => answer::json(StatusCode::OK, &json!({"success": true, "message": "this is a webhook: POST to it"})),
-        Err(error) => Refused::from(error).tell(&*api.gatekeeper).await,
+        Ok(_) => response::json(StatusCode::OK, &json!({"success": true, "message": "this is a webhook: POST to it"})),
+        Err(error) => IngressError::from(error).count_and_respond(&*api.gatekeeper).await,
     }
 }
 
-/// Whoever asks may deliver, at any rate: a key decides.
-async fn shake_hands(State(api): State<Arc<WebhookApi>>, Path(source): Path<String>) -> Response {
+/// Allows every sender at any rate, because deliveries are authenticated by their key.
+async fn handle_handshake(State(api): State<Arc<WebhookApi>>, Path(source): Path<String>) -> Response {
     let any = |name| (HeaderName::from_static(name), "*");
     match api.webhooks.required_auth(&source) {
         Ok(_) => [(ALLOW, "GET, HEAD, OPTIONS, POST"), any("webhook-allowed-origin"), any("webhook-allowed-rate")]
             .into_response(),
-        Err(error) => Refused::from(error).tell(&*api.gatekeeper).await,
+        Err(error) => IngressError::from(error).count_and_respond(&*api.gatekeeper).await,
     }
 }
 
-/// One that comes several times has its values behind each other (RFC 9110 §5.3).
+/// Returns the headers other than credentials. The values of a repeated header are joined (RFC 9110 §5.3).
 pub(crate) fn without_credentials(headers: &HeaderMap) -> BTreeMap<String, String> {
     let joined = |name: &HeaderName| {
         let values: Vec<_> = headers.get_all(name).iter().map(|value| header_text(value.as_bytes())).collect();

@@ -1,4 +1,4 @@
-//! Where libraries put their key, if not into the body.
+//! Extracts the write key that analytics libraries send in request headers.
 
 use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
@@ -6,12 +6,12 @@ use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine};
 use baton_model::access::KEY_PREFIX;
 use baton_ports::gatekeeper::IncomingCall;
 
-/// The key: as the user of basic authentication, as a bearer token, or where Jitsu has it.
+/// Returns the key from the user of basic authentication, from a bearer token, or from Jitsu's header.
 pub(crate) fn in_headers(headers: &HeaderMap) -> Option<String> {
     let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     let authorization = header(AUTHORIZATION.as_str());
     let pair = authorization.and_then(basic).or_else(|| header("x-write-key").map(str::to_owned));
-    // Jitsu insists on `ID:SECRET`, and some libraries make the key the password.
+    // Jitsu requires `ID:SECRET`, and some libraries send the key as the password.
     let in_pair = pair.and_then(|pair| {
         let parts = || pair.split(':').map(str::trim).filter(|part| !part.is_empty());
         parts().find(|part| part.starts_with(KEY_PREFIX)).or_else(|| parts().next()).map(str::to_owned)
@@ -24,7 +24,7 @@ pub(crate) fn password(headers: &HeaderMap) -> Option<String> {
     Some(basic(headers.get(AUTHORIZATION)?.to_str().ok()?)?.split_once(':')?.1.to_owned())
 }
 
-/// `USER:PASSWORD` (RFC 7617).
+/// Decodes basic authentication to `USER:PASSWORD` (RFC 7617).
 fn basic(authorization: &str) -> Option<String> {
     let (_, encoded) =
         authorization.trim().split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"))?;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_api::internal_client::{InternalCallError, InternalClient};
 use baton_api::messages::reports::OutcomeReport;
-use baton_api::own_calls::{OwnCallError, OwnCalls};
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_delivery::links::Links;
@@ -43,7 +43,7 @@ pub struct ProviderCallbacks {
     /// Signs and reads the links in messages.
     pub links: Links,
     /// Calls the API, which routes to the leader.
-    pub calls: OwnCalls,
+    pub calls: InternalClient,
 }
 
 impl CallbackReceiver for ProviderCallbacks {
@@ -77,7 +77,7 @@ impl CallbackReceiver for ProviderCallbacks {
                     "replies without a sender address were dropped, and may be opt-outs"
                 );
             }
-            let not_yet = |error: OwnCallError| WebhookError::Unavailable(error.reason);
+            let not_yet = |error: InternalCallError| WebhookError::Unavailable(error.reason);
             let told = reports.len();
             self.take_replies(&provider, known, &replies).await.map_err(not_yet)?;
             let taken = self.take_reports(&provider, reports).await.map_err(not_yet)?;
@@ -124,7 +124,7 @@ impl ProviderCallbacks {
     }
 
     /// How many were about a message of this cluster.
-    async fn take_reports(&self, provider: &str, reports: Vec<Report>) -> Result<usize, OwnCallError> {
+    async fn take_reports(&self, provider: &str, reports: Vec<Report>) -> Result<usize, InternalCallError> {
         let by_id = self.sends_by_id(provider, &reports).await?;
         let found = |Report { message, status, at, detail, origin }| {
             let (customer, send) = match &message {
@@ -145,7 +145,7 @@ impl ProviderCallbacks {
         &self,
         provider: &str,
         reports: &[Report],
-    ) -> Result<BTreeMap<String, (CustomerId, SendId)>, OwnCallError> {
+    ) -> Result<BTreeMap<String, (CustomerId, SendId)>, InternalCallError> {
         let id = |report: &Report| if let Named::Id(id) = &report.message { Some(id.clone()) } else { None };
         let ids: Vec<String> = reports.iter().filter_map(id).collect();
         let found = retry(|| self.calls.sends_of(provider, &ids)).await?;

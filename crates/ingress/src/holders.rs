@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_api::customers::addresses::Holders;
-use baton_api::own_calls::{KnownCustomer, OwnCallError, OwnCalls};
+use baton_api::customers::addresses::AddressHolders;
+use baton_api::internal_client::{CustomerContactState, InternalCallError, InternalClient};
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::{CustomerNotice, SuppressionError, SuppressionList};
 use baton_governance::destination;
@@ -24,7 +24,7 @@ use crate::persist::{persist, retry};
 const CALL_MAX: Duration = Duration::from_secs(3);
 
 /// Tells customers of the changes that concern them, until the node stops.
-pub async fn keep_telling(list: Arc<SuppressionList>, calls: OwnCalls, definitions: Arc<DefinitionStore>) {
+pub async fn keep_telling(list: Arc<SuppressionList>, calls: InternalClient, definitions: Arc<DefinitionStore>) {
     list.run_notices(|notice| deliver(&list, notice, &calls, &definitions)).await;
 }
 
@@ -32,14 +32,14 @@ pub async fn keep_telling(list: Arc<SuppressionList>, calls: OwnCalls, definitio
 /// another customer can seem newer. The owner's profile knows better, and then the owner takes the token back.
 async fn loser(
     list: &SuppressionList,
-    calls: &OwnCalls,
+    calls: &InternalClient,
     former: CustomerId,
     token: &str,
     at: Timestamp,
-) -> Result<(CustomerId, Timestamp), OwnCallError> {
-    let KnownCustomer { devices, .. } = retry(|| calls.customer(&former, CALL_MAX)).await?;
+) -> Result<(CustomerId, Timestamp), InternalCallError> {
+    let CustomerContactState { devices, .. } = retry(|| calls.customer(&former, CALL_MAX)).await?;
     let Some(&seen_at) = devices.get(token).filter(|seen_at| **seen_at > at) else { return Ok((former, at)) };
-    let failed = |error: SuppressionError| OwnCallError { reason: error.to_string() };
+    let failed = |error: SuppressionError| InternalCallError { reason: error.to_string() };
     let claim = SuppressionChange::Claim(
         list.hasher().map_err(failed)?.token(token),
         TokenOwner { customer: former.clone(), at: seen_at },
@@ -53,9 +53,9 @@ async fn loser(
 async fn deliver(
     list: &SuppressionList,
     notice: CustomerNotice,
-    calls: &OwnCalls,
+    calls: &InternalClient,
     definitions: &DefinitionStore,
-) -> Result<(), OwnCallError> {
+) -> Result<(), InternalCallError> {
     let events = match notice {
         CustomerNotice::TokenLost(customer, token, at) => {
             let (loser, at) = loser(list, calls, customer, &token, at).await?;
@@ -72,7 +72,7 @@ async fn deliver(
             let channels: Vec<&str> = channels.map(|channel| channel.id.as_str()).collect();
             let mut events = Vec::new();
             for customer in holders(list, calls, &address).await?.into_iter().chain(named) {
-                let KnownCustomer { suppressed, .. } = retry(|| calls.customer(&customer, CALL_MAX)).await?;
+                let CustomerContactState { suppressed, .. } = retry(|| calls.customer(&customer, CALL_MAX)).await?;
                 if suppressed.iter().any(|channel| channels.contains(&channel.as_str())) {
                     let channels = Value::List(channels.iter().copied().map(Value::from).collect());
                     events.push(event(customer, LIFTED, (LIFTED_CHANNELS, channels), None));
@@ -83,7 +83,7 @@ async fn deliver(
     };
     let answers = persist(calls, &events.iter().collect::<Vec<_>>()).await;
     if answers.iter().any(|answer| matches!(answer, EventOutcome::Retry { .. } | EventOutcome::Unknown)) {
-        return Err(OwnCallError { reason: "cannot update a customer who has this address".to_owned() });
+        return Err(InternalCallError { reason: "cannot update a customer who has this address".to_owned() });
     }
     Ok(())
 }
@@ -91,22 +91,23 @@ async fn deliver(
 /// The customers who have an address, in any of its usual spellings.
 pub(crate) async fn holders(
     list: &SuppressionList,
-    calls: &OwnCalls,
+    calls: &InternalClient,
     address: &CanonicalAddress,
-) -> Result<Vec<CustomerId>, OwnCallError> {
+) -> Result<Vec<CustomerId>, InternalCallError> {
     let spellings = destination::spellings(address);
     if spellings.is_empty() {
         return Ok(Vec::new());
     }
-    let found = retry(async || calls.find(spellings.clone()).await.map_err(|reason| OwnCallError { reason })).await?;
+    let found =
+        retry(async || calls.find(spellings.clone()).await.map_err(|reason| InternalCallError { reason })).await?;
     let exact = LookupAddress::new(AddressKind::Phone, &address.text);
     let national = destination::national_digits(address);
     let mut holders = Vec::new();
-    for (spelling, Holders(customers)) in spellings.iter().zip(found) {
+    for (spelling, AddressHolders(customers)) in spellings.iter().zip(found) {
         for customer in customers {
             // The same national digits are another number in another country.
             if address.kind != ChannelKind::Email && Some(spelling) != exact.as_ref() {
-                let KnownCustomer { traits, .. } = retry(|| calls.customer(&customer, CALL_MAX)).await?;
+                let CustomerContactState { traits, .. } = retry(|| calls.customer(&customer, CALL_MAX)).await?;
                 let stored =
                     traits.get("phone").map(|phone| phone.as_str().map_or_else(|| phone.to_string(), str::to_owned));
                 let theirs = stored.and_then(|stored| list.destination(address.kind, &stored, &traits));

@@ -6,7 +6,7 @@ mod browser;
 use std::sync::Arc;
 
 use baton_api::events::warnings::EventWarnings;
-use baton_api::own_calls::OwnCalls;
+use baton_api::internal_client::InternalClient;
 use baton_control::definitions::DefinitionStore;
 use baton_model::access::{ApiKey, KEY_PREFIX};
 use baton_model::event::EventWarning;
@@ -29,7 +29,7 @@ pub struct LibraryIntake {
     /// Counts warnings about events.
     pub warnings: Arc<EventWarnings>,
     /// Calls the API, which routes to the leader.
-    pub calls: OwnCalls,
+    pub calls: InternalClient,
 }
 
 impl AnalyticsIntake for LibraryIntake {
@@ -72,7 +72,7 @@ impl AnalyticsIntake for LibraryIntake {
         let parts: Vec<&str> =
             path.split('/').map(|part| if part.contains(KEY_PREFIX) { "KEY" } else { part }).collect();
         let message = format!("a request to `{}` returned 404: check the URL that the sender uses", parts.join("/"));
-        self.warnings.note(&EventWarning::new("unknown_path", "path", message), None);
+        self.warnings.record(&EventWarning::new("unknown_path", "path", message), None);
     }
 }
 
@@ -86,7 +86,7 @@ impl LibraryIntake {
         let now = self.clock.wall_now();
         let (event, warning) = browser::as_trusted(key, posted, &library.current().taxonomy, now)?;
         if let Some(warning) = warning {
-            self.warnings.note(&warning, Some(&event.customer));
+            self.warnings.record(&warning, Some(&event.customer));
         }
         Ok(event)
     }
@@ -95,6 +95,6 @@ impl LibraryIntake {
         let EventOutcome::Rejected { reason, field } = answer else { return };
         let customer = customer.filter(|_| reason.code != ReasonCode::Erased);
         let message = format!("a call with API key `{}` was rejected: {}", key.name, reason.detail);
-        self.warnings.note(&EventWarning::new("rejected", field.as_deref().unwrap_or("call"), message), customer);
+        self.warnings.record(&EventWarning::new("rejected", field.as_deref().unwrap_or("call"), message), customer);
     }
 }

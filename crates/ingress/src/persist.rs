@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use baton_api::own_calls::{OwnCallError, OwnCalls};
+use baton_api::internal_client::{InternalCallError, InternalClient};
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
 use tokio::time::{Instant, sleep};
 
@@ -18,14 +18,14 @@ const TRY_MIN: Duration = Duration::from_secs(2);
 pub(crate) const TRY_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// The last answer to each event. One that was never tried, because those before it took the time, is `unknown`.
-pub(crate) async fn persist(calls: &OwnCalls, events: &[&IngestEvent]) -> Vec<EventOutcome> {
+pub(crate) async fn persist(calls: &InternalClient, events: &[&IngestEvent]) -> Vec<EventOutcome> {
     let began = Instant::now();
     let mut answers = vec![EventOutcome::Unknown; events.len()];
     let mut waiting: VecDeque<usize> = (0..events.len()).collect();
     while !waiting.is_empty() && began.elapsed() < WAIT_MAX {
         let waited = began.elapsed();
         let before = waiting.len();
-        let tried: Vec<usize> = waiting.drain(..before.min(OwnCalls::EVENTS_MAX)).collect();
+        let tried: Vec<usize> = waiting.drain(..before.min(InternalClient::EVENTS_MAX)).collect();
         let sent = tried.iter().map(|place| sent_later(events[*place].clone(), waited)).collect();
         let answered = calls.ingest(sent, ParkedEventPolicy::Store, WAIT_MAX.saturating_sub(waited).max(TRY_MIN)).await;
         for (place, answer) in tried.into_iter().zip(answered).rev() {
@@ -48,9 +48,9 @@ fn sent_later(mut event: IngestEvent, waited: Duration) -> IngestEvent {
 }
 
 /// Makes a call until it is answered, within [`WAIT_MAX`].
-pub(crate) async fn retry<T, F: Future<Output = Result<T, OwnCallError>>>(
+pub(crate) async fn retry<T, F: Future<Output = Result<T, InternalCallError>>>(
     call: impl Fn() -> F,
-) -> Result<T, OwnCallError> {
+) -> Result<T, InternalCallError> {
     let end = Instant::now() + WAIT_MAX;
     loop {
         match call().await {

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_api::internal_client::{CustomerContactState, InternalClient};
 use baton_api::messages::reports::OutcomeReport;
-use baton_api::own_calls::{KnownCustomer, OwnCalls};
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::{BY_LINK, BY_PAGE, SuppressionList};
 use baton_delivery::links::{Links, Named};
@@ -65,7 +65,7 @@ pub struct CustomerPreferences {
     /// The published documents.
     pub definitions: Arc<DefinitionStore>,
     /// Calls the API, which routes to the leader.
-    pub calls: OwnCalls,
+    pub calls: InternalClient,
     /// The node's clock.
     pub clock: Arc<dyn Clock>,
     /// The recent sign-ups on this node.
@@ -135,7 +135,7 @@ impl CustomerPreferences {
         self.links.named(link).ok_or(PreferencesError::InvalidLink)
     }
 
-    fn shown(&self, named: &Named, known: &KnownCustomer, in_effect: &Statements) -> TopicPreferences {
+    fn shown(&self, named: &Named, known: &CustomerContactState, in_effect: &Statements) -> TopicPreferences {
         let mut shown = choices(&named.topic, in_effect, self.definitions.newest().current());
         // Nodes from before the suppression list would ignore a choice of channels.
         for topic in shown.topics.iter_mut().filter(|_| !self.list.exists()) {
@@ -154,7 +154,7 @@ impl CustomerPreferences {
     }
 
     /// What is known of the customer, as soon as a node can say so.
-    async fn customer(&self, named: &Named, end: Instant) -> Result<KnownCustomer, PreferencesError> {
+    async fn customer(&self, named: &Named, end: Instant) -> Result<CustomerContactState, PreferencesError> {
         loop {
             match self.calls.customer(&named.customer, CALL_MAX).await {
                 Ok(known) => return Ok(known),
@@ -229,7 +229,7 @@ impl CustomerPreferences {
         &self,
         named: &Named,
         wish: &PreferenceChange,
-        known: &KnownCustomer,
+        known: &CustomerContactState,
         in_effect: &Statements,
     ) -> Vec<(TopicId, Subscription)> {
         let library = self.definitions.newest();

@@ -14,11 +14,11 @@ mod webhook;
 
 use std::sync::Arc;
 
-use baton_api::Api;
+use baton_api::NodeApi;
 use baton_api::events::warnings::EventWarnings;
-use baton_api::own_calls::OwnCalls;
+use baton_api::internal_client::InternalClient;
 use baton_api::sources::activity::SourceActivity;
-use baton_api::sources::batch::Batch;
+use baton_api::sources::batch::SourceBatch;
 use baton_control::source_credentials::SourceCredentials;
 use baton_telemetry::Metrics;
 use baton_worker::customers::LocalCustomers;
@@ -42,21 +42,21 @@ pub struct Sources {
     activity: Arc<SourceActivity>,
     warnings: Arc<EventWarnings>,
     metrics: Arc<Metrics>,
-    calls: OwnCalls,
+    calls: InternalClient,
     mappers: Arc<Semaphore>,
     held_bytes: Semaphore,
 }
 
 impl Sources {
     /// Shares what it sees of sources with the API, which reports on them.
-    pub fn new(api: &Api) -> Arc<Self> {
+    pub fn new(api: &NodeApi) -> Arc<Self> {
         Arc::new(Self {
             customers: Arc::clone(&api.customers),
             credentials: Arc::clone(&api.credentials),
             activity: Arc::clone(&api.activity),
             warnings: Arc::clone(&api.warnings),
             metrics: Arc::clone(&api.metrics),
-            calls: api.own_calls(),
+            calls: api.internal_client(),
             mappers: Arc::new(Semaphore::new(MAPPED_AT_ONCE)),
             held_bytes: Semaphore::new(HELD_BYTES_MAX),
         })
@@ -69,13 +69,13 @@ impl Sources {
     }
 
     /// Sends the events of a batch for some seconds. The error says what those wait for that are left.
-    async fn send(&self, batch: &mut Batch) -> Result<(), String> {
+    async fn send(&self, batch: &mut SourceBatch) -> Result<(), String> {
         let began = self.customers.clock.machine_now();
         let answers = persist(&self.calls, &batch.unsent()).await;
         if !answers.is_empty() {
             self.activity.with(&batch.source.id, |seen| seen.latency = self.customers.clock.machine_now().since(began));
         }
-        batch.settle(answers, &self.warnings)
+        batch.apply_results(answers, &self.warnings)
     }
 
     /// Does what may take half a second, off the threads that answer calls.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_api::own_calls::{OwnCallError, OwnCalls, SentMessage};
+use baton_api::internal_client::{InternalCallError, InternalClient, SentMessage};
 use baton_control::definitions::DefinitionStore;
 use baton_delivery::links::Links;
 use baton_model::event::{Event, EventKind};
@@ -31,7 +31,7 @@ pub struct SurveyAnswers {
     /// The published documents.
     pub definitions: Arc<DefinitionStore>,
     /// Calls the API, which routes to the leader.
-    pub calls: OwnCalls,
+    pub calls: InternalClient,
 }
 
 impl SurveyService for SurveyAnswers {
@@ -50,9 +50,10 @@ impl SurveyService for SurveyAnswers {
                 };
                 record(&self.calls, &customer, message, &question, (answer, comment.trim()), None).await
             };
-            taken
-                .await
-                .map_err(|OwnCallError { reason }| PreferencesError::Unavailable { reason, after: COME_BACK_AFTER })
+            taken.await.map_err(|InternalCallError { reason }| PreferencesError::Unavailable {
+                reason,
+                after: COME_BACK_AFTER,
+            })
         };
         answer.boxed()
     }
@@ -62,11 +63,11 @@ impl SurveyService for SurveyAnswers {
 /// A provider's retry can then complete it, while a reply that is stored already cannot answer a later question.
 /// Returns whether the reply is nothing but that answer.
 pub(crate) async fn take_reply(
-    (definitions, calls): (&DefinitionStore, &OwnCalls),
+    (definitions, calls): (&DefinitionStore, &InternalClient),
     customer: &CustomerId,
     message: &SentMessage,
     reply: &Event,
-) -> Result<bool, OwnCallError> {
+) -> Result<bool, InternalCallError> {
     let id = &reply.message_id;
     let reply = reply.properties.text("text").unwrap_or_default();
     if reply.trim_start().starts_with(|first: char| first.is_ascii_digit())
@@ -82,22 +83,22 @@ pub(crate) async fn take_reply(
 async fn question_of(
     definitions: &DefinitionStore,
     message: &SentMessage,
-) -> Result<Option<SurveyQuestion>, OwnCallError> {
+) -> Result<Option<SurveyQuestion>, InternalCallError> {
     let SentMessage { version, journey, step, .. } = message.clone();
     let found = definitions.run_blocking(move |library, _| {
         Ok(library.message_step(version, &journey, &step).and_then(|it| it.question.clone()))
     });
-    found.await.map_err(|error| OwnCallError { reason: error.to_string() })
+    found.await.map_err(|error| InternalCallError { reason: error.to_string() })
 }
 
 async fn record(
-    calls: &OwnCalls,
+    calls: &InternalClient,
     customer: &CustomerId,
     message: &SentMessage,
     question: &SurveyQuestion,
     (answer, comment): (u8, &str),
     reply: Option<MessageId>,
-) -> Result<SubmissionOutcome, OwnCallError> {
+) -> Result<SubmissionOutcome, InternalCallError> {
     let texts = [
         ("question", question.question.as_str()),
         ("comment", &comment[..comment.floor_char_boundary(COMMENT_BYTES_MAX)]),
@@ -124,6 +125,6 @@ async fn record(
         Some(EventOutcome::Accepted(_)) => Ok(SubmissionOutcome::Recorded),
         Some(EventOutcome::Duplicate) => Ok(SubmissionOutcome::AlreadyRecorded),
         Some(EventOutcome::Rejected { .. }) => Ok(SubmissionOutcome::TooLate),
-        _ => Err(OwnCallError { reason: "an answer to a survey has not been accepted yet".to_owned() }),
+        _ => Err(InternalCallError { reason: "an answer to a survey has not been accepted yet".to_owned() }),
     }
 }

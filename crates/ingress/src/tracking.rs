@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use baton_api::internal_client::InternalClient;
 use baton_api::messages::reports::OutcomeReport;
-use baton_api::own_calls::OwnCalls;
 use baton_delivery::links::Links;
 use baton_delivery::tracked_links::TRACKED;
 use baton_model::ids::SendId;
@@ -24,13 +24,13 @@ const USER_AGENT_CHARS_MAX: usize = 400;
 /// Follows the tracked links of a cluster.
 pub struct LinkTracker {
     links: Links,
-    calls: Arc<OwnCalls>,
+    calls: Arc<InternalClient>,
     places: Arc<Semaphore>,
 }
 
 impl LinkTracker {
     /// Reports opens and clicks through `calls`.
-    pub fn new(links: Links, calls: OwnCalls) -> Self {
+    pub fn new(links: Links, calls: InternalClient) -> Self {
         Self { links, calls: Arc::new(calls), places: Arc::new(Semaphore::new(NOTING_MAX)) }
     }
 
@@ -39,8 +39,9 @@ impl LinkTracker {
             return;
         };
         tokio::spawn(async move {
-            let note =
-                async || Ok(calls.consents(&report.customer, &purpose).await? && calls.report(report.clone()).await?);
+            let note = async || {
+                Ok(calls.has_consent(&report.customer, &purpose).await? && calls.report(report.clone()).await?)
+            };
             if let Err(error) = retry(note).await {
                 tracing::debug!(%error, "cannot record an open or a click");
             }

@@ -1,5 +1,6 @@
-//! Continuous backup. The controller runs the [rounds], in which each leader writes the [log] of its groups. Leaders write their
-//! [bases] beside that. `baton-backup` has the files, and the rules by which one round follows another.
+//! Continuous backup. The controller (the leader of the system group) runs [rounds], in which each leader archives the
+//! new [log] entries of its Raft groups. Independently, leaders write [bases], which are full snapshots. `baton-backup`
+//! defines the files and how one round follows another.
 
 mod bases;
 mod log;
@@ -37,17 +38,17 @@ const CONFIRM_MAX: Duration = Duration::from_secs(1);
 
 type Result<T, E = Box<dyn Error + Send + Sync>> = std::result::Result<T, E>;
 
-/// The section `archive`, checked.
-pub struct Target {
+/// The validated `archive` section of the configuration.
+pub struct ArchiveTarget {
     address: Address,
     server: Server,
     recipients: Recipients,
     config: ArchiveConfig,
 }
 
-impl Target {
+impl ArchiveTarget {
     /// `None` if no archive is configured.
-    pub fn of(config: &ArchiveConfig) -> Result<Option<Self>, String> {
+    pub fn from_config(config: &ArchiveConfig) -> Result<Option<Self>, String> {
         let Some(location) = &config.location else { return Ok(None) };
         let address =
             location.parse().map(Address::absolute).map_err(|error| format!("archive.location is invalid: {error}"))?;
@@ -61,7 +62,7 @@ impl Target {
 
 /// This node's part in archiving.
 pub struct Archiver {
-    target: Target,
+    target: ArchiveTarget,
     customers: Arc<LocalCustomers>,
     list: Arc<SuppressionList>,
     peers: PeerChannels,
@@ -72,9 +73,9 @@ pub struct Archiver {
 }
 
 impl Archiver {
-    /// Does not touch the location.
+    /// Creates the archiver without accessing the archive's location.
     pub fn new(
-        target: Target,
+        target: ArchiveTarget,
         customers: Arc<LocalCustomers>,
         list: Arc<SuppressionList>,
         peers: PeerChannels,
@@ -90,14 +91,14 @@ impl Archiver {
         })
     }
 
-    /// Its jobs.
+    /// Returns the archiver's background jobs.
     pub fn jobs(self: &Arc<Self>, runner: &JobRunner) -> [Job; 3] {
         let system = &self.customers.system;
         [
             Job::continuous("archive", self, Self::run_rounds).on_controller(system),
             Job::continuous("archive-retention", self, Self::expire).on_controller(system),
             Job::continuous("archive-progress", &(Arc::clone(self), runner.clone()), |(this, runner)| {
-                this.follow(runner)
+                this.follow_rounds(runner)
             }),
         ]
     }

@@ -23,7 +23,7 @@ const UNCLOSED_MAX: SignedDuration = SignedDuration::from_hours(7 * 24);
 pub struct ConversationHealth(Mutex<Option<String>>);
 
 impl ConversationHealth {
-    /// The job that keeps it current.
+    /// Returns the job that keeps this state current.
     pub fn job(self: Arc<Self>, customers: Arc<LocalCustomers>) -> Job {
         Job::continuous("overdue-conversations", &(self, customers), |(health, customers)| {
             health.keep_checking(customers)
@@ -45,7 +45,7 @@ impl ConversationHealth {
         }
     }
 
-    /// What health says about it.
+    /// Returns the warning for the cluster's health report, if a conversation is overdue.
     pub fn warnings(&self) -> Vec<String> {
         crate::lock(&self.0).iter().cloned().collect()
     }
@@ -58,7 +58,7 @@ fn first_overdue(records: &dyn Records, now: Timestamp) -> Result<Option<Timesta
             return Ok(Some(entry.since));
         }
     }
-    // Hand-overs come first. One that nobody closes may keep its customer paused.
+    // Hand-overs to a team sort first. One that is never closed may keep its customer paused.
     let oldest = queue(records, ConversationState::Waiting, None).next().transpose()?;
     Ok(oldest
         .filter(|(_, entry)| entry.team.is_some())

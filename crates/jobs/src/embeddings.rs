@@ -1,6 +1,7 @@
-//! This node's use of the embeddings endpoint: its deadline, the embeddings of descriptions, and what health says about it.
+//! This node's use of the embeddings endpoint: its deadline, the cached embeddings of the classifiers' label
+//! descriptions, and health warnings.
 //!
-//! After a timeout, events skip the endpoint until a check in the background gets an answer in time.
+//! After a timeout, events skip the endpoint until a background check gets a response in time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -19,10 +20,10 @@ use crate::lock;
 /// Small models take 512 tokens, and refuse a longer text.
 const TEXT_CHARS_MAX: usize = 500;
 
-/// With the probe, a request has 32 texts, which is the limit of some servers.
+/// With the probe text that identifies the model, a request has 32 texts, which is the limit of some servers.
 const TEXTS_PER_REQUEST: usize = 31;
 
-/// How often new descriptions and a failing endpoint are looked at, and how often a working one.
+/// How often new descriptions and a failing endpoint are checked, and how often a working endpoint is.
 const RETRY_EVERY: Duration = Duration::from_secs(2);
 const CHECK_EVERY: Duration = Duration::from_mins(1);
 
@@ -30,34 +31,34 @@ const CHECK_EVERY: Duration = Duration::from_mins(1);
 const FALLBACK_SHOWN_FOR: Duration = Duration::from_mins(10);
 
 /// The endpoint, if one is configured.
-pub struct Embeddings {
-    client: Result<EmbeddingsClient, Unavailable>,
+pub struct EmbeddingsEndpoint {
+    client: Result<EmbeddingsClient, EmbeddingsUnavailableError>,
     deadline: Duration,
     definitions: Arc<DefinitionStore>,
-    state: Mutex<State>,
+    state: Mutex<EndpointState>,
 }
 
 /// The embeddings of the published descriptions.
 #[derive(Default, Clone)]
-pub struct Described {
+pub struct DescriptionEmbeddings {
     /// The model that made them.
     pub model: ModelIdentity,
-    /// By their texts.
+    /// The embeddings, by description.
     pub embeddings: BTreeMap<String, Embedding>,
 }
 
 /// Why texts are labelled by their words instead.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Unavailable {
+pub enum EmbeddingsUnavailableError {
     /// There is no endpoint.
     #[error("no embeddings endpoint is configured: set `embeddings.url`, or give the classifier `embeddings: false`")]
     NotConfigured,
-    /// It has missed this deadline.
+    /// The endpoint missed this deadline.
     #[error(
         "the embeddings endpoint did not answer within {0:?}: give it more capacity, or raise `embeddings.timeout_ms`"
     )]
     Slow(Duration),
-    /// It has failed.
+    /// The request failed.
     #[error(transparent)]
     Failed(#[from] EmbeddingsError),
     /// The examples were embedded by the model of this name.
@@ -68,21 +69,21 @@ pub enum Unavailable {
 }
 
 #[derive(Default)]
-struct State {
-    described: Arc<Described>,
+struct EndpointState {
+    described: Arc<DescriptionEmbeddings>,
     /// Events skip the endpoint while this is set.
-    outage: Option<Unavailable>,
-    last_fallback: Option<(Instant, Unavailable)>,
+    outage: Option<EmbeddingsUnavailableError>,
+    last_fallback: Option<(Instant, EmbeddingsUnavailableError)>,
     warnings: Vec<String>,
 }
 
-impl Embeddings {
-    /// Makes no request yet.
+impl EmbeddingsEndpoint {
+    /// Creates the client without making a request.
     pub fn new(config: &EmbeddingsConfig, definitions: Arc<DefinitionStore>) -> Self {
         let client = config
             .url
             .as_ref()
-            .ok_or(Unavailable::NotConfigured)
+            .ok_or(EmbeddingsUnavailableError::NotConfigured)
             .and_then(|url| Ok(EmbeddingsClient::new(url, &config.model, config.api_key.clone())?));
         Self { client, deadline: Duration::from_millis(config.timeout_ms.into()), definitions, state: Mutex::default() }
     }
@@ -92,25 +93,26 @@ impl Embeddings {
         self.client.is_ok()
     }
 
-    /// As [`Embeddings::embed`], but within the deadline of events that arrived at `since`.
-    pub async fn embed_promptly(
+    /// Like [`Self::embed`], but within the deadline of events that arrived at `since`.
+    pub async fn embed_within_deadline(
         &self,
         texts: &[&str],
         descriptions: &Descriptions,
         since: Instant,
-    ) -> Result<(Arc<Described>, Vec<Embedding>), Unavailable> {
+    ) -> Result<(Arc<DescriptionEmbeddings>, Vec<Embedding>), EmbeddingsUnavailableError> {
         let outage = lock(&self.state).outage.clone();
         let result = match outage {
             Some(outage) => Err(outage),
             None => timeout_at(since + self.deadline, self.embed(texts, descriptions))
                 .await
-                .unwrap_or(Err(Unavailable::Slow(self.deadline))),
+                .unwrap_or(Err(EmbeddingsUnavailableError::Slow(self.deadline))),
         };
         result.inspect_err(|error| {
             let mut state = lock(&self.state);
             state.last_fallback = Some((Instant::now(), error.clone()));
-            // A status or a slow batch may concern only these texts, so the next check decides about those.
-            if texts.len() == 1 && !matches!(error, Unavailable::Failed(EmbeddingsError::Status(_))) {
+            // An error status or a slow batch may be specific to these texts, so the next background check decides
+            // whether there is an outage.
+            if texts.len() == 1 && !matches!(error, EmbeddingsUnavailableError::Failed(EmbeddingsError::Status(_))) {
                 state.outage = Some(error.clone());
             }
         })
@@ -121,17 +123,18 @@ impl Embeddings {
         &self,
         texts: &[&str],
         descriptions: &Descriptions,
-    ) -> Result<(Arc<Described>, Vec<Embedding>), Unavailable> {
+    ) -> Result<(Arc<DescriptionEmbeddings>, Vec<Embedding>), EmbeddingsUnavailableError> {
         let (model, embeddings) = self.request(texts).await?;
-        Ok((self.describe(model, descriptions.texts().map(String::as_str).collect()).await?, embeddings))
+        Ok((self.embed_descriptions(model, descriptions.texts().map(String::as_str).collect()).await?, embeddings))
     }
 
-    /// What health says about the endpoint.
+    /// Returns the warnings about the endpoint for the cluster's health report.
     pub fn warnings(&self) -> Vec<String> {
         lock(&self.state).warnings.clone()
     }
 
-    /// Checks the endpoint while a classifier needs it, and embeds new descriptions before an event has to wait for them.
+    /// Checks the endpoint while a classifier needs it, and embeds new descriptions before an event has to wait for
+    /// them.
     pub async fn keep_checking(self: Arc<Self>) {
         let mut due = Instant::now();
         loop {
@@ -164,11 +167,12 @@ impl Embeddings {
         }
     }
 
-    async fn check(&self, texts: BTreeSet<&str>) -> Result<(), Unavailable> {
+    async fn check(&self, texts: BTreeSet<&str>) -> Result<(), EmbeddingsUnavailableError> {
         Arc::make_mut(&mut lock(&self.state).described).embeddings.retain(|text, _| texts.contains(text.as_str()));
-        let (model, _) =
-            timeout(self.deadline, self.request(&[])).await.unwrap_or(Err(Unavailable::Slow(self.deadline)))?;
-        self.describe(model, texts).await.map(drop)
+        let (model, _) = timeout(self.deadline, self.request(&[]))
+            .await
+            .unwrap_or(Err(EmbeddingsUnavailableError::Slow(self.deadline)))?;
+        self.embed_descriptions(model, texts).await.map(drop)
     }
 
     async fn warning(&self, id: &str) -> Option<String> {
@@ -187,7 +191,11 @@ impl Embeddings {
     }
 
     /// Embeds those of the descriptions that this model has not embedded yet.
-    async fn describe(&self, model: ModelIdentity, texts: BTreeSet<&str>) -> Result<Arc<Described>, Unavailable> {
+    async fn embed_descriptions(
+        &self,
+        model: ModelIdentity,
+        texts: BTreeSet<&str>,
+    ) -> Result<Arc<DescriptionEmbeddings>, EmbeddingsUnavailableError> {
         let mut described = Arc::clone(&lock(&self.state).described);
         let is_same = described.model.is_same(&model);
         let missing: Vec<_> =
@@ -198,15 +206,15 @@ impl Embeddings {
         let (answering, embeddings) = self.request(&missing).await?;
         check_model(&model, &answering)?;
         if !is_same {
-            described = Arc::new(Described { model, embeddings: BTreeMap::new() });
+            described = Arc::new(DescriptionEmbeddings { model, embeddings: BTreeMap::new() });
         }
         Arc::make_mut(&mut described).embeddings.extend(missing.into_iter().map(str::to_owned).zip(embeddings));
         lock(&self.state).described = Arc::clone(&described);
         Ok(described)
     }
 
-    /// Each request also has the probe, so no answer of another model goes unnoticed.
-    async fn request(&self, texts: &[&str]) -> Result<(ModelIdentity, Vec<Embedding>), Unavailable> {
+    /// Embeds the texts. Each request includes the probe text, so that a change of model is always noticed.
+    async fn request(&self, texts: &[&str]) -> Result<(ModelIdentity, Vec<Embedding>), EmbeddingsUnavailableError> {
         let client = self.client.as_ref().map_err(Clone::clone)?;
         let mut first = None;
         let mut all = Vec::new();
@@ -227,6 +235,10 @@ impl Embeddings {
 }
 
 /// Fails unless the embeddings of both models can be compared.
-pub fn check_model(expected: &ModelIdentity, answering: &ModelIdentity) -> Result<(), Unavailable> {
-    if expected.is_same(answering) { Ok(()) } else { Err(Unavailable::OtherModel(expected.name.clone())) }
+pub fn check_model(expected: &ModelIdentity, answering: &ModelIdentity) -> Result<(), EmbeddingsUnavailableError> {
+    if expected.is_same(answering) {
+        Ok(())
+    } else {
+        Err(EmbeddingsUnavailableError::OtherModel(expected.name.clone()))
+    }
 }

@@ -1,7 +1,8 @@
 //! The change feed: what has happened to customers and to the suppression list, for other systems, exports and syncs.
 //!
-//! A batch writes its entries together with its decisions, so the feed has exactly what was committed. Readers only follow those rows,
-//! and no decision or message ever waits for one. The leader of the suppression list stores the consumers and sends the webhooks.
+//! A batch writes its entries together with its decisions, so the feed has exactly what was committed. Readers only
+//! follow those rows, and no decision or message ever waits for one. The leader of the suppression list stores the
+//! consumers and sends the webhooks.
 //!
 //! ```text
 //! decision ─▶ entry ─▶ partition: a page at the shard's leader ─▶ reading: all partitions ─▶ stream · webhook · export · sync
@@ -31,30 +32,30 @@ use baton_storage::records::ReadRowError;
 use baton_telemetry::Metrics;
 use baton_wire::pb::v1 as pb;
 use baton_worker::customers::LocalCustomers;
-use baton_worker::job_runner::{Job, JobRunner, Scope};
+use baton_worker::job_runner::{Job, JobRunner, JobScope};
 
-pub use self::reading::Subjects;
+pub use self::reading::ChangedSubjects;
 
 /// This node's access to the feed.
 #[derive(Clone)]
 #[expect(missing_docs, reason = "each field is described by its type")]
-pub struct Feed {
+pub struct ChangeFeed {
     pub customers: Arc<LocalCustomers>,
     pub list: Arc<SuppressionList>,
     pub providers: Arc<ProviderHealth>,
-    pub progress: Arc<FeedProgress>,
+    pub progress: Arc<FeedLeaderState>,
     pub links: SignedLinks,
     pub metrics: Arc<Metrics>,
-    /// One that forwards.
+    /// Must be able to forward calls to other nodes.
     pub forwarder: Forwarder,
 }
 
 /// What the leader of the suppression list holds in memory.
 #[derive(Default)]
-pub struct FeedProgress {
+pub struct FeedLeaderState {
     /// Held from reading to writing a consumer.
     consumers_lock: tokio::sync::Mutex<()>,
-    /// The same for the state and the old rows of the list's feed.
+    /// Held from reading to writing the state or the old rows of the suppression list's feed.
     list_lock: tokio::sync::Mutex<()>,
     /// The failing webhook requests of each consumer, by partition.
     errors: Mutex<BTreeMap<String, BTreeMap<usize, String>>>,
@@ -62,12 +63,12 @@ pub struct FeedProgress {
     statuses: Mutex<Vec<pb::Consumer>>,
 }
 
-impl Feed {
+impl ChangeFeed {
     /// The background work.
     pub fn jobs(self, runner: &JobRunner) -> [Job; 3] {
         let on_leader = |job: Job| {
             let feed = self.clone();
-            job.while_leading(Scope::ListLeader, move || feed.list.term().filter(|_| feed.exists()))
+            job.while_leading(JobScope::ListLeader, move || feed.list.term().filter(|_| feed.exists()))
         };
         [
             Job::continuous("feed-retention", &self, Self::keep_trimming),

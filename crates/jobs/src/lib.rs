@@ -1,9 +1,9 @@
-//! Background work on customer data: [fitting models](models), the [daily review](review), the [change feed](feed), [syncs], the [archive],
-//! and the erasures of
-//! [rebuilt shards](rebuilds). Each module describes its jobs for the runner in `baton-worker`.
+//! Background work on customer data: [fitting models](models), the [daily review](review), the [change feed](feed),
+//! [syncs], the [archive], and the erasures of [rebuilt shards](rebuilds). Each module describes its jobs for the
+//! runner in `baton-worker`.
 //!
-//! This crate must not depend on the gRPC services. They call it for the same work on request, and lend it what it needs of them
-//! through [`models::Backend`] and [`review::Backend`].
+//! This crate must not depend on the gRPC services. They call it to do the same work on request, and provide what it
+//! needs from them through [`models::FitBackend`] and [`review::ReviewBackend`].
 
 pub mod archive;
 pub mod conversations;
@@ -24,24 +24,24 @@ use baton_model::send::Category;
 use baton_ports::errors::QueryError;
 use baton_worker::customers::LocalCustomers;
 
-/// The occasion of a daily job: the date in the cluster's time zone.
+/// Returns the date in the cluster's time zone. A daily job runs once for each value.
 pub fn today(customers: &LocalCustomers) -> String {
     let calendar = customers.calendar();
     calendar.day(calendar.now).to_string()
 }
 
-/// Runs work of the size of a decision or more, off the threads that answer calls.
+/// Runs work that costs as much as a decision or more, off the threads that handle calls.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, QueryError> {
     tokio::task::spawn_blocking(work).await.map_err(QueryError::internal)
 }
 
 /// An optional value as a protobuf string, which is empty for none.
-pub fn text(value: Option<impl ToString>) -> String {
+pub fn string_or_empty(value: Option<impl ToString>) -> String {
     value.map(|value| value.to_string()).unwrap_or_default()
 }
 
-/// Suggests the nearest of the `known` ids, if one is near.
-pub fn unknown(what: &'static str, id: &str, known: &[&str]) -> QueryError {
+/// Builds the error for an unknown id. It suggests the most similar of the `known` ids, if one is close.
+pub fn unknown_id_error(what: &'static str, id: &str, known: &[&str]) -> QueryError {
     let id = id.to_owned();
     match closest_name(&id, known) {
         Some(meant) => QueryError::Misspelt { what, meant: meant.to_owned(), id },
@@ -58,7 +58,7 @@ fn random() -> u64 {
     uuid::Uuid::new_v4().as_u64_pair().1
 }
 
-/// The route of a request that is no message. It yields to transactional and service messages.
+/// Returns the route for a provider request that is not a message. It yields to transactional and service messages.
 fn background_route(provider: String) -> DeliveryRoute {
     DeliveryRoute {
         category: Category::Marketing,

@@ -1,4 +1,5 @@
-//! Fits models from what the shards count, and publishes or proposes the fits. This runs on the leader of the system group.
+//! Fits models to the counts of the shards, and publishes or proposes the resulting *fits* (learned parameters). This
+//! runs on the leader of the system group.
 
 mod engagement;
 
@@ -32,10 +33,10 @@ use baton_worker::customers::LocalCustomers;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 
-use crate::unknown;
+use crate::unknown_id_error;
 
 /// What fitting needs of the services.
-pub trait Backend: Send + Sync {
+pub trait FitBackend: Send + Sync {
     /// The statistics of all shards.
     fn stats<'a>(
         &'a self,
@@ -51,32 +52,32 @@ pub trait Backend: Send + Sync {
 }
 
 /// Fits the models of the published documents.
-pub struct Models {
+pub struct ModelFitter {
     /// The customers on this node.
     pub customers: Arc<LocalCustomers>,
-    /// Reaches those on other nodes.
+    /// Reaches the customers on other nodes.
     pub forwarder: Forwarder,
     /// Statistics and publishing.
-    pub backend: Box<dyn Backend>,
+    pub backend: Box<dyn FitBackend>,
     /// When the schedule last fitted each model on this node, even without a result.
     pub attempts: tokio::sync::Mutex<BTreeMap<FitId, Timestamp>>,
 }
 
-/// Something that Baton learns, as one version of the documents has it.
+/// A model that Baton learns, as one version of the documents defines it.
 #[derive(Clone)]
-pub struct Model<'d> {
+pub struct LearnedModel<'d> {
     /// Its id.
     pub id: FitId,
     /// The documents.
     pub definitions: &'d Definitions,
     /// Its kind and settings.
-    pub learner: Learner<'d>,
+    pub learner: ModelKind<'d>,
 }
 
 /// A kind of model, with its settings.
 #[derive(Clone, Copy)]
 #[expect(missing_docs, reason = "each variant is the kind of that name")]
-pub enum Learner<'d> {
+pub enum ModelKind<'d> {
     Split(AdaptiveSplit<'d>),
     Engagement,
     Score(&'d ScorePrediction),
@@ -95,59 +96,60 @@ pub struct AdaptiveSplit<'d> {
     adaptation: &'d SplitAdaptation,
 }
 
-/// What fitting a model came to.
+/// The result of fitting a model.
 #[expect(missing_docs, reason = "each variant describes its fields")]
-pub enum Fitted {
+pub enum FitOutcome {
     /// A fit, and whether it differs enough from what is in effect to be worth a scheduled publish.
     New { fit: Box<Fit>, is_different: bool },
-    /// A fit, and the encoded table that it is to name.
+    /// A fit, and the encoded table that it will refer to.
     WithTable { fit: Box<Fit>, table: Vec<u8> },
-    /// What is missing.
+    /// There is too little data. The string says what is missing.
     TooLittleData(String),
     /// The split only has guardrails.
     NotLearning,
 }
 
-impl Models {
+impl ModelFitter {
     fn store(&self) -> &Arc<DefinitionStore> {
         &self.customers.definitions
     }
 
     /// Computes a new fit, without publishing it.
-    pub async fn fit_model(&self, deadline: CallDeadline, model: &Model<'_>) -> Result<Fitted, RpcError> {
+    pub async fn fit_model(&self, deadline: CallDeadline, model: &LearnedModel<'_>) -> Result<FitOutcome, RpcError> {
         match model.learner {
-            Learner::Split(split) => Box::pin(self.fit_split(deadline, model, split)).await,
-            Learner::Score(prediction) => Box::pin(self.fit_score(deadline, model, prediction)).await,
-            Learner::Recommender(_) => Box::pin(self.fit_recommender(deadline, model)).await,
-            Learner::Classifier(_) => Err(invalid_field(
+            ModelKind::Split(split) => Box::pin(self.fit_split(deadline, model, split)).await,
+            ModelKind::Score(prediction) => Box::pin(self.fit_score(deadline, model, prediction)).await,
+            ModelKind::Recommender(_) => Box::pin(self.fit_recommender(deadline, model)).await,
+            ModelKind::Classifier(_) => Err(invalid_field(
                 "id",
                 format!("is a classifier, which learns from examples: run `baton model upload {} FILE`", model.id),
             )
             .into()),
-            Learner::Engagement => Box::pin(self.fit_engagement(deadline, model)).await,
+            ModelKind::Engagement => Box::pin(self.fit_engagement(deadline, model)).await,
         }
     }
 }
 
-impl<'d> Model<'d> {
+impl<'d> LearnedModel<'d> {
     /// The models that the documents of a version use, by id.
     pub fn all(definitions: &'d Definitions) -> Vec<Self> {
         let mut all = Vec::new();
         for journey in definitions.journeys.values() {
             all.extend(journey.splits().filter_map(|(step, split)| {
                 let adaptation = split.adaptation.as_deref()?;
-                let learner = Learner::Split(AdaptiveSplit { journey, step, split, adaptation });
+                let learner = ModelKind::Split(AdaptiveSplit { journey, step, split, adaptation });
                 Some(Self { id: adaptation.id.clone(), definitions, learner })
             }));
         }
-        let engagement =
-            engagement::users(definitions).next().map(|_| (baton_learning::engagement::ID, Learner::Engagement));
+        let engagement = engagement::journeys_using(definitions)
+            .next()
+            .map(|_| (baton_learning::engagement::ID, ModelKind::Engagement));
         let scores = definitions
             .scores
             .iter()
-            .filter_map(|(id, it)| Some((id.as_str(), Learner::Score(it.prediction.as_ref()?))));
-        let classifiers = definitions.classifiers.iter().map(|(id, it)| (id.as_str(), Learner::Classifier(it)));
-        let recommenders = definitions.recommenders.iter().map(|(id, it)| (id.as_str(), Learner::Recommender(it)));
+            .filter_map(|(id, it)| Some((id.as_str(), ModelKind::Score(it.prediction.as_ref()?))));
+        let classifiers = definitions.classifiers.iter().map(|(id, it)| (id.as_str(), ModelKind::Classifier(it)));
+        let recommenders = definitions.recommenders.iter().map(|(id, it)| (id.as_str(), ModelKind::Recommender(it)));
         let others = engagement.into_iter().chain(scores).chain(classifiers).chain(recommenders);
         all.extend(others.filter_map(|(id, learner)| Some(Self { id: FitId::new(id).ok()?, definitions, learner })));
         all.sort_by(|one, other| one.id.cmp(&other.id));
@@ -155,46 +157,46 @@ impl<'d> Model<'d> {
     }
 
     /// The model with that id.
-    pub fn named(definitions: &'d Definitions, id: &str) -> Result<Self, QueryError> {
+    pub fn find(definitions: &'d Definitions, id: &str) -> Result<Self, QueryError> {
         let all = Self::all(definitions);
         let known: Vec<_> = all.iter().map(|model| model.id.as_str()).collect();
-        all.iter().find(|model| model.id.as_str() == id).cloned().ok_or_else(|| unknown("model", id, &known))
+        all.iter().find(|model| model.id.as_str() == id).cloned().ok_or_else(|| unknown_id_error("model", id, &known))
     }
 
     fn split(&self) -> Option<AdaptiveSplit<'d>> {
-        if let Learner::Split(split) = self.learner { Some(split) } else { None }
+        if let ModelKind::Split(split) = self.learner { Some(split) } else { None }
     }
 
     /// The time between its fits, if it learns.
-    pub fn every(&self) -> Option<CalendarSpan> {
+    pub fn fit_interval(&self) -> Option<CalendarSpan> {
         match self.learner {
-            Learner::Split(adaptive) => adaptive.split.learn().map(|learn| learn.every),
-            Learner::Engagement => Some(engagement::every()),
-            Learner::Score(prediction) => Some(prediction.every),
-            Learner::Classifier(_) => None,
-            Learner::Recommender(recommender) => Some(recommender.every),
+            ModelKind::Split(adaptive) => adaptive.split.learn().map(|learn| learn.every),
+            ModelKind::Engagement => Some(engagement::fit_interval()),
+            ModelKind::Score(prediction) => Some(prediction.every),
+            ModelKind::Classifier(_) => None,
+            ModelKind::Recommender(recommender) => Some(recommender.every),
         }
     }
 
     /// Whether its fits are published without an approval.
     pub fn is_automatic(&self) -> bool {
         match self.learner {
-            Learner::Split(adaptive) => adaptive.split.learn().is_some_and(|learn| learn.is_automatic),
-            Learner::Engagement => false,
-            Learner::Score(prediction) => prediction.is_automatic,
-            Learner::Classifier(classifier) => classifier.is_automatic,
-            Learner::Recommender(recommender) => recommender.is_automatic,
+            ModelKind::Split(adaptive) => adaptive.split.learn().is_some_and(|learn| learn.is_automatic),
+            ModelKind::Engagement => false,
+            ModelKind::Score(prediction) => prediction.is_automatic,
+            ModelKind::Classifier(classifier) => classifier.is_automatic,
+            ModelKind::Recommender(recommender) => recommender.is_automatic,
         }
     }
 
     /// Its kind, as the API calls it.
     pub fn kind(&self) -> &'static str {
         match self.learner {
-            Learner::Split(_) => "split",
-            Learner::Engagement => "engagement",
-            Learner::Score(_) => "score",
-            Learner::Classifier(_) => "classifier",
-            Learner::Recommender(_) => "recommender",
+            ModelKind::Split(_) => "split",
+            ModelKind::Engagement => "engagement",
+            ModelKind::Score(_) => "score",
+            ModelKind::Classifier(_) => "classifier",
+            ModelKind::Recommender(_) => "recommender",
         }
     }
 
@@ -219,7 +221,7 @@ impl<'d> Model<'d> {
         }
     }
 
-    /// Its fit as a document is named.
+    /// Returns the document name of the model's fit.
     fn name(&self) -> String {
         format!("Fit/{}", self.id)
     }

@@ -1,4 +1,5 @@
-//! Keeps this node's share of each provider's rate: that of the slots which it leads, and what it borrows while messages wait.
+//! Maintains this node's share of each provider's rate limit: in proportion to the slots (hash ranges of customers)
+//! that it leads, plus what it borrows from other nodes while messages wait.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -51,7 +52,7 @@ pub async fn share(providers: Arc<ProviderHealth>, customers: Arc<LocalCustomers
     }
 }
 
-/// Answers another node.
+/// Handles another node's request to borrow part of this node's rates.
 pub fn lend(providers: &ProviderHealth, request: pb::BorrowRatesRequest) -> pb::BorrowRatesResponse {
     let loans = request.is_urgent.into_iter().map(|(provider, is_urgent)| {
         let parts = providers.courier.lend(

@@ -1,7 +1,7 @@
 //! Keeps erased customers erased when their shard is rebuilt from a replica that had missed the erasure.
 //!
-//! Before an erasure is acknowledged, its tombstone is copied to the suppression list, which every node stores. Opt-outs on that list
-//! need no such step, because it is checked before each delivery attempt.
+//! Before an erasure is acknowledged, its tombstone is copied to the suppression list, which every node stores.
+//! Opt-outs on that list need no such step, because it is checked before each delivery attempt.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,7 +46,7 @@ pub async fn copy_tombstone(
         return Ok(());
     }
     let id = list.hasher().map_err(ClusterError::from)?.erasure_id(customer);
-    let tombstone = customers.shard_with(customer)?.read(move |records| erasures::tombstone(records, id)).await?;
+    let tombstone = customers.served_for(customer)?.read(move |records| erasures::tombstone(records, id)).await?;
     list.write(tombstone.iter().map(|it| tombstone_copy_write(it).into()).collect())
         .await
         .map_err(ClusterError::from)?;
@@ -77,7 +77,7 @@ impl ErasureReplay {
         // A tombstone has only a hash of the id, so all ids of the shard are compared.
         let mut after = None;
         while !missed.is_empty() {
-            let ids = served.walk(move |records| erasures::customer_ids(records, after.as_ref(), PAGE)).await?;
+            let ids = served.scan(move |records| erasures::customer_ids(records, after.as_ref(), PAGE)).await?;
             after = ids.get(PAGE - 1).cloned();
             for customer in ids {
                 let Some(tombstone) = missed.remove(&hasher.erasure_id(&customer)) else { continue };
@@ -114,7 +114,7 @@ impl ErasureReplay {
             after = Some(last.id);
             let topology = self.customers.system.topology();
             page.retain(|copy| topology.slots.owner(copy.id.slot) == served.shard);
-            let newer = served.walk(move |records| {
+            let newer = served.scan(move |records| {
                 for copy in page {
                     if erasures::tombstone(records, copy.id)?.is_none_or(|known| known.erased_at < copy.erased_at) {
                         missed.insert(copy.id, copy);

@@ -1,4 +1,5 @@
-//! The daily review: collects the statistics of all journeys, stores its new findings, and withdraws those that no longer hold.
+//! The daily review: collects the statistics of all journeys, stores its new findings, and withdraws those that no
+//! longer hold.
 
 mod findings;
 mod notes;
@@ -21,12 +22,12 @@ use baton_worker::job_runner::Job;
 use futures::future::BoxFuture;
 use tonic::Status;
 
-use self::findings::Finding;
+use self::findings::ProposedFinding;
 pub use self::findings::{JourneyResults, RECENT_DAYS, UNUSED_DAYS};
 use crate::today;
 
-/// How often a node looks whether a new day has begun.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// How often a node checks whether a new day has begun.
+const POLL_EVERY: Duration = Duration::from_secs(10);
 
 /// The most proposals that one review adds. Each has every customer evaluated for its preview.
 const ADDED_MAX: usize = 10;
@@ -34,9 +35,9 @@ const ADDED_MAX: usize = 10;
 const WITHDRAWN: &str = "The statistics no longer support this proposal.";
 
 /// What a review needs of the services.
-pub trait Backend: Send + Sync {
+pub trait ReviewBackend: Send + Sync {
     /// The statistics of all shards.
-    fn evidence(&self, deadline: CallDeadline) -> BoxFuture<'_, Result<Evidence, RpcError>>;
+    fn evidence(&self, deadline: CallDeadline) -> BoxFuture<'_, Result<ReviewEvidence, RpcError>>;
 
     /// Completes a proposal with its changes and preview, and stores it.
     fn propose(
@@ -48,10 +49,10 @@ pub trait Backend: Send + Sync {
 }
 
 /// What a review draws its conclusions from.
-pub struct Evidence {
+pub struct ReviewEvidence {
     /// The results of each journey.
     pub journeys: Vec<JourneyResults>,
-    /// Whose messages were recently held back by whose.
+    /// Which journeys' messages were recently held back by which other journeys.
     pub held_back: Vec<pb::HeldBack>,
 }
 
@@ -65,19 +66,23 @@ pub struct Reviewer {
 
 impl Reviewer {
     /// Reviews once a day.
-    pub fn job(self, backend: Box<dyn Backend>) -> Job {
+    pub fn job(self, backend: Box<dyn ReviewBackend>) -> Job {
         let system = Arc::clone(&self.customers.system);
         let occasion = |(this, _): &(Self, _)| {
             (this.customers.system.format() >= DataFormat::ANALYTICS).then(|| today(&this.customers))
         };
-        Job::scheduled("daily-review", &system, LOOK_EVERY, &Arc::new((self, backend)), occasion, |state| async move {
+        Job::scheduled("daily-review", &system, POLL_EVERY, &Arc::new((self, backend)), occasion, |state| async move {
             let (this, backend) = &*state;
             this.review(&**backend, CallDeadline::after(SCAN_TIMEOUT_MAX)).await.map(drop)
         })
     }
 
-    /// Gives the proposals that it has added, newest first.
-    pub async fn review(&self, backend: &dyn Backend, deadline: CallDeadline) -> Result<Vec<pb::Proposal>, RpcError> {
+    /// Runs a review, and returns the proposals that it added, newest first.
+    pub async fn review(
+        &self,
+        backend: &dyn ReviewBackend,
+        deadline: CallDeadline,
+    ) -> Result<Vec<pb::Proposal>, RpcError> {
         let _alone = self.reviewing.lock().await;
         let base_version = self.customers.definitions.version().0;
         let known = self.customers.definitions.proposals().await?;
@@ -86,7 +91,7 @@ impl Reviewer {
         self.withdraw(&known, &found).await?;
         found.retain(|finding| is_new(&finding.about, &known));
         let mut added = Vec::new();
-        for Finding { about, title, documents, files, details } in found {
+        for ProposedFinding { about, title, documents, files, details } in found {
             if added.len() == ADDED_MAX {
                 break;
             }
@@ -107,7 +112,8 @@ impl Reviewer {
                     tracing::warn!(reason, "the daily review cannot store its findings");
                     break;
                 }
-                // The journey has just been published, is too large, or cannot take the change. Others are not affected.
+                // The journey has just been published, is too large, or cannot take the change. Others are not
+                // affected.
                 Err(
                     failure @ (RpcError::Request(RequestError::InvalidField { .. })
                     | RpcError::Definitions(
@@ -127,7 +133,7 @@ impl Reviewer {
     }
 
     /// Rejects the review's open proposals that are not among the current findings.
-    async fn withdraw(&self, known: &[pb::Proposal], found: &[Finding]) -> Result<(), DefinitionsError> {
+    async fn withdraw(&self, known: &[pb::Proposal], found: &[ProposedFinding]) -> Result<(), DefinitionsError> {
         for proposal in known.iter().filter(|proposal| proposal.state == OPEN && proposal.author == DAILY_REVIEW) {
             let Some(earlier) = &proposal.finding else { continue };
             if !found.iter().any(|finding| is_same(&finding.about, earlier)) {
@@ -137,7 +143,7 @@ impl Reviewer {
                     .reject(proposal.number, &AuditActor::component(DAILY_REVIEW), WITHDRAWN.to_owned())
                     .await
                 {
-                    // Somebody has just approved it.
+                    // The proposal has just been approved.
                     Ok(_) | Err(DefinitionsError::Proposal { .. }) => {}
                     Err(error) => return Err(error),
                 }
@@ -147,7 +153,8 @@ impl Reviewer {
     }
 }
 
-/// Whether no open proposal says it, and its evidence has doubled since a person decided about it.
+/// Returns whether to propose a finding: no open proposal has it, and its evidence has doubled since a person last
+/// decided about it.
 fn is_new(finding: &pb::ReviewFinding, known: &[pb::Proposal]) -> bool {
     known.iter().all(|proposal| match &proposal.finding {
         Some(earlier) if is_same(earlier, finding) && proposal.reviewer != DAILY_REVIEW => {

@@ -1,10 +1,10 @@
 //! Keeps external lists equal to segments.
 //!
-//! This runs on the leader of the suppression list, whose Raft group stores the members. Unlike the system group, it can hold millions of
-//! rows, and scrubs remove deleted addresses from its files.
+//! This runs on the leader of the suppression list, whose Raft group stores the members. Unlike the system group, it
+//! can hold millions of rows, and scrubs remove deleted addresses from its files.
 //!
-//! Syncs compare states instead of queueing changes in the customers' outboxes. An erasure deletes the outbox, customers of different
-//! shards can share an address, and one request changes thousands of members.
+//! Syncs compare states instead of queueing changes in the customers' outboxes. An erasure deletes the outbox,
+//! customers of different shards can share an address, and one request changes thousands of members.
 //!
 //! ```text
 //! schedule ─▶ pass: change feed ─▶ members of each shard ─▶ holders + what was sent ─▶ plan ─▶ brake ─▶ sending
@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use self::plan::Preview;
+use self::plan::SyncPreview;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
@@ -43,17 +43,17 @@ use baton_worker::customers::LocalCustomers;
 use jiff::Timestamp;
 use tokio::sync::Semaphore;
 
-use plan::Counts;
+use plan::SyncCounts;
 
-use crate::feed::Feed;
+use crate::feed::ChangeFeed;
 
-pub use self::control::Control;
+pub use self::control::SyncCommand;
 pub use self::erasures::outstanding_removals;
 
 /// The syncs of the published documents.
 #[derive(Clone)]
 #[expect(missing_docs, reason = "each field is described by its type")]
-pub struct Syncs {
+pub struct SyncRunner {
     pub customers: Arc<LocalCustomers>,
     pub system: Arc<SystemGroup>,
     pub store: Arc<SuppressionList>,
@@ -62,14 +62,15 @@ pub struct Syncs {
     pub progress: Arc<SyncProgress>,
     pub default_country: Option<String>,
     pub metrics: Arc<Metrics>,
-    pub feed: Feed,
-    /// One that forwards.
+    pub feed: ChangeFeed,
+    /// Must be able to forward calls to other nodes.
     pub forwarder: Forwarder,
 }
 
-/// What the passes of this node share in memory.
+/// The in-memory state that this node's passes share. A pass is one round of comparing a list with its segment and
+/// sending the differences.
 pub struct SyncProgress {
-    reports: Mutex<BTreeMap<ExternalList, Report>>,
+    reports: Mutex<BTreeMap<ExternalList, PassReport>>,
     /// The lists as last seen, for health.
     statuses: Mutex<Vec<pb::SyncStatus>>,
     /// Passes that hold a whole list in memory take turns.
@@ -80,16 +81,16 @@ pub struct SyncProgress {
 
 /// The results of the latest pass over a list.
 #[derive(Clone, Default)]
-struct Report {
-    counts: Counts,
-    preview: Preview,
+struct PassReport {
+    counts: SyncCounts,
+    preview: SyncPreview,
     checked_at: Option<Timestamp>,
     /// How long it took to find its changes.
     check_time: Duration,
     /// The [revision](ListSync::revision) that it read.
     revision: u64,
     brake: BrakeState,
-    /// The provider refuses everything of some queue.
+    /// Some queue is backing off, because the provider refuses all its changes.
     is_backing_off: bool,
     /// The cluster was restored since the last resync.
     is_unverified: bool,
@@ -108,21 +109,21 @@ struct Report {
 
 /// A list that a published sync names, or that still has members from one.
 #[derive(Clone)]
-struct List {
+struct SyncedList {
     record: SyncedListRecord,
     /// `None` for a former list.
     sync: Option<Arc<ListSync>>,
     /// For a former list, the sync that has moved to another one.
     successor: Option<Arc<ListSync>>,
-    /// The [revision](ListSync::revision) of either.
+    /// The [revision](ListSync::revision) of `sync` or `successor`.
     revision: u64,
     is_paused: bool,
     is_stored: bool,
 }
 
-impl Syncs {
-    /// Leaves out a list that is newer than this node's documents.
-    async fn lists(&self) -> Result<BTreeMap<ExternalList, List>, ClusterError> {
+impl SyncRunner {
+    /// Returns all current and former lists, except those that are newer than this node's documents.
+    async fn lists(&self) -> Result<BTreeMap<ExternalList, SyncedList>, ClusterError> {
         let (stored, paused) =
             self.store.read(|records, _| Ok((rows::lists(records)?, rows::paused(records)?))).await?;
         let library = self.definitions.newest();
@@ -130,7 +131,7 @@ impl Syncs {
             let successor = library.current().syncs.get(&record.sync).cloned();
             let revision = successor.as_ref().map_or(0, |sync| sync.revision(library.current()));
             let is_paused = successor.is_some() && paused.contains(&record.sync);
-            List { record, sync: None, successor, revision, is_paused, is_stored: true }
+            SyncedList { record, sync: None, successor, revision, is_paused, is_stored: true }
         };
         let mut lists: BTreeMap<_, _> =
             stored.into_iter().map(|record| (record.target.clone(), former(record))).collect();
@@ -146,7 +147,7 @@ impl Syncs {
             let is_stored = stored == Some(&record);
             lists.insert(
                 sync.target.clone(),
-                List { sync: Some(Arc::clone(sync)), successor: None, is_stored, ..former(record) },
+                SyncedList { sync: Some(Arc::clone(sync)), successor: None, is_stored, ..former(record) },
             );
         }
         lists.retain(|_, list| list.record.version <= library.current().version);
@@ -154,8 +155,8 @@ impl Syncs {
     }
 }
 
-impl List {
-    /// The sync by which its customers are judged.
+impl SyncedList {
+    /// Returns the sync whose rules determine the list's members.
     fn rules(&self) -> Option<&Arc<ListSync>> {
         self.sync.as_ref().or(self.successor.as_ref())
     }
@@ -173,16 +174,16 @@ impl Default for SyncProgress {
 }
 
 impl SyncProgress {
-    fn update<T>(&self, target: &ExternalList, change: impl FnOnce(&mut Report) -> T) -> T {
+    fn update<T>(&self, target: &ExternalList, change: impl FnOnce(&mut PassReport) -> T) -> T {
         change(self.reports().entry(target.clone()).or_default())
     }
 
-    fn reports(&self) -> MutexGuard<'_, BTreeMap<ExternalList, Report>> {
+    fn reports(&self) -> MutexGuard<'_, BTreeMap<ExternalList, PassReport>> {
         crate::lock(&self.reports)
     }
 }
 
-/// Errors of a pass are texts for the status of its sync.
-fn text(error: impl std::fmt::Display) -> String {
+/// Converts an error of a pass to the string that the sync's status shows.
+fn error_text(error: impl std::fmt::Display) -> String {
     format!("{error}")
 }

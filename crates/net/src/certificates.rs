@@ -1,6 +1,7 @@
-//! The certificate of a node and the authorities that it trusts, read again when their files change.
+//! A node's certificate and the certificate authorities (CAs) that it trusts, reloaded when their files change.
 //!
-//! Files count only as a whole that works: while a key is replaced and its certificate is not yet, the old pair goes on.
+//! The files are accepted only as a working set. While a key has been replaced and its certificate has not, the old
+//! pair stays in use.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -17,52 +18,53 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, ClientConfig, CommonState, Error, RootCertStore, ServerConfig};
 
-use crate::pem::{Pem, TlsError};
+use crate::pem::{PemFile, TlsError};
 
-/// Later than any certificate ends.
-const FOR_EVER: Duration = Duration::from_secs(1 << 40);
+/// An offset from now at which every certificate has expired.
+const FAR_FUTURE: Duration = Duration::from_secs(1 << 40);
 
-/// Where a node finds them, as PEM.
+/// The paths of a node's PEM files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateFiles {
     /// Its certificate, followed by intermediate ones.
     pub certificate: PathBuf,
     /// Its private key.
     pub key: PathBuf,
-    /// The authorities that sign the certificates of nodes.
-    pub authority: PathBuf,
+    /// The CAs that sign the certificates of nodes.
+    pub ca: PathBuf,
     /// A host that the certificate has to name.
     pub host: Option<String>,
 }
 
-/// What a port speaks within TLS.
+/// The protocol of a port inside TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Protocol {
-    /// HTTP/2, to anybody.
+pub enum PortProtocol {
+    /// HTTP/2, without a client certificate.
     Grpc,
-    /// HTTP/1.1, to anybody.
+    /// HTTP/1.1, without a client certificate.
     Http,
-    /// HTTP/2, to those who show a certificate of a trusted authority.
+    /// HTTP/2, with a client certificate from a trusted CA.
     Peer,
 }
 
-/// What a node proves itself with, and whom it trusts.
-pub struct Certificates {
+/// A node's certificate, private key and trusted CAs.
+pub struct NodeCertificates {
     files: CertificateFiles,
-    loaded: RwLock<Arc<Loaded>>,
+    loaded: RwLock<Arc<LoadedTls>>,
     generation: AtomicU64,
 }
 
 /// A certificate with its intermediate ones.
 #[derive(Debug, Clone)]
-pub struct Chain {
+pub struct CertificateChain {
     leaf: CertificateDer<'static>,
     intermediates: Vec<CertificateDer<'static>>,
 }
 
-struct Loaded {
-    from: [Pem; 3],
-    own: Chain,
+/// The TLS configurations that were built from one version of the files.
+struct LoadedTls {
+    pem_files: [PemFile; 3],
+    own: CertificateChain,
     verifier: Arc<dyn ClientCertVerifier>,
     grpc: Arc<ServerConfig>,
     http: Arc<ServerConfig>,
@@ -70,42 +72,44 @@ struct Loaded {
     client: Arc<ClientConfig>,
 }
 
-impl Certificates {
+impl NodeCertificates {
     /// Reads the files, and refuses a certificate that another node would refuse.
     pub fn load(files: CertificateFiles) -> Result<Arc<Self>, TlsError> {
-        let loaded = Loaded::of(files.read()?, files.host.as_deref())?;
+        let loaded = LoadedTls::from_pem(files.read()?, files.host.as_deref())?;
         Ok(Arc::new(Self { files, loaded: RwLock::new(Arc::new(loaded)), generation: AtomicU64::new(0) }))
     }
 
-    /// Reads the files again, and says whether they have changed. After an error the old ones hold. Blocks.
+    /// Reads the files again, and returns whether they have changed. After an error the previous ones stay in use.
+    /// Blocks on I/O.
     pub fn reload(&self) -> Result<bool, TlsError> {
         let read = self.files.read()?;
-        if read == self.loaded().from {
+        if read == self.loaded().pem_files {
             return Ok(false);
         }
-        let loaded = Loaded::of(read, self.files.host.as_deref())?;
+        let loaded = LoadedTls::from_pem(read, self.files.host.as_deref())?;
         *self.loaded.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(loaded);
         self.outdate_connections();
         Ok(true)
     }
 
-    /// When the node's own certificate ends.
+    /// Returns when the node's own certificate expires.
     pub fn expiry(&self) -> Option<Timestamp> {
         let loaded = self.loaded();
-        // rustls tells the end of a certificate only when it refuses one for it.
-        match loaded.verify(&loaded.own, FOR_EVER) {
+        // rustls reveals the expiry only in the error for an expired certificate.
+        match loaded.verify(&loaded.own, FAR_FUTURE) {
             Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => instant(not_after),
             _ => None,
         }
     }
 
-    /// Why others refuse the node's own certificate by now, if they do.
+    /// Returns why other nodes would now reject this node's certificate, if they would.
     pub fn fault(&self) -> Option<String> {
         let loaded = self.loaded();
         loaded.verify(&loaded.own, Duration::ZERO).err().as_ref().map(explain)
     }
 
-    /// Grows when connections to other nodes should make way for new ones, before they are ended over a certificate.
+    /// Returns a counter that grows when connections to other nodes should be replaced, before a certificate check
+    /// closes them.
     pub fn generation(&self) -> u64 {
         self.generation.load(Ordering::Acquire)
     }
@@ -114,17 +118,17 @@ impl Certificates {
         self.generation.fetch_add(1, Ordering::Release);
     }
 
-    /// Whether a node with this certificate is let in, so far ahead of now.
-    pub(crate) fn trusts(&self, chain: &Chain, ahead: Duration) -> bool {
+    /// Returns whether this chain will be trusted at the time `ahead` from now.
+    pub(crate) fn trusts(&self, chain: &CertificateChain, ahead: Duration) -> bool {
         self.loaded().verify(chain, ahead).is_ok()
     }
 
-    pub(crate) fn server(&self, protocol: Protocol) -> Arc<ServerConfig> {
+    pub(crate) fn server(&self, protocol: PortProtocol) -> Arc<ServerConfig> {
         let loaded = self.loaded();
         Arc::clone(match protocol {
-            Protocol::Grpc => &loaded.grpc,
-            Protocol::Http => &loaded.http,
-            Protocol::Peer => &loaded.peer,
+            PortProtocol::Grpc => &loaded.grpc,
+            PortProtocol::Http => &loaded.http,
+            PortProtocol::Peer => &loaded.peer,
         })
     }
 
@@ -132,36 +136,36 @@ impl Certificates {
         Arc::clone(&self.loaded().client)
     }
 
-    fn loaded(&self) -> Arc<Loaded> {
+    fn loaded(&self) -> Arc<LoadedTls> {
         Arc::clone(&self.loaded.read().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-impl fmt::Debug for Certificates {
+impl fmt::Debug for NodeCertificates {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.files.fmt(f)
     }
 }
 
 impl CertificateFiles {
-    fn read(&self) -> Result<[Pem; 3], TlsError> {
-        Ok([Pem::read(&self.certificate)?, Pem::read(&self.key)?, Pem::read(&self.authority)?])
+    fn read(&self) -> Result<[PemFile; 3], TlsError> {
+        Ok([PemFile::read(&self.certificate)?, PemFile::read(&self.key)?, PemFile::read(&self.ca)?])
     }
 }
 
-impl Loaded {
-    fn of(from: [Pem; 3], host: Option<&str>) -> Result<Self, TlsError> {
+impl LoadedTls {
+    fn from_pem(from: [PemFile; 3], host: Option<&str>) -> Result<Self, TlsError> {
         let [certificate, key, authority] = &from;
         let chain = certificate.certificates()?;
         let secret = key.key()?;
-        let roots = Arc::new(authority.authorities()?);
+        let roots = Arc::new(authority.root_store()?);
         let provider = Arc::new(default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider)).build();
-        let verifier = verifier.map_err(|error| authority.wrong(error))?;
-        let own = Chain { leaf: chain[0].clone(), intermediates: chain[1..].to_vec() };
-        let refused = |error: Error| certificate.wrong(explain(&error));
+        let verifier = verifier.map_err(|error| authority.error(error))?;
+        let own = CertificateChain { leaf: chain[0].clone(), intermediates: chain[1..].to_vec() };
+        let refused = |error: Error| certificate.error(explain(&error));
         verifier.verify_client_cert(&own.leaf, &own.intermediates, UnixTime::now()).map_err(refused)?;
-        host.map_or(Ok(()), |host| own.serves(host, &roots)).map_err(refused)?;
+        host.map_or(Ok(()), |host| own.verify_for_host(host, &roots)).map_err(refused)?;
 
         let server = |clients: Arc<dyn ClientCertVerifier>, alpn: &[&[u8]]| {
             let builder =
@@ -178,32 +182,32 @@ impl Loaded {
             ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().map_err(refused)?;
         let mut client = client.with_root_certificates(roots).with_client_auth_cert(chain, secret).map_err(refused)?;
         client.alpn_protocols = vec![b"h2".to_vec()];
-        // A resumed session shows no certificate anew.
+        // A resumed session would not present its certificate again.
         client.resumption = Resumption::disabled();
-        Ok(Self { from, own, verifier, grpc, http, peer, client: Arc::new(client) })
+        Ok(Self { pem_files: from, own, verifier, grpc, http, peer, client: Arc::new(client) })
     }
 
-    fn verify(&self, chain: &Chain, ahead: Duration) -> Result<(), Error> {
+    fn verify(&self, chain: &CertificateChain, ahead: Duration) -> Result<(), Error> {
         let at = UnixTime::since_unix_epoch(Duration::from_secs(UnixTime::now().as_secs()) + ahead);
         self.verifier.verify_client_cert(&chain.leaf, &chain.intermediates, at).map(drop)
     }
 }
 
-impl Chain {
-    /// What the other side of a connection has shown.
-    pub(crate) fn of(session: &CommonState) -> Option<Self> {
+impl CertificateChain {
+    /// Returns the chain that the other side of a connection presented.
+    pub(crate) fn from_session(session: &CommonState) -> Option<Self> {
         let (leaf, intermediates) = session.peer_certificates()?.split_first()?;
         Some(Self { leaf: leaf.clone(), intermediates: intermediates.to_vec() })
     }
 
-    /// Whether it names the host of `host:port`.
-    pub fn names(&self, address: &str) -> bool {
+    /// Returns whether the certificate is valid for the host of `host:port`.
+    pub fn matches_host(&self, address: &str) -> bool {
         let name = ServerName::try_from(host_of(address));
         let leaf = ParsedCertificate::try_from(&self.leaf);
         name.is_ok_and(|name| leaf.is_ok_and(|leaf| verify_server_name(&leaf, &name).is_ok()))
     }
 
-    fn serves(&self, host: &str, roots: &Arc<RootCertStore>) -> Result<(), Error> {
+    fn verify_for_host(&self, host: &str, roots: &Arc<RootCertStore>) -> Result<(), Error> {
         let name = ServerName::try_from(host).map_err(|_| CertificateError::NotValidForName)?;
         let verifier =
             WebPkiServerVerifier::builder_with_provider(Arc::clone(roots), Arc::new(default_provider())).build();

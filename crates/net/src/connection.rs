@@ -1,4 +1,4 @@
-//! One connection, whatever carries it, with where it comes from and what ends it.
+//! A connection over any transport, with its origin and the periodic checks that can close it.
 
 use std::io::{self, IoSlice};
 use std::net::IpAddr;
@@ -14,111 +14,111 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, Sleep, sleep};
 use tonic::transport::server::Connected;
 
-use crate::certificates::Chain;
+use crate::certificates::CertificateChain;
 
-/// Between two reviews of a connection.
-pub(crate) const REVIEW_EVERY: Duration = Duration::from_secs(1);
+/// The interval between two checks of a connection.
+pub(crate) const CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// Who is at the other end. The requests of a connection have it as an extension, in an `Arc`.
+/// The other end of a connection. Each request on the connection carries it as an extension, in an `Arc`.
 #[derive(Debug)]
-pub struct Origin {
-    /// How they have come.
+pub struct ConnectionOrigin {
+    /// The transport of the connection.
     pub transport: CallerTransport,
-    /// From where; `None` over the socket.
+    /// The remote address. `None` for the Unix socket.
     pub address: Option<IpAddr>,
-    /// What they have shown, and an authority has signed.
-    pub certificate: Option<Chain>,
-    /// The listener was full: the connection is there only to be told so.
-    pub is_surplus: bool,
-    /// Set by the server when it first admits a caller; with its number if that is a node.
+    /// The verified certificate that the other end presented.
+    pub certificate: Option<CertificateChain>,
+    /// The listener was full, and accepted the connection only to report that.
+    pub is_over_limit: bool,
+    /// Set by the server when it first admits a caller. Contains the caller's id if it is a node.
     pub admitted: OnceLock<Option<NodeId>>,
 }
 
-/// What a look at an open connection finds.
+/// The result of a periodic check of an open connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Review {
-    /// It goes on, and is looked at again.
-    Again,
-    /// It goes on, and needs no further look of this kind.
-    Settled,
-    /// It ends, for this reason.
-    End(&'static str),
+pub enum ConnectionVerdict {
+    /// Keep the connection, and repeat the check.
+    CheckAgain,
+    /// Keep the connection, and drop the check.
+    Keep,
+    /// Close the connection, for this reason.
+    Close(&'static str),
 }
 
-pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static {}
+pub(crate) trait ByteStream: AsyncRead + AsyncWrite + Unpin + Send + 'static {}
 
-impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Stream for S {}
+impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> ByteStream for S {}
 
-type Look = Box<dyn FnMut(&Origin) -> Review + Send>;
+type ConnectionCheck = Box<dyn FnMut(&ConnectionOrigin) -> ConnectionVerdict + Send>;
 
-/// A connection. Reviews happen while it is read, as HTTP always does.
-pub struct Connection {
-    stream: Box<dyn Stream>,
-    origin: Arc<Origin>,
-    reviews: Vec<Look>,
-    next_review: Pin<Box<Sleep>>,
-    ended: Option<&'static str>,
-    /// Its place at the listener.
-    pub(crate) place: Option<OwnedSemaphorePermit>,
+/// A connection. Its checks run while it is polled for reading, which HTTP does all the time.
+pub struct CheckedConnection {
+    stream: Box<dyn ByteStream>,
+    origin: Arc<ConnectionOrigin>,
+    checks: Vec<ConnectionCheck>,
+    next_check: Pin<Box<Sleep>>,
+    close_reason: Option<&'static str>,
+    /// Counts the connection against its listener's limit.
+    pub(crate) permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Origin {
-    pub(crate) fn by(transport: CallerTransport) -> Self {
-        Self { transport, address: None, certificate: None, is_surplus: false, admitted: OnceLock::new() }
+impl ConnectionOrigin {
+    pub(crate) fn new(transport: CallerTransport) -> Self {
+        Self { transport, address: None, certificate: None, is_over_limit: false, admitted: OnceLock::new() }
     }
 }
 
-impl Connection {
-    pub(crate) fn new(stream: impl Stream, origin: Origin) -> Self {
+impl CheckedConnection {
+    pub(crate) fn new(stream: impl ByteStream, origin: ConnectionOrigin) -> Self {
         let stream = Box::new(stream);
         let origin = Arc::new(origin);
-        let next_review = Box::pin(sleep(REVIEW_EVERY));
-        Self { stream, origin, reviews: Vec::new(), next_review, ended: None, place: None }
+        let next_review = Box::pin(sleep(CHECK_EVERY));
+        Self { stream, origin, checks: Vec::new(), next_check: next_review, close_reason: None, permit: None }
     }
 
-    /// Who is at the other end.
-    pub fn origin(&self) -> &Arc<Origin> {
+    /// Returns the other end of the connection.
+    pub fn origin(&self) -> &Arc<ConnectionOrigin> {
         &self.origin
     }
 
-    /// Has the connection looked at once a second.
+    /// Adds a check that runs once a second.
     #[must_use]
-    pub fn reviewed(mut self, look: impl FnMut(&Origin) -> Review + Send + 'static) -> Self {
-        self.reviews.push(Box::new(look));
+    pub fn with_check(mut self, check: impl FnMut(&ConnectionOrigin) -> ConnectionVerdict + Send + 'static) -> Self {
+        self.checks.push(Box::new(check));
         self
     }
 
-    fn review(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        while !self.reviews.is_empty() && self.next_review.as_mut().poll(cx).is_ready() {
-            self.next_review.as_mut().reset(Instant::now() + REVIEW_EVERY);
-            self.reviews.retain_mut(|look| {
-                let found = look(&self.origin);
-                if let Review::End(reason) = found {
-                    self.ended = Some(reason);
+    fn run_checks(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        while !self.checks.is_empty() && self.next_check.as_mut().poll(cx).is_ready() {
+            self.next_check.as_mut().reset(Instant::now() + CHECK_EVERY);
+            self.checks.retain_mut(|check| {
+                let found = check(&self.origin);
+                if let ConnectionVerdict::Close(reason) = found {
+                    self.close_reason = Some(reason);
                 }
-                found == Review::Again
+                found == ConnectionVerdict::CheckAgain
             });
         }
-        self.ended.map_or(Ok(()), |reason| Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason)))
+        self.close_reason.map_or(Ok(()), |reason| Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason)))
     }
 }
 
-impl Connected for Connection {
-    type ConnectInfo = Arc<Origin>;
+impl Connected for CheckedConnection {
+    type ConnectInfo = Arc<ConnectionOrigin>;
 
-    fn connect_info(&self) -> Arc<Origin> {
+    fn connect_info(&self) -> Arc<ConnectionOrigin> {
         Arc::clone(&self.origin)
     }
 }
 
-impl AsyncRead for Connection {
+impl AsyncRead for CheckedConnection {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.review(cx)?;
+        self.run_checks(cx)?;
         Pin::new(&mut self.stream).poll_read(cx, buffer)
     }
 }
 
-impl AsyncWrite for Connection {
+impl AsyncWrite for CheckedConnection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, bytes)
     }

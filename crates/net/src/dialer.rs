@@ -20,53 +20,54 @@ use tonic::codegen::Service;
 use tonic::transport::{Channel, Endpoint, Error, Uri};
 use tonic::{ConnectError, Status};
 
-use crate::certificates::{Certificates, Chain, explain, host_of};
-use crate::connection::{Connection, Origin, Review};
-use crate::pem::{Pem, TlsError};
+use crate::certificates::{CertificateChain, NodeCertificates, explain, host_of};
+use crate::connection::{CheckedConnection, ConnectionOrigin, ConnectionVerdict};
+use crate::pem::{PemFile, TlsError};
 
-/// So long before the certificate that another node has shown ends, calls move to a new connection, on which it shows its renewed one.
+/// This long before another node's certificate expires, calls move to a new connection, on which that node presents its
+/// renewed certificate.
 const RENEW_AHEAD: Duration = Duration::from_secs(15);
 
-/// The authorities whose servers a client believes.
+/// The certificate authorities (CAs) that a client trusts.
 #[derive(Debug, Clone)]
-pub struct Trust(pub(crate) Arc<ClientConfig>);
+pub struct TrustedCas(pub(crate) Arc<ClientConfig>);
 
 /// How a node calls the others.
 #[derive(Debug, Clone)]
 pub struct PeerTls {
-    /// What it shows, and whom it believes.
-    pub certificates: Arc<Certificates>,
+    /// This node's certificate and trusted CAs.
+    pub certificates: Arc<NodeCertificates>,
     /// Until this is set, a node that speaks no TLS is called in plain text.
     pub is_required: Arc<AtomicBool>,
 }
 
-/// A way to one server.
+/// How to connect to a server.
 #[derive(Debug, Clone)]
 pub enum Dialer {
     /// TCP.
     Plain,
-    /// The Unix socket there.
+    /// The Unix socket at this path.
     Socket(PathBuf),
     /// TLS.
-    Tls(Trust),
-    /// Mutual TLS with the node that advertises this address, whichever one is dialled for it.
+    Tls(TrustedCas),
+    /// Mutual TLS with the node that advertises this address, even if another address is dialled to reach it.
     Peer(PeerTls, String),
 }
 
-impl Trust {
-    /// Those of a PEM file.
-    pub fn of_file(path: &Path) -> Result<Self, TlsError> {
-        Ok(Self::of(Pem::read(path)?.authorities()?))
+impl TrustedCas {
+    /// Trusts the CAs in a PEM file.
+    pub fn from_file(path: &Path) -> Result<Self, TlsError> {
+        Ok(Self::from_roots(PemFile::read(path)?.root_store()?))
     }
 
-    /// Those of this machine.
-    pub fn of_system() -> Self {
+    /// Trusts the CAs of the operating system.
+    pub fn from_system() -> Self {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        Self::of(roots)
+        Self::from_roots(roots)
     }
 
-    fn of(roots: RootCertStore) -> Self {
+    fn from_roots(roots: RootCertStore) -> Self {
         let builder =
             ClientConfig::builder_with_provider(Arc::new(default_provider())).with_safe_default_protocol_versions();
         let mut config =
@@ -77,38 +78,46 @@ impl Trust {
 }
 
 impl Dialer {
-    /// A channel that connects when it is first used, and again when its connection broke; each time `within` so long.
+    /// Returns a channel that connects on first use, and again after its connection breaks. `within` is the timeout of
+    /// each connection attempt.
     pub fn lazy(self, endpoint: &Endpoint, within: Duration) -> Channel {
         endpoint.connect_with_connector_lazy(Connector { dialer: self, within })
     }
 
-    /// The same, connected now.
+    /// Like [`Self::lazy`], but connects now.
     pub fn connect(self, endpoint: Endpoint, within: Duration) -> BoxFuture<'static, Result<Channel, Error>> {
         Box::pin(async move { endpoint.connect_with_connector(Connector { dialer: self, within }).await })
     }
 
-    pub(crate) async fn dial(self, address: &str) -> io::Result<Connection> {
+    pub(crate) async fn dial(self, address: &str) -> io::Result<CheckedConnection> {
         match self {
-            Self::Plain => Ok(Connection::new(tcp(address).await?, Origin::by(CallerTransport::Plain))),
-            Self::Socket(path) => {
-                Ok(Connection::new(UnixStream::connect(path).await?, Origin::by(CallerTransport::Socket)))
+            Self::Plain => {
+                Ok(CheckedConnection::new(tcp(address).await?, ConnectionOrigin::new(CallerTransport::Plain)))
             }
-            Self::Tls(Trust(config)) => handshake(tcp(address).await?, config, address).await,
+            Self::Socket(path) => Ok(CheckedConnection::new(
+                UnixStream::connect(path).await?,
+                ConnectionOrigin::new(CallerTransport::Socket),
+            )),
+            Self::Tls(TrustedCas(config)) => handshake(tcp(address).await?, config, address).await,
             Self::Peer(tls, advertised) => tls.dial(address, &advertised).await,
         }
     }
 }
 
 impl PeerTls {
-    async fn dial(self, address: &str, advertised: &str) -> io::Result<Connection> {
+    async fn dial(self, address: &str, advertised: &str) -> io::Result<CheckedConnection> {
         let Self { certificates, is_required } = self;
         let is_required = move || is_required.load(Ordering::Relaxed);
         match handshake(tcp(address).await?, certificates.client(), advertised).await {
-            Ok(connection) => Ok(connection.reviewed(while_trusted(certificates))),
+            Ok(connection) => Ok(connection.with_check(certificate_check(certificates))),
             Err(error) if error.kind() == io::ErrorKind::Unsupported && !is_required() => {
-                let plain = Connection::new(tcp(address).await?, Origin::by(CallerTransport::Plain));
-                Ok(plain.reviewed(move |_| {
-                    if is_required() { Review::End("the cluster is secured and requires TLS") } else { Review::Again }
+                let plain = CheckedConnection::new(tcp(address).await?, ConnectionOrigin::new(CallerTransport::Plain));
+                Ok(plain.with_check(move |_| {
+                    if is_required() {
+                        ConnectionVerdict::Close("the cluster is secured and requires TLS")
+                    } else {
+                        ConnectionVerdict::CheckAgain
+                    }
                 }))
             }
             Err(error) => Err(error),
@@ -116,23 +125,24 @@ impl PeerTls {
     }
 }
 
-/// Ends a connection to a node whose certificate has ended, one review after new calls have left it at the earliest.
-fn while_trusted(certificates: Arc<Certificates>) -> impl FnMut(&Origin) -> Review {
+/// Returns a check that closes a connection once the other node's certificate is invalid. That is at least one check
+/// after new calls have moved off the connection.
+fn certificate_check(certificates: Arc<NodeCertificates>) -> impl FnMut(&ConnectionOrigin) -> ConnectionVerdict {
     let mut is_outdated = false;
     move |origin| {
         let trusts = |ahead| origin.certificate.as_ref().is_some_and(|chain| certificates.trusts(chain, ahead));
-        // On a connection from before, a node would go on leading that nobody can call any more.
+        // Otherwise a node that no peer can call any more would keep leading over its old connections.
         if certificates.fault().is_some() {
-            return Review::End("this node's certificate is no longer valid");
+            return ConnectionVerdict::Close("this node's certificate is no longer valid");
         }
         if is_outdated && !trusts(Duration::ZERO) {
-            return Review::End("the other node's certificate is no longer valid");
+            return ConnectionVerdict::Close("the other node's certificate is no longer valid");
         }
         if !is_outdated && !trusts(RENEW_AHEAD) {
             certificates.outdate_connections();
             is_outdated = true;
         }
-        Review::Again
+        ConnectionVerdict::CheckAgain
     }
 }
 
@@ -143,7 +153,7 @@ async fn tcp(address: &str) -> io::Result<TcpStream> {
 }
 
 /// The error is of the kind `Unsupported` if the other side does not answer in TLS at all.
-async fn handshake(stream: TcpStream, config: Arc<ClientConfig>, address: &str) -> io::Result<Connection> {
+async fn handshake(stream: TcpStream, config: Arc<ClientConfig>, address: &str) -> io::Result<CheckedConnection> {
     let name = ServerName::try_from(host_of(address).to_owned()).map_err(io::Error::other)?;
     let stream = TlsConnector::from(config).connect(name, stream).await.map_err(|error| {
         match error.get_ref().and_then(|cause| cause.downcast_ref()) {
@@ -154,18 +164,21 @@ async fn handshake(stream: TcpStream, config: Arc<ClientConfig>, address: &str) 
             Some(cause) => io::Error::other(explain(cause)),
         }
     })?;
-    let origin = Origin { certificate: Chain::of(stream.get_ref().1), ..Origin::by(CallerTransport::Tls) };
-    Ok(Connection::new(stream, origin))
+    let origin = ConnectionOrigin {
+        certificate: CertificateChain::from_session(stream.get_ref().1),
+        ..ConnectionOrigin::new(CallerTransport::Tls)
+    };
+    Ok(CheckedConnection::new(stream, origin))
 }
 
-/// Bounds the time itself: only then does tonic say of a timeout that nothing was sent.
+/// Applies the connect timeout itself, because only then does tonic report a timeout as a request that was never sent.
 struct Connector {
     dialer: Dialer,
     within: Duration,
 }
 
 impl Service<Uri> for Connector {
-    type Response = TokioIo<Connection>;
+    type Response = TokioIo<CheckedConnection>;
     type Error = io::Error;
     type Future = BoxFuture<'static, io::Result<Self::Response>>;
 

@@ -7,11 +7,11 @@
 //!
 //! A listener detects TLS from the first byte of a connection, so one port accepts both TLS and plaintext. Open
 //! connections between nodes are rechecked periodically, and are closed if a new handshake would reject the peer's
-//! certificate. [`Authority`] is a certificate authority that issues node certificates.
+//! certificate. [`CertificateAuthority`] is a certificate authority that issues node certificates.
 //!
 //! This crate must not make authorisation decisions.
 
-mod authority;
+mod ca;
 mod certificates;
 mod connection;
 mod dialer;
@@ -19,11 +19,11 @@ mod listener;
 mod pem;
 mod socket;
 
-pub use authority::{Authority, IssueError, Issued};
-pub use certificates::{CertificateFiles, Certificates, Chain, Protocol, host_of};
-pub use connection::{Connection, Origin, Review};
-pub use dialer::{Dialer, PeerTls, Trust, was_not_sent};
-pub use listener::{Incoming, Listening};
+pub use ca::{CertificateAuthority, IssueError, IssuedCertificate};
+pub use certificates::{CertificateChain, CertificateFiles, NodeCertificates, PortProtocol, host_of};
+pub use connection::{CheckedConnection, ConnectionOrigin, ConnectionVerdict};
+pub use dialer::{Dialer, PeerTls, TrustedCas, was_not_sent};
+pub use listener::{IncomingConnections, ListenerConfig};
 pub use pem::TlsError;
 pub use socket::listen_on_socket;
 

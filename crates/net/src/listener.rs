@@ -1,7 +1,8 @@
-//! A port that takes plain text and TLS, and holds at most so many connections.
+//! A listener that accepts both plain text and TLS, with a limit on connections.
 //!
-//! Handshakes run beside each other, so a slow one holds up nobody. When the port is full, those make room who have been there for a while
-//! and were never admitted: strangers cannot keep out those who have a key by holding connections open.
+//! Handshakes run concurrently, so a slow one delays no other. When the port is full, it closes connections that have
+//! been open for a while without being admitted. Unauthenticated clients therefore cannot lock out clients with a key
+//! by holding connections open.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,144 +18,156 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tokio_rustls::TlsAcceptor;
 
-use crate::certificates::{Certificates, Chain, Protocol};
-use crate::connection::{Connection, Origin, REVIEW_EVERY, Review};
+use crate::certificates::{CertificateChain, NodeCertificates, PortProtocol};
+use crate::connection::{CHECK_EVERY, CheckedConnection, ConnectionOrigin, ConnectionVerdict};
 
 /// The first byte of TLS: the content type `handshake` (RFC 8446, 5.1). No request of HTTP begins with it.
 const HANDSHAKE: u8 = 22;
 
-/// Connections beyond the bound that are taken for a moment, to be told that the port is full. Further ones wait in the backlog.
-const SURPLUS_MAX: usize = 64;
+/// How many connections over the limit are accepted briefly, to tell them that the port is full. Further ones wait in
+/// the backlog.
+const OVER_LIMIT_MAX: usize = 64;
 
-/// Connections that the system holds until they are taken.
+/// How many connections the kernel queues until they are accepted.
 const BACKLOG: u32 = 1_024;
 
-/// How long a connection keeps its place at a full port without being admitted.
-const STRANGER_MAX: Duration = Duration::from_secs(5);
+/// How long a connection may stay open on a full port without being admitted.
+const UNADMITTED_MAX: Duration = Duration::from_secs(5);
 
-/// The wait after a connection could not be taken, as when the process has no files left.
+/// The wait after a failed accept, as when the process is out of file descriptors.
 pub(crate) const ACCEPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// The connections that come, each once its handshake is done. It never ends; dropping it frees the port.
-pub type Incoming = BoxStream<'static, Connection>;
+/// The endless stream of connections whose handshakes are complete. Dropping it frees the port.
+pub type IncomingConnections = BoxStream<'static, CheckedConnection>;
 
-/// How a port takes connections.
+/// The settings of a listener.
 #[derive(Clone)]
-pub struct Listening {
-    /// Without them it takes plain text alone.
-    pub certificates: Option<Arc<Certificates>>,
-    /// What it speaks.
-    pub protocol: Protocol,
+pub struct ListenerConfig {
+    /// Without certificates, the listener accepts only plain text.
+    pub certificates: Option<Arc<NodeCertificates>>,
+    /// The protocol inside TLS.
+    pub protocol: PortProtocol,
     /// The most connections at once.
     pub connections_max: usize,
     /// How long the first byte and the handshake may take.
-    pub greeting_max: Duration,
-    /// Counts a connection that was ended here: `slow`, `handshake` or `connections`.
-    pub count: Arc<dyn Fn(&'static str) + Send + Sync>,
+    pub handshake_timeout: Duration,
+    /// Counts a connection that the listener closed, by reason: `slow`, `handshake` or `connections`.
+    pub count_closed: Arc<dyn Fn(&'static str) + Send + Sync>,
 }
 
-struct Port {
+struct Acceptor {
     listener: TcpListener,
-    listening: Listening,
-    places: Arc<Semaphore>,
-    greetings: JoinSet<Option<Connection>>,
+    config: ListenerConfig,
+    permits: Arc<Semaphore>,
+    handshakes: JoinSet<Option<CheckedConnection>>,
 }
 
-impl Listening {
-    /// Listens, and says where: with port 0 the system picks one. Must be called within a tokio runtime.
-    pub fn on(self, address: SocketAddr) -> io::Result<(Incoming, SocketAddr)> {
+impl ListenerConfig {
+    /// Starts listening, and also returns the bound address. With port 0 the system picks a port. Must be called within
+    /// a tokio runtime.
+    pub fn bind(self, address: SocketAddr) -> io::Result<(IncomingConnections, SocketAddr)> {
         let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         socket.set_reuseaddr(true)?;
         socket.bind(address)?;
         let local = socket.local_addr()?;
         let listener = socket.listen(BACKLOG)?;
-        let places = Arc::new(Semaphore::new(self.connections_max + SURPLUS_MAX));
-        let port = Port { listener, listening: self, places, greetings: JoinSet::new() };
+        let permits = Arc::new(Semaphore::new(self.connections_max + OVER_LIMIT_MAX));
+        let port = Acceptor { listener, config: self, permits, handshakes: JoinSet::new() };
         Ok((unfold(port, |mut port| async move { Some((port.next().await, port)) }).boxed(), local))
     }
 
-    async fn greet(self, stream: TcpStream, origin: Origin, place: OwnedSemaphorePermit) -> Option<Connection> {
+    async fn establish(
+        self,
+        stream: TcpStream,
+        origin: ConnectionOrigin,
+        permit: OwnedSemaphorePermit,
+    ) -> Option<CheckedConnection> {
         let from = origin.address;
-        let came = Instant::now();
-        let places = Arc::clone(place.semaphore());
-        let is_in_the_way = move || places.available_permits() < SURPLUS_MAX && came.elapsed() >= STRANGER_MAX;
-        let has_had_its_time = async {
-            while came.elapsed() < self.greeting_max && !is_in_the_way() {
-                sleep(REVIEW_EVERY).await;
+        let accepted_at = Instant::now();
+        let permits = Arc::clone(permit.semaphore());
+        let should_evict =
+            move || permits.available_permits() < OVER_LIMIT_MAX && accepted_at.elapsed() >= UNADMITTED_MAX;
+        let timed_out = async {
+            while accepted_at.elapsed() < self.handshake_timeout && !should_evict() {
+                sleep(CHECK_EVERY).await;
             }
         };
-        let greeted = tokio::select! {
-            greeted = self.handshake(stream, origin) => Some(greeted),
-            () = has_had_its_time => None,
+        let result = tokio::select! {
+            result = self.handshake(stream, origin) => Some(result),
+            () = timed_out => None,
         };
-        let mut connection = match greeted {
+        let mut connection = match result {
             Some(Ok(connection)) => connection?,
             Some(Err(error)) => {
                 tracing::warn!(caller = from.map(tracing::field::display), port = ?self.protocol, %error, "a TLS handshake failed");
-                (self.count)("handshake");
+                (self.count_closed)("handshake");
                 return None;
             }
             None => {
-                (self.count)("slow");
+                (self.count_closed)("slow");
                 return None;
             }
         };
-        connection.place = Some(place);
-        Some(connection.reviewed(move |origin| {
+        connection.permit = Some(permit);
+        Some(connection.with_check(move |origin| {
             if origin.admitted.get().is_some() {
-                return Review::Settled;
+                return ConnectionVerdict::Keep;
             }
-            if !origin.is_surplus && !is_in_the_way() {
-                return Review::Again;
+            if !origin.is_over_limit && !should_evict() {
+                return ConnectionVerdict::CheckAgain;
             }
-            (self.count)("connections");
-            Review::End("the port has reached its connection limit")
+            (self.count_closed)("connections");
+            ConnectionVerdict::Close("the port has reached its connection limit")
         }))
     }
 
-    /// `None` if the other side goes without a word, as the probe of a load balancer does.
-    async fn handshake(&self, stream: TcpStream, origin: Origin) -> io::Result<Option<Connection>> {
+    /// Returns `None` if the client disconnects without sending anything, as a load balancer's probe does.
+    async fn handshake(&self, stream: TcpStream, origin: ConnectionOrigin) -> io::Result<Option<CheckedConnection>> {
         let mut first = [0];
         if !matches!(stream.peek(&mut first).await, Ok(1)) || stream.set_nodelay(true).is_err() {
             return Ok(None);
         }
         let Some(certificates) = self.certificates.clone().filter(|_| first == [HANDSHAKE]) else {
-            return Ok(Some(Connection::new(stream, origin)));
+            return Ok(Some(CheckedConnection::new(stream, origin)));
         };
         let stream = TlsAcceptor::from(certificates.server(self.protocol)).accept(stream).await?;
-        let origin = Origin { transport: CallerTransport::Tls, certificate: Chain::of(stream.get_ref().1), ..origin };
-        Ok(Some(Connection::new(stream, origin).reviewed(move |origin| match &origin.certificate {
-            None => Review::Settled,
-            Some(chain) if certificates.trusts(chain, Duration::ZERO) => Review::Again,
-            Some(_) => Review::End("the caller's certificate is no longer valid"),
+        let origin = ConnectionOrigin {
+            transport: CallerTransport::Tls,
+            certificate: CertificateChain::from_session(stream.get_ref().1),
+            ..origin
+        };
+        Ok(Some(CheckedConnection::new(stream, origin).with_check(move |origin| match &origin.certificate {
+            None => ConnectionVerdict::Keep,
+            Some(chain) if certificates.trusts(chain, Duration::ZERO) => ConnectionVerdict::CheckAgain,
+            Some(_) => ConnectionVerdict::Close("the caller's certificate is no longer valid"),
         })))
     }
 }
 
-impl Port {
-    async fn next(&mut self) -> Connection {
+impl Acceptor {
+    async fn next(&mut self) -> CheckedConnection {
         loop {
             tokio::select! {
-                Some(greeted) = self.greetings.join_next() => {
-                    if let Ok(Some(connection)) = greeted {
+                Some(result) = self.handshakes.join_next() => {
+                    if let Ok(Some(connection)) = result {
                         return connection;
                     }
                 }
-                (stream, from, place) = accept(&self.listener, &self.places) => {
-                    let (address, is_surplus) = (Some(from.ip().to_canonical()), self.places.available_permits() < SURPLUS_MAX);
-                    let origin = Origin { address, is_surplus, ..Origin::by(CallerTransport::Plain) };
-                    self.greetings.spawn(self.listening.clone().greet(stream, origin, place));
+                (stream, from, permit) = accept(&self.listener, &self.permits) => {
+                    let (address, is_surplus) = (Some(from.ip().to_canonical()), self.permits.available_permits() < OVER_LIMIT_MAX);
+                    let origin = ConnectionOrigin { address, is_over_limit: is_surplus, ..ConnectionOrigin::new(CallerTransport::Plain) };
+                    self.handshakes.spawn(self.config.clone().establish(stream, origin, permit));
                 }
             }
         }
     }
 }
 
-async fn accept(listener: &TcpListener, places: &Arc<Semaphore>) -> (TcpStream, SocketAddr, OwnedSemaphorePermit) {
-    let place = Arc::clone(places).acquire_owned().await.expect("the semaphore is never closed");
+async fn accept(listener: &TcpListener, permits: &Arc<Semaphore>) -> (TcpStream, SocketAddr, OwnedSemaphorePermit) {
+    let permit = Arc::clone(permits).acquire_owned().await.expect("the semaphore is never closed");
     loop {
         match listener.accept().await {
-            Ok((stream, from)) => return (stream, from, place),
+            Ok((stream, from)) => return (stream, from, permit),
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
             Err(error) => {
                 tracing::warn!(%error, "failed to accept a connection");

@@ -17,12 +17,12 @@ pub struct TlsError {
 
 /// A file as it was read.
 #[derive(PartialEq, Eq)]
-pub(crate) struct Pem {
+pub(crate) struct PemFile {
     path: PathBuf,
     text: String,
 }
 
-impl Pem {
+impl PemFile {
     pub(crate) fn read(path: &Path) -> Result<Self, TlsError> {
         let bytes =
             std::fs::read(path).map_err(|error| TlsError { path: path.to_owned(), reason: error.to_string() })?;
@@ -31,29 +31,29 @@ impl Pem {
         Ok(Self { path: path.to_owned(), text })
     }
 
-    /// At least one.
+    /// Parses the certificates, and fails if there are none.
     pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let all = CertificateDer::pem_slice_iter(self.text.as_bytes()).collect::<Result<Vec<_>, _>>().ok();
         all.filter(|all| !all.is_empty()).ok_or_else(|| {
-            self.wrong("contains no complete certificate: expected PEM that starts with `-----BEGIN CERTIFICATE-----`")
+            self.error("contains no complete certificate: expected PEM that starts with `-----BEGIN CERTIFICATE-----`")
         })
     }
 
-    pub(crate) fn authorities(&self) -> Result<RootCertStore, TlsError> {
+    pub(crate) fn root_store(&self) -> Result<RootCertStore, TlsError> {
         let mut roots = RootCertStore::empty();
         self.certificates()?
             .into_iter()
             .try_for_each(|authority| roots.add(authority))
-            .map_err(|error| self.wrong(error))?;
+            .map_err(|error| self.error(error))?;
         Ok(roots)
     }
 
     pub(crate) fn key(&self) -> Result<PrivateKeyDer<'static>, TlsError> {
         let key = PrivateKeyDer::from_pem_slice(self.text.as_bytes());
-        key.map_err(|_| self.wrong("contains no private key: expected PEM without a passphrase"))
+        key.map_err(|_| self.error("contains no private key: expected PEM without a passphrase"))
     }
 
-    pub(crate) fn wrong(&self, reason: impl Display) -> TlsError {
+    pub(crate) fn error(&self, reason: impl Display) -> TlsError {
         TlsError { path: self.path.clone(), reason: reason.to_string() }
     }
 }

@@ -11,13 +11,13 @@ use futures::StreamExt;
 use futures::stream::unfold;
 use tokio::net::UnixListener;
 
-use crate::connection::{Connection, Origin};
-use crate::listener::{ACCEPT_AGAIN_AFTER, Incoming};
+use crate::connection::{CheckedConnection, ConnectionOrigin};
+use crate::listener::{ACCEPT_AGAIN_AFTER, IncomingConnections};
 
 const ROOT: u32 = 0;
 
 /// Listens at `path`, in place of a socket that a dead process has left. Must be called within a tokio runtime.
-pub fn listen_on_socket(path: &Path) -> io::Result<Incoming> {
+pub fn listen_on_socket(path: &Path) -> io::Result<IncomingConnections> {
     if UnixStream::connect(path).is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused) {
         fs::remove_file(path)?;
     }
@@ -34,12 +34,12 @@ struct Socket {
 }
 
 impl Socket {
-    async fn next(&self) -> Connection {
+    async fn next(&self) -> CheckedConnection {
         loop {
             match self.listener.accept().await {
-                // Somebody else may have connected before the mode was set.
+                // Check the user, because another one may have connected before the file mode was set.
                 Ok((stream, _)) if stream.peer_cred().is_ok_and(|user| [self.owner, ROOT].contains(&user.uid())) => {
-                    return Connection::new(stream, Origin::by(CallerTransport::Socket));
+                    return CheckedConnection::new(stream, ConnectionOrigin::new(CallerTransport::Socket));
                 }
                 Ok(_) | Err(_) => tokio::time::sleep(ACCEPT_AGAIN_AFTER).await,
             }
@@ -49,7 +49,7 @@ impl Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // What stays is replaced by the next process.
+        // If this fails, the next process replaces the stale socket.
         let _ = fs::remove_file(&self.path);
     }
 }

@@ -4,33 +4,35 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_config::address::Addresses;
+use baton_config::address::AdvertisedAddresses;
 use baton_config::{Config, TlsConfig};
-use baton_net::{CertificateFiles, Certificates, TlsError, host_of};
+use baton_net::{CertificateFiles, NodeCertificates, TlsError, host_of};
 use baton_telemetry::Metrics;
 use baton_worker::health::readiness::NodeReadiness;
 use jiff::Timestamp;
 use tokio::task::spawn_blocking;
 
-/// How often the files are read. Their content is compared, which notices every way of replacing them, symbolic links too.
+/// How often the files are read. Their content is compared, which notices every way of replacing them, symbolic links
+/// too.
 const READ_EVERY: Duration = Duration::from_secs(1);
 
-/// The certificates of a node that has some.
-pub(crate) fn load_certificates(config: &Config) -> Result<Option<Arc<Certificates>>, TlsError> {
+/// Loads the node's certificates. Returns `None` if TLS is not configured.
+pub(crate) fn load_certificates(config: &Config) -> Result<Option<Arc<NodeCertificates>>, TlsError> {
     let TlsConfig { certificate: Some(certificate), key: Some(key), authority: Some(authority) } = config.tls.clone()
     else {
         return Ok(None);
     };
-    let peer = Addresses::of(config).peer;
-    // A node that is alone has a peer address by which no other machine calls it.
+    let peer = AdvertisedAddresses::from_config(config).peer;
+    // A single node may have a local peer address, which the certificate need not name because no other machine calls
+    // it.
     let is_local = |host: &str| host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified());
     let host = Some(host_of(&peer)).filter(|host| !is_local(host)).map(str::to_owned);
-    Certificates::load(CertificateFiles { certificate, key, authority, host }).map(Some)
+    NodeCertificates::load(CertificateFiles { certificate, key, ca: authority, host }).map(Some)
 }
 
-/// Follows the files, and tells how long the certificate lasts.
-pub(crate) async fn keep_certificates(
-    certificates: Arc<Certificates>,
+/// Reloads the files when they change, and reports the certificate's expiry and validity.
+pub(crate) async fn watch_certificates(
+    certificates: Arc<NodeCertificates>,
     metrics: Arc<Metrics>,
     readiness: Arc<NodeReadiness>,
 ) {
@@ -43,7 +45,7 @@ pub(crate) async fn keep_certificates(
         let Ok(read) = spawn_blocking(move || reading.reload()).await else { continue };
         match &read {
             Ok(true) => tracing::info!("reloaded the TLS certificates"),
-            // The first time somebody may be between two files.
+            // The first failure is not logged, because the files may be only partly replaced.
             Err(error) if has_failed => {
                 tracing::error!(%error, "the TLS certificates changed but cannot be used; keeping the previous ones");
             }

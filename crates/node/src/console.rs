@@ -1,4 +1,4 @@
-//! This node as its console knows it.
+//! Implements the interface through which the web console uses this node.
 
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ impl Node for ConsoleNode {
     }
 }
 
-/// From a configuration that has been checked.
+/// Builds the single sign-on settings from a validated configuration.
 pub(crate) fn single_sign_on(config: OidcConfig) -> Option<SingleSignOn> {
     let OidcConfig {
         issuer,

@@ -1,11 +1,11 @@
 //! Starts and stops a node: opens the data directory, wires the components together and starts the listeners.
 //!
-//! [`Node`] is a running node. [`Birth`] selects what a node with an empty data directory does, and [`StartError`]
-//! describes why startup failed.
+//! [`RunningNode`] is a running node. [`BootstrapMode`] selects what a node with an empty data directory does, and
+//! [`StartError`] describes why startup failed.
 //!
 //! This crate contains only wiring. The logic of each component belongs in that component's own crate.
 
-mod birth;
+mod bootstrap;
 mod certificates;
 mod console;
 mod node;
@@ -15,13 +15,13 @@ mod timed_disk;
 use std::sync::Arc;
 
 use baton_control::access::NodeGatekeeper;
-use baton_http::HttpEntrance;
+use baton_http::HttpAccess;
 
-pub use birth::Birth;
-pub use node::Node;
+pub use bootstrap::BootstrapMode;
+pub use node::RunningNode;
 pub use start_error::StartError;
 
-/// Has the HTTP servers admit callers as the gRPC server does.
-fn http_entrance(guard: &Arc<NodeGatekeeper>) -> HttpEntrance {
-    HttpEntrance { gatekeeper: Arc::clone(guard) as _, certificates: guard.certificates.clone() }
+/// Makes the HTTP servers use the same access checks and certificates as the gRPC server.
+fn http_access(guard: &Arc<NodeGatekeeper>) -> HttpAccess {
+    HttpAccess { gatekeeper: Arc::clone(guard) as _, certificates: guard.certificates.clone() }
 }

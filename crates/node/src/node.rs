@@ -1,4 +1,4 @@
-//! A node that serves: [`start`] puts it together, and [`Node::stop`] takes it apart in the reverse order.
+//! A running node: [`start`] assembles it, and [`RunningNode::stop`] shuts it down in the reverse order.
 
 mod start;
 
@@ -14,25 +14,24 @@ use baton_model::ids::ClusterId;
 use baton_ports::readiness::Readiness;
 use baton_storage::page_cache;
 use baton_telemetry::Metrics;
-use baton_worker::health::failure::{Failures, NodeFailure};
+use baton_worker::health::failure::{FatalErrorSources, FatalNodeError};
 use baton_worker::health::readiness::NodeReadiness;
 use baton_worker::job_runner::JobRunner;
 use baton_worker::leadership::ShardLeadership;
 use futures::future::BoxFuture;
 use tokio::time::timeout;
 
-use self::start::{RaftThreads, Servers};
-use crate::birth::Birth;
+use self::start::{RaftThreads, RunningServers};
+use crate::bootstrap::BootstrapMode;
 use crate::start_error::StartError;
 
-/// How often a node looks whether it is ready yet.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const READY_POLL_EVERY: Duration = Duration::from_millis(10);
 
-/// How long the kernel may take to forget files.
-const FORGET_MAX: Duration = Duration::from_secs(2);
+/// How long the kernel may take to evict the node's files from the page cache.
+const CACHE_EVICTION_MAX: Duration = Duration::from_secs(2);
 
-/// A node that serves.
-pub struct Node {
+/// A running node.
+pub struct RunningNode {
     cluster: ClusterId,
     metrics: Arc<Metrics>,
     readiness: Arc<NodeReadiness>,
@@ -40,93 +39,96 @@ pub struct Node {
     groups: RaftGroups,
     arbiters: Arc<Arbiters>,
     jobs: JobRunner,
-    servers: Servers,
+    servers: RunningServers,
     raft: RaftThreads,
-    failures: Failures,
-    /// Where its data is.
-    folder: PathBuf,
+    failures: FatalErrorSources,
+    /// The data directory.
+    directory: PathBuf,
 }
 
-impl Node {
-    /// Refuses a configuration that [`Node::start`] refuses, as far as that shows before it opens a folder or a port.
+impl RunningNode {
+    /// Rejects a configuration that [`RunningNode::start`] would reject, as far as that is possible without opening a
+    /// directory or a port.
     pub fn check(config: &Config) -> Result<(), StartError> {
         start::check(config)
     }
 
-    /// Starts a node and returns when its servers listen. On an empty disk that may wait for a seed, or until an
-    /// operator founds the cluster. Must be called within a multi-thread tokio runtime.
-    pub fn start(config: Config, birth: Birth) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(start::start(config, birth))
+    /// Starts a node and returns when its servers listen. On an empty disk, it may first wait for a seed or for an
+    /// operator to initialise the cluster. Must be called within a multi-thread tokio runtime.
+    pub fn start(config: Config, mode: BootstrapMode) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(start::start(config, mode))
     }
 
-    /// Where services and operators call.
+    /// Returns the gRPC address, for services and operators.
     pub fn grpc(&self) -> SocketAddr {
         self.servers.grpc
     }
 
-    /// Where load balancers and Prometheus ask.
+    /// Returns the HTTP address, for load balancers and Prometheus.
     pub fn http(&self) -> SocketAddr {
         self.servers.http
     }
 
-    /// Where customers find their pages, if they are served here.
+    /// Returns the address of the public listener, if this node has one.
     pub fn public(&self) -> Option<SocketAddr> {
         self.servers.public
     }
 
-    /// The cluster.
+    /// Returns the id of the cluster.
     pub fn cluster(&self) -> ClusterId {
         self.cluster
     }
 
-    /// What the node measured.
+    /// Returns the node's metrics.
     pub fn metrics(&self) -> &Metrics {
         &self.metrics
     }
 
-    /// Waits until nothing stands in the way of traffic.
+    /// Waits until the node is ready for traffic.
     pub async fn ready(&self) {
         while !self.readiness.blockers().is_empty() {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(READY_POLL_EVERY).await;
         }
     }
 
-    /// Returns when this node cannot go on. Then [`Node::abandon`] it.
-    pub fn failed(&self) -> BoxFuture<'static, NodeFailure> {
+    /// Waits for a fatal error. Call [`RunningNode::abandon`] afterwards.
+    pub fn failed(&self) -> BoxFuture<'static, FatalNodeError> {
         Box::pin(self.failures.clone().first())
     }
 
-    /// Leaves a node that cannot go on, in place of [`Node::stop`]: its disk may never answer again. End the process.
+    /// Replaces [`RunningNode::stop`] after a fatal error, when the disk may never respond again. The caller must then
+    /// exit the process.
     pub fn abandon(self) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let folder = self.folder.clone();
-            // Dropping it would wait for what it has begun.
+            let directory = self.directory.clone();
+            // Dropping the node would wait for its work in progress.
             std::mem::forget(self);
-            let forgotten = tokio::task::spawn_blocking(move || page_cache::evict(&folder));
-            // What cannot be opened now is opened by the next process, or is not.
-            let _ = timeout(FORGET_MAX, forgotten).await;
+            let eviction = tokio::task::spawn_blocking(move || page_cache::evict(&directory));
+            // Evicting the page cache is best effort. The next process deals with files that cannot be opened now.
+            let _ = timeout(CACHE_EVICTION_MAX, eviction).await;
         })
     }
 
-    /// Transfers leadership of its shards, stops serving, lets calls in flight end, makes everything durable and releases the disk.
+    /// Transfers leadership of its shards, stops serving, lets calls in flight end, makes everything durable and
+    /// releases the disk.
     pub fn stop(self) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             self.readiness.stopping();
             self.groups.allow_leading(false);
-            let _at_rest = self.leadership.step_down_to_stop().await;
+            let _at_rest = self.leadership.step_down_for_shutdown().await;
             self.jobs.stop();
             for server in self.servers.running {
                 if let Err(error) = server.await {
                     tracing::error!(%error, "a server did not shut down gracefully");
                 }
             }
-            self.jobs.ended().await;
+            self.jobs.join().await;
             for shard in self.leadership.shards.all() {
                 shard.handle.stop().await;
             }
             self.groups.shutdown().await;
             let arbiters = self.arbiters;
-            // Joins threads, so not here. A panic in it would already have been told.
+            // Stopping joins threads, so it must not run on an async worker. A panic in it has already been reported.
             let _ = tokio::task::spawn_blocking(move || arbiters.stop()).await;
             drop(self.raft);
         })

@@ -12,22 +12,22 @@ use baton_model::format::DataFormat;
 /// Why a node does not start. Nothing is served, and the disk is as it was.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The disk belongs to something else.
+    /// The identity on the disk cannot be used, for example because it is another cluster's.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// A folder cannot be used.
+    /// A directory cannot be used.
     #[error("cannot use the directory {}", folder.display())]
-    Folder {
-        /// The folder.
+    Directory {
+        /// The path of the directory.
         folder: PathBuf,
-        /// What happened.
+        /// The I/O error.
         #[source]
         source: io::Error,
     },
-    /// The disk is older than others remember it.
+    /// The disk is older than the other nodes remember it.
     #[error(transparent)]
     Incarnations(#[from] baton_control::membership::incarnations::IncarnationError),
-    /// The other nodes write what this one does not read.
+    /// The cluster uses a data format that this node cannot read.
     #[error(transparent)]
     Format(#[from] baton_control::controller::upgrade::UnsupportedFormatError),
     /// The section `archive` is invalid.
@@ -36,13 +36,13 @@ pub enum StartError {
     /// The files of the section `tls` cannot be used.
     #[error(transparent)]
     Tls(#[from] baton_net::TlsError),
-    /// No other node would talk to this one.
+    /// The cluster is secured, so no other node would accept this one without a certificate.
     #[error(
         "the cluster is secured, but this node has no certificate: create one with `baton cert node` and add a `tls` \
          section to the configuration"
     )]
     NoCertificate,
-    /// A cluster that is closed from birth would have no keys.
+    /// A cluster initialised with TLS needs API keys, which this data format lacks.
     #[error(
         "a cluster initialised with TLS needs API keys, which data format {0} does not support: remove \
          `cluster.format_max`"
@@ -66,9 +66,9 @@ pub enum StartError {
          its systemd unit"
     )]
     OpenFiles {
-        /// So many.
+        /// The current limit.
         files: u64,
-        /// At least so many are needed.
+        /// The minimum limit.
         needed: u64,
     },
     /// The threads of Raft do not start.
@@ -98,31 +98,31 @@ pub enum StartError {
     /// The HTTP address cannot be used.
     #[error(transparent)]
     Http(#[from] baton_http::BindError),
-    /// The fallback zone does not exist.
+    /// The fallback time zone does not exist.
     #[error("cluster.fallback_time_zone: unknown time zone `{name}`: expected an IANA name such as `Europe/Berlin`")]
-    Zone {
-        /// As configured.
+    TimeZone {
+        /// The configured name.
         name: String,
     },
-    /// Something ended before it should.
+    /// A startup task panicked or was cancelled.
     #[error("a startup task ended unexpectedly: {reason}")]
-    Ended {
-        /// What.
+    TaskFailed {
+        /// The task's error.
         reason: String,
     },
-    /// No free port can be taken.
+    /// No free port can be reserved.
     #[error("cannot reserve a free port on {address}")]
     Port {
-        /// Where.
+        /// The configured address.
         address: std::net::SocketAddr,
-        /// What the system says.
+        /// The I/O error.
         #[source]
         source: io::Error,
     },
     /// This node cannot join its cluster.
     #[error(transparent)]
     Join(BootstrapError),
-    /// What the disk says of the cluster cannot be read.
+    /// The rows of the system group cannot be read.
     #[error(transparent)]
     System(#[from] baton_control::system::SystemReadError),
 }
@@ -131,7 +131,7 @@ impl From<BootstrapError> for StartError {
     /// Problems with the disk get the same advice whenever they occur.
     fn from(error: BootstrapError) -> Self {
         match error {
-            BootstrapError::Directory { folder, source } => Self::Folder { folder, source },
+            BootstrapError::Directory { folder, source } => Self::Directory { folder, source },
             BootstrapError::Identity(error) => Self::Identity(error),
             BootstrapError::InvalidConfig { .. } | BootstrapError::Refused { .. } => Self::Join(error),
         }

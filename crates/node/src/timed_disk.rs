@@ -1,4 +1,4 @@
-//! The log's disk with a stopwatch: how long a frame takes until it is durable, and how long the sync in it takes.
+//! Wraps the Raft log's disk to measure how long a frame takes to become durable, and how long its sync takes.
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,7 +13,7 @@ pub(crate) struct TimedDisk<D> {
     stopwatch: Arc<Stopwatch>,
 }
 
-/// What times, and what is told.
+/// The clock that measures, and the metrics that record the durations.
 struct Stopwatch {
     clock: Arc<dyn Clock>,
     metrics: Arc<Metrics>,

@@ -14,7 +14,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use baton_net::Incoming;
+use baton_net::IncomingConnections;
 use baton_wire::methods;
 use baton_wire::pb::FILE_DESCRIPTOR_SET;
 use futures::future::BoxFuture;
@@ -40,7 +40,7 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Serves the API on one address.
 pub struct ApiServer {
-    incoming: Incoming,
+    incoming: IncomingConnections,
     local: SocketAddr,
     services: RpcServices,
 }

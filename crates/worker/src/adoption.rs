@@ -9,14 +9,14 @@ use baton_control::system::SystemGroup;
 use futures::future::join_all;
 use tokio::time::timeout;
 
-use crate::shards::{ServedShard, Shards};
+use crate::shards::{LocalShards, ServedShard};
 
-/// The wait before a shard is asked again to take documents over.
+/// The wait before retrying a shard that could not adopt the documents.
 const ADOPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// Has the shards adopt each new version, until the system group's replica stops. A shard that could not, because it was just being
-/// activated, is asked again.
-pub async fn adopt_documents(system: Arc<SystemGroup>, definitions: Arc<DefinitionStore>, shards: Arc<Shards>) {
+/// Makes the shards adopt each new version, until the system group's replica stops. A shard that was just being
+/// activated is retried.
+pub async fn adopt_documents(system: Arc<SystemGroup>, definitions: Arc<DefinitionStore>, shards: Arc<LocalShards>) {
     let leadership = system.group().leadership();
     while !matches!(*leadership.borrow(), GroupLeadership::Stopped) {
         let version = definitions.version();

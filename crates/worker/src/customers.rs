@@ -1,4 +1,4 @@
-//! The customers of the shards on this node: reads their committed rows, and has them carry out commands.
+//! Access to the customers of the shards on this node: reads their committed rows, and sends them commands.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,37 +26,37 @@ use futures::{FutureExt, StreamExt, TryStreamExt};
 use jiff::Timestamp;
 
 use crate::health::readiness::NodeReadiness;
-use crate::shards::{ServedShard, Shards};
+use crate::shards::{LocalShards, ServedShard};
 
-/// How new an answer has to be.
+/// The consistency that a read requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadLevel {
-    /// Everything that was acknowledged before the question is in it: only who leads can answer.
+    /// The read sees everything that was acknowledged before it. Only the leader can serve it.
     Linearizable,
-    /// Whoever has a replica answers from what it has, and says how old that may be.
+    /// Any replica serves the read from its own rows, and reports how stale they may be.
     Stale,
 }
 
-/// How old an answer may be.
+/// How stale the result of a read may be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Staleness {
-    /// Everything that was acknowledged longer ago than this is in it.
+    /// The result includes everything that was acknowledged longer ago than this.
     AtMost(Duration),
-    /// The replica has heard of no leader since it was started: anything may be missing.
+    /// The replica has had no contact with a leader since it started, so anything may be missing.
     Unknown,
 }
 
-/// An answer with its age.
+/// The result of a read, with its staleness.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Aged<T> {
-    /// The answer.
-    pub answer: T,
-    /// How old it may be. `None` if it was asked to be linearizable, and is.
+pub struct AgedRead<T> {
+    /// The value that was read.
+    pub value: T,
+    /// How stale the value may be. `None` for a linearizable read.
     pub staleness: Option<Staleness>,
 }
 
-/// What a decision would see beside its customer, at one moment. It can move to another thread.
-pub struct World {
+/// An owned copy of a decision's inputs other than the customer, taken at one moment. It can move to another thread.
+pub struct EnvironmentSnapshot {
     /// The documents.
     pub library: Arc<DefinitionsLibrary>,
     /// The settings of decisions.
@@ -67,8 +67,8 @@ pub struct World {
     pub at: Timestamp,
 }
 
-impl World {
-    /// For looking at a customer, outside any epoch.
+impl EnvironmentSnapshot {
+    /// Borrows the snapshot to evaluate a customer outside any leader's epoch.
     pub fn environment(&self) -> DecisionEnvironment<'_> {
         let Self { library, settings, cluster, at } = self;
         DecisionEnvironment { library, cluster: *cluster, settings, epoch: Epoch(0), at: *at }
@@ -83,7 +83,7 @@ pub struct LocalCustomers {
     /// This node's replica of the system group.
     pub system: Arc<SystemGroup>,
     /// The shards that are here.
-    pub shards: Arc<Shards>,
+    pub shards: Arc<LocalShards>,
     /// The documents under which they decide.
     pub definitions: Arc<DefinitionStore>,
     /// The settings under which they decide.
@@ -100,14 +100,14 @@ impl LocalCustomers {
         self.settings.current()
     }
 
-    /// The cluster's days, by which statistics and daily jobs go.
+    /// Returns the calendar of the cluster's time zone, which statistics and daily jobs use.
     pub fn calendar(&self) -> Calendar {
         Calendar { zone: self.settings().fallback_zone, now: self.clock.now() }
     }
 
-    /// What a decision would see now.
-    pub fn world(&self) -> World {
-        World {
+    /// Returns the environment that a decision would have now.
+    pub fn environment_snapshot(&self) -> EnvironmentSnapshot {
+        EnvironmentSnapshot {
             library: self.definitions.newest(),
             settings: self.settings(),
             cluster: self.cluster,
@@ -120,13 +120,13 @@ impl LocalCustomers {
         self.system.shard_of(customer)
     }
 
-    /// A shard that must have a replica here.
+    /// Returns a shard, or an error if it has no replica on this node.
     pub fn served(&self, shard: ShardId) -> Result<Arc<ServedShard>, QueryError> {
         self.shards.get(shard).ok_or_else(|| QueryError::unavailable(shard, "it is not on this node"))
     }
 
-    /// The same for the shard that holds an id.
-    pub fn shard_with(&self, customer: &CustomerId) -> Result<Arc<ServedShard>, QueryError> {
+    /// Returns a customer's shard, or an error if it has no replica on this node.
+    pub fn served_for(&self, customer: &CustomerId) -> Result<Arc<ServedShard>, QueryError> {
         self.served(self.shard_of(customer))
     }
 
@@ -138,15 +138,15 @@ impl LocalCustomers {
     }
 
     /// Scans all shards that this node leads, several at a time. The results are in the order of the shards.
-    pub async fn walk_led<T: Send + 'static>(
+    pub async fn scan_led<T: Send + 'static>(
         &self,
-        walk: impl Fn(&dyn Records) -> Result<T, ReadRowError> + Send + Sync + 'static,
+        scan: impl Fn(&dyn Records) -> Result<T, ReadRowError> + Send + Sync + 'static,
     ) -> Result<Vec<T>, QueryError> {
-        let walk = Arc::new(walk);
+        let scan = Arc::new(scan);
         let mut walks = Vec::new();
         for served in self.led() {
-            let walk = Arc::clone(&walk);
-            walks.push(async move { served.walk(move |records| walk(records)).await }.boxed());
+            let scan = Arc::clone(&scan);
+            walks.push(async move { served.scan(move |records| scan(records)).await }.boxed());
         }
         futures::stream::iter(walks).buffered(baton_consensus::config::parallel_scans()).try_collect().await
     }
@@ -158,20 +158,20 @@ impl LocalCustomers {
         read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, QueryError> {
         let id = customer.clone();
-        self.shard_with(customer)?.read(move |records| unless_alias(records, &id, read)).await?
+        self.served_for(customer)?.read(move |records| unless_alias(records, &id, read)).await?
     }
 
-    /// Reads rows of the customer's shard: what is committed, or what this node has of it and how old that may be.
+    /// Reads rows of the customer's shard at the given consistency level.
     pub async fn read_at<T: Send + 'static>(
         &self,
         level: ReadLevel,
         customer: &CustomerId,
         read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
-    ) -> Result<Aged<T>, QueryError> {
+    ) -> Result<AgedRead<T>, QueryError> {
         if level == ReadLevel::Linearizable {
-            return Ok(Aged { answer: self.read(customer, read).await?, staleness: None });
+            return Ok(AgedRead { value: self.read(customer, read).await?, staleness: None });
         }
-        let served = self.shard_with(customer)?;
+        let served = self.served_for(customer)?;
         let as_of = served.replica.fresh_as_of().await;
         if served.group.gate().is_sealed() {
             return Err(QueryError::unavailable(served.shard, "it has just been split"));
@@ -179,37 +179,38 @@ impl LocalCustomers {
         let id = customer.clone();
         let answer = served.read_applied(move |records| unless_alias(records, &id, read)).await??;
         let staleness = as_of.map_or(Staleness::Unknown, |as_of| Staleness::AtMost(as_of.elapsed()));
-        Ok(Aged { answer, staleness: Some(staleness) })
+        Ok(AgedRead { value: answer, staleness: Some(staleness) })
     }
 
-    /// The customer as the committed rows say.
+    /// Loads a customer with a linearizable read.
     pub async fn customer(&self, customer: &CustomerId) -> Result<Customer, QueryError> {
-        self.customer_at(ReadLevel::Linearizable, customer).await.map(|found| found.answer)
+        self.customer_at(ReadLevel::Linearizable, customer).await.map(|found| found.value)
     }
 
-    /// The customer as the rows say that are asked for.
-    pub async fn customer_at(&self, level: ReadLevel, customer: &CustomerId) -> Result<Aged<Customer>, QueryError> {
+    /// Loads a customer at the given consistency level.
+    pub async fn customer_at(&self, level: ReadLevel, customer: &CustomerId) -> Result<AgedRead<Customer>, QueryError> {
         let id = customer.clone();
         let found = self.read_at(level, customer, move |records| load_customer(records, &id)).await?;
-        let Aged { answer, staleness } = found;
+        let AgedRead { value: answer, staleness } = found;
         let answer = answer.ok_or_else(|| no_customer(customer))?;
-        Ok(Aged { answer, staleness })
+        Ok(AgedRead { value: answer, staleness })
     }
 
-    /// Has a customer carry a command out.
+    /// Sends a command to a customer, and returns its result.
     pub async fn command(&self, customer: CustomerId, command: CustomerCommand) -> Result<CommandResponse, QueryError> {
         let shard = self.shard_of(&customer);
         if self.readiness.disk_is_low() {
             return Err(QueryError::unavailable(shard, "the disk is almost full"));
         }
         let answer = self.served(shard)?.handle.command(customer, command).await;
-        match answer.map_err(|error| not_carried_out(shard, error))? {
+        match answer.map_err(|error| command_error(shard, error))? {
             (CommandResponse::Moved(into), _) => Err(QueryError::Merged { into }),
             (answer, _) => Ok(answer),
         }
     }
 
-    /// Erases a customer, and returns when all their rows are deleted. `alias_of` is whose alias the caller has found the id to be.
+    /// Erases a customer, and returns when all their rows are deleted. `alias_of` is the primary, if the caller found
+    /// the id to be an alias.
     pub async fn erase(
         &self,
         customer: CustomerId,
@@ -221,14 +222,14 @@ impl LocalCustomers {
             .handle
             .erase(customer, alias_of, tombstone)
             .await
-            .map_err(|error| not_carried_out(shard, error))
+            .map_err(|error| command_error(shard, error))
     }
 
-    /// Has a command carried out that answers nothing else.
-    pub async fn done(&self, customer: CustomerId, command: CustomerCommand) -> Result<(), QueryError> {
+    /// Sends a command that returns no data.
+    pub async fn execute(&self, customer: CustomerId, command: CustomerCommand) -> Result<(), QueryError> {
         match self.command(customer, command).await? {
             CommandResponse::Done | CommandResponse::Unknown => Ok(()),
-            // Only what is asked about a message.
+            // Only commands about a message can be refused.
             CommandResponse::Refused(message) => Err(QueryError::Invalid { field: "message_id", message }),
             other => Err(QueryError::Internal { detail: format!("unexpected response to the command: {other:?}") }),
         }
@@ -245,7 +246,7 @@ impl ServedShard {
         self.read_applied(read).await
     }
 
-    /// Reads what is applied here.
+    /// Reads the rows that this replica has applied, without checking leadership.
     pub async fn read_applied<T: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
@@ -254,13 +255,13 @@ impl ServedShard {
         found.map_err(|error| QueryError::unavailable(self.shard, error))?.map_err(QueryError::internal)
     }
 
-    /// Reads many committed rows, at a low priority. When the caller goes away, it reads no further.
-    pub async fn walk<T: Send + 'static>(
+    /// Reads many committed rows at a low priority. Dropping the future stops the scan.
+    pub async fn scan<T: Send + 'static>(
         &self,
-        walk: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
+        scan: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, QueryError> {
         self.confirm_leadership().await?;
-        let found = self.group.scan(|records| Ok(walk(records))).await;
+        let found = self.group.scan(|records| Ok(scan(records))).await;
         found.map_err(|error| QueryError::unavailable(self.shard, error))?.map_err(QueryError::internal)
     }
 
@@ -290,7 +291,7 @@ fn exhausted(bound: &'static str) -> QueryError {
     QueryError::Exhausted { bound, after: RETRY_WITHOUT_LEADER }
 }
 
-fn not_carried_out(shard: ShardId, error: CommandError) -> QueryError {
+fn command_error(shard: ShardId, error: CommandError) -> QueryError {
     match error {
         CommandError::Retry(RetryReason::CustomerBusy) => exhausted("customer_queue"),
         CommandError::Retry(RetryReason::ShardBusy) => exhausted("shard_queue"),

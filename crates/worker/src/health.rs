@@ -1,7 +1,7 @@
-//! Whether this node can do its part: readiness, clocks, disks, and failures that end the process.
+//! The health of this node: readiness, clocks, disks, and failures that end the process.
 
 pub mod clock_agreement;
 pub mod failure;
 pub mod readiness;
-pub mod sickness;
 pub mod vitals;
+pub mod watchdog;

@@ -1,7 +1,7 @@
 //! Runs all background work of a node.
 //!
-//! A job that fails or panics is started again after a growing pause, and affects no other job. It may be cancelled at any of its waits,
-//! just as the process may die there.
+//! A job that fails or panics is started again after a growing pause, and affects no other job. It may be cancelled at
+//! any of its waits, just as the process may die there.
 
 mod job;
 mod registry;
@@ -21,9 +21,9 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tokio_util::task::TaskTracker;
 
-pub use self::job::{FailurePolicy, Job, Outcome, Scope};
-use self::job::{Instances, Start, Term, Work};
-use self::registry::{Failure, Registration};
+pub use self::job::{FailurePolicy, IntoJobResult, Job, JobScope};
+use self::job::{InstancesFn, JobKind, StartFn, TermFn};
+use self::registry::{JobFailure, JobRegistration};
 pub use self::registry::{JobRegistry, JobState, JobStatus};
 
 /// How often a leader's job checks who leads.
@@ -34,7 +34,8 @@ const BACKOFF_MIN: Duration = Duration::from_secs(1);
 const CONTINUOUS_BACKOFF_MAX: Duration = Duration::from_secs(8);
 const SCHEDULED_BACKOFF_MAX: Duration = Duration::from_mins(10);
 
-/// A continuous job has recovered when it has run for this long. After a panic that takes longer, so that somebody notices.
+/// A continuous job has recovered when it has run for this long. After a panic that takes longer, so that an operator
+/// notices.
 const RECOVERED_AFTER: Duration = Duration::from_secs(30);
 const RECOVERED_FROM_PANIC_AFTER: Duration = Duration::from_mins(10);
 
@@ -47,9 +48,9 @@ pub struct JobRunner {
 }
 
 /// What this node remembers about one instance of a scheduled job.
-struct Progress {
-    registration: Registration,
-    /// The occasion of its last success. The cluster may not have stored that yet.
+struct InstanceProgress {
+    registration: JobRegistration,
+    /// The occasion (such as a date) of its last success. The cluster may not have stored that yet.
     done: Option<String>,
     next_check: Instant,
 }
@@ -65,9 +66,9 @@ impl JobRunner {
         let registry = self.registry.clone();
         Box::pin(async move {
             match &job.work {
-                Work::Continuous { term: None, start } => run_continuously(&registry, &job, start).await,
-                Work::Continuous { term: Some(term), start } => run_as_leader(&registry, &job, term, start).await,
-                Work::Scheduled { system, poll_every, instances } => {
+                JobKind::Continuous { term: None, start } => run_continuously(&registry, &job, start).await,
+                JobKind::Continuous { term: Some(term), start } => run_as_leader(&registry, &job, term, start).await,
+                JobKind::Scheduled { system, poll_every, instances } => {
                     run_when_due(&registry, &job, system, *poll_every, instances).await;
                 }
             }
@@ -90,14 +91,14 @@ impl JobRunner {
     }
 
     /// Waits until every job has ended.
-    pub async fn ended(&self) {
+    pub async fn join(&self) {
         self.tasks.close();
         self.tasks.wait().await;
     }
 }
 
-/// Starts the job anew in each term in which this node leads.
-async fn run_as_leader(registry: &JobRegistry, job: &Job, term: &Term, start: &Start) {
+/// Restarts the job in each term in which this node leads.
+async fn run_as_leader(registry: &JobRegistry, job: &Job, term: &TermFn, start: &StartFn) {
     loop {
         let current = term();
         let term_ends = async {
@@ -112,7 +113,7 @@ async fn run_as_leader(registry: &JobRegistry, job: &Job, term: &Term, start: &S
     }
 }
 
-async fn run_continuously(registry: &JobRegistry, job: &Job, start: &Start) {
+async fn run_continuously(registry: &JobRegistry, job: &Job, start: &StartFn) {
     let registration = registry.register(job, &job.instance);
     let mut recovered_after = Duration::ZERO;
     loop {
@@ -136,9 +137,9 @@ async fn run_when_due(
     job: &Job,
     system: &SystemGroup,
     poll_every: Duration,
-    instances: &Instances,
+    instances: &InstancesFn,
 ) {
-    let mut all = BTreeMap::<String, Progress>::new();
+    let mut all = BTreeMap::<String, InstanceProgress>::new();
     let mut pause = Duration::ZERO;
     loop {
         sleep(pause).await;
@@ -146,7 +147,7 @@ async fn run_when_due(
         let current = instances();
         all.retain(|name, _| current.iter().any(|instance| instance.name == *name));
         for instance in current {
-            let progress = all.entry(instance.name.clone()).or_insert_with(|| Progress {
+            let progress = all.entry(instance.name.clone()).or_insert_with(|| InstanceProgress {
                 registration: registry.register(job, &instance.name),
                 done: None,
                 next_check: Instant::now() + poll_every,
@@ -178,8 +179,8 @@ async fn run_when_due(
     }
 }
 
-impl Progress {
-    async fn run(&mut self, start: &Start, occasion: &str, poll_every: Duration) {
+impl InstanceProgress {
+    async fn run(&mut self, start: &StartFn, occasion: &str, poll_every: Duration) {
         self.registration.started();
         match attempt(start).await {
             Ok(()) => {
@@ -194,12 +195,13 @@ impl Progress {
     }
 }
 
-async fn attempt(start: &Start) -> Result<(), Failure> {
+async fn attempt(start: &StartFn) -> Result<(), JobFailure> {
     match AssertUnwindSafe(async { start().await }).catch_unwind().await {
-        Ok(result) => result.map_err(|message| Failure { message, is_panic: false }),
-        Err(panic) => {
-            Err(Failure { message: format!("it panicked: {}", without_values(panic_message(&*panic))), is_panic: true })
-        }
+        Ok(result) => result.map_err(|message| JobFailure { message, is_panic: false }),
+        Err(panic) => Err(JobFailure {
+            message: format!("it panicked: {}", without_values(panic_message(&*panic))),
+            is_panic: true,
+        }),
     }
 }
 

@@ -1,10 +1,12 @@
-//! Leadership of this node's shards. It returns to each shard's preferred leader once that node is ready, so that nodes lead evenly
-//! again after one was away. It goes to any node that can take over when this one stops, or must not lead because of its clock or
-//! because other nodes cannot connect to it.
+//! Transfers the leadership of this node's shards.
 //!
-//! Who takes over, and when, is for `baton_placement` to say; this carries it out.
+//! A shard returns to its preferred leader once that node is ready, which evens out leadership after an outage. It goes
+//! to any suitable node when this one stops, or must not lead because of its clock or because other nodes cannot
+//! connect to it.
+//!
+//! `baton_placement` decides which node takes over and when. This module carries that out.
 
-mod steering;
+mod membership_steps;
 mod transfer;
 
 use std::collections::BTreeMap;
@@ -30,29 +32,29 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use self::transfer::transfer;
-use crate::health::clock_agreement::Fitness;
-use crate::shards::{ATTEMPTS_END_WITHIN, ServedShard, Shards, be_heard};
+use crate::health::clock_agreement::LeadershipFitness;
+use crate::shards::{ATTEMPT_DRAIN_MAX, LocalShards, ServedShard, wait_for_outcome_queries};
 
-/// How often a node looks whether its shards have a preferred successor that can take over. Long beside an election, so that leadership
-/// does not follow a node that comes and goes.
-const LOOK_EVERY: Duration = Duration::from_secs(3);
+/// How often a node checks whether a preferred successor can take over one of its shards. This is long compared with an
+/// election, so that leadership does not follow a flapping node.
+const CHECK_EVERY: Duration = Duration::from_secs(3);
 
-/// How long a successor may take to say how many customers it has cached.
-const ANSWER_MAX: Duration = Duration::from_secs(1);
+/// How long a successor may take to report how many customers it has cached.
+const PEER_CALL_MAX: Duration = Duration::from_secs(1);
 
-/// How long a transfer waits for the attempts at messages that the shard has begun. Meanwhile no other one begins. The next leader asks
-/// for what has not ended by then, and a node that stops waits longer.
-const ATTEMPTS_END_SOON: Duration = Duration::from_secs(1);
+/// How long a transfer waits for delivery attempts in flight. No new attempt begins meanwhile. The next leader queries
+/// the outcomes of those that take longer, and a stopping node waits longer.
+const TRANSFER_DRAIN_MAX: Duration = Duration::from_secs(1);
 
 /// How often a node that must not lead tries again to transfer what it leads.
 const TRY_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// How often the transfer of a shard that must leave is tried in a row, and until when: a busy shard may need more than one try, and when
-/// the node stops, a shard that stays waits for an election.
+/// How many times in a row, and for how long, a required transfer is tried. A busy shard may need several tries, and a
+/// shard that stays on a stopping node has to wait for an election.
 const TRIES_MAX: usize = 3;
 const TRY_WITHIN: Duration = Duration::from_secs(1);
 
-/// The shards that this node leads or could lead, and who else could.
+/// Transfers the leadership of this node's Raft groups to other nodes.
 #[derive(Clone)]
 pub struct ShardLeadership {
     /// The system group.
@@ -60,28 +62,29 @@ pub struct ShardLeadership {
     /// The suppression list.
     pub list: Arc<SuppressionList>,
     /// The shards that this node serves.
-    pub shards: Arc<Shards>,
-    /// Who may lead, as clocks stand.
-    pub clocks: watch::Receiver<Fitness>,
-    /// Which nodes answer this one, and which cannot connect to it.
+    pub shards: Arc<LocalShards>,
+    /// Which nodes are fit to lead.
+    pub fitness: watch::Receiver<LeadershipFitness>,
+    /// Which nodes respond to this one, and which cannot connect to it.
     pub peers: Arc<PeerWatch>,
 }
 
 impl ShardLeadership {
-    /// Transfers shards to their preferred successors, one at a time and with time to read the customers.
+    /// Transfers shards to their preferred successors, one at a time, leaving each successor time to load its
+    /// customers.
     pub async fn return_to_preferred(self, peers: PeerChannels) {
         let mut known = Arc::default();
         let mut successors = BTreeMap::new();
         let mut pacing = TransferPacer::default();
         let began = Instant::now();
         loop {
-            sleep(LOOK_EVERY).await;
+            sleep(CHECK_EVERY).await;
             let topology = self.system.topology();
             if !Arc::ptr_eq(&known, &topology) {
                 successors = plan::successors(&topology.layout());
                 known = Arc::clone(&topology);
             }
-            // Each time: a shard may have started here since.
+            // Repeated in every round, because a shard may have started here meanwhile.
             self.set_preferred(&topology, &successors);
             let standbys = self.standbys(&topology, &peers).await;
             for served in self.shards.all() {
@@ -89,7 +92,7 @@ impl ShardLeadership {
                 let standby = standbys.get(&served.shard).copied();
                 let successor = || Some(self.preferred_successor(&served.group)?.replica);
                 if pacing.may_transfer(served.shard, preferred_leader, standby, began.elapsed())
-                    && transfer(&served, ATTEMPTS_END_SOON, successor).await
+                    && transfer(&served, TRANSFER_DRAIN_MAX, successor).await
                 {
                     pacing.record_transfer(standby, began.elapsed());
                 }
@@ -97,8 +100,8 @@ impl ShardLeadership {
         }
     }
 
-    /// Tells every shard here its preferred leader, and the preferred successor while that one is away: else one node could take over all
-    /// that another one led, and read all of its customers.
+    /// Gives each local shard its order of succession: the preferred leader, then the preferred successor. Otherwise
+    /// one node could take over all shards of a failed node, and have to load all their customers.
     fn set_preferred(&self, topology: &Topology, successors: &BTreeMap<ShardId, NodeId>) {
         for served in self.shards.all() {
             let successor = successors.get(&served.shard).and_then(|node| topology.replica_on(served.shard, *node));
@@ -107,7 +110,8 @@ impl ShardLeadership {
         }
     }
 
-    /// How warm the preferred successors are, for each shard that has one. All are asked at once: a slow one keeps no other waiting.
+    /// Returns how many customers each shard's preferred successor has cached. The nodes are queried concurrently, so a
+    /// slow one delays no other.
     async fn standbys(&self, topology: &Topology, peers: &PeerChannels) -> BTreeMap<ShardId, StandbyProgress> {
         let asked = self.shards.all().into_iter().map(async |served| {
             let successor = self.preferred_successor(&served.group)?;
@@ -121,7 +125,7 @@ impl ShardLeadership {
         loop {
             sleep(TRY_AGAIN_AFTER).await;
             if !self.peers.unreachable_from().is_empty() {
-                self.step_down_at_once().await;
+                self.step_down_concurrently().await;
             } else if !self.may_lead() {
                 self.step_down().await;
             }
@@ -130,33 +134,34 @@ impl ShardLeadership {
 
     /// Transfers everything now, as far as there are successors.
     pub(crate) async fn step_down(&self) {
-        let _at_rest = self.rest(ATTEMPTS_END_SOON).await;
+        let _drained = self.drain_attempts(TRANSFER_DRAIN_MAX).await;
         self.transfer_all().await;
     }
 
-    /// Transfers all groups at the same time. They are out of the other nodes' reach already, and each transfer is slow, because this node
-    /// does not hear from its successor.
-    async fn step_down_at_once(&self) {
+    /// Transfers all groups concurrently, when other nodes cannot connect to this one. The groups are unreachable
+    /// anyway, and each transfer is slow because the successor cannot contact this node.
+    async fn step_down_concurrently(&self) {
         let shards = self.shards.all();
         let movable = shards.iter().filter(|served| self.soonest_successor(&served.group).is_some());
         let transfers = join_all(movable.map(|served| self.transfer(served)));
         futures::join!(transfers, self.transfer_list_and_system());
     }
 
-    /// Transfers everything because the node stops. A shard that stays here begins no attempt at a message before the result is dropped.
-    pub async fn step_down_to_stop(&self) -> Vec<DeliveryPause> {
+    /// Transfers all groups because the node is stopping. A shard that stays here begins no delivery attempt until the
+    /// result is dropped.
+    pub async fn step_down_for_shutdown(&self) -> Vec<DeliveryPause> {
         let began = Instant::now();
-        let at_rest = self.rest(ATTEMPTS_END_WITHIN).await;
+        let at_rest = self.drain_attempts(ATTEMPT_DRAIN_MAX).await;
         if at_rest.iter().any(|rest| !rest.all_settled) {
             tracing::warn!("a provider has not responded yet: messages in flight may be sent again");
         }
-        be_heard(began).await;
+        wait_for_outcome_queries(began).await;
         self.transfer_all().await;
         at_rest
     }
 
-    /// Lets the attempts at messages end that this node has begun, all at once, so that the next leaders know what became of each.
-    async fn rest(&self, longest: Duration) -> Vec<DeliveryPause> {
+    /// Waits for the delivery attempts in flight in all shards, so that the next leaders know their outcomes.
+    async fn drain_attempts(&self, longest: Duration) -> Vec<DeliveryPause> {
         let shards = self.shards.all();
         join_all(shards.iter().map(|served| served.handle.pause_delivery(longest)))
             .await
@@ -165,8 +170,9 @@ impl ShardLeadership {
             .collect()
     }
 
-    /// Transfers every shard that this node leads, the suppression list and the system group, as far as there are successors. One after the other: each
-    /// shard stands still meanwhile, the shorter the fewer they are.
+    /// Transfers every shard that this node leads, the suppression list and the system group, where there is a
+    /// successor. They go one at a time, because a shard pauses during its transfer and concurrent transfers would
+    /// lengthen the pause.
     async fn transfer_all(&self) {
         for served in self.shards.all() {
             let began = Instant::now();
@@ -194,23 +200,23 @@ impl ShardLeadership {
 
     /// Transfers one shard to the follower that can take over soonest. Returns whether another node leads then.
     pub(crate) async fn transfer(&self, served: &ServedShard) -> bool {
-        transfer(served, ATTEMPTS_END_SOON, || self.soonest_successor(&served.group)).await
+        transfer(served, TRANSFER_DRAIN_MAX, || self.soonest_successor(&served.group)).await
     }
 
     fn may_lead(&self) -> bool {
-        self.clocks.borrow().may_lead() && self.system.topology().may_lead(self.system.node())
+        self.fitness.borrow().may_lead() && self.system.topology().may_lead(self.system.node())
     }
 
     fn preferred_successor(&self, group: &GroupHandle) -> Option<FollowerProgress> {
         self.candidates(group)?.preferred_successor()
     }
 
-    /// Who could take over soonest a group that this node leads.
+    /// Returns the replica that could soonest take over a group that this node leads.
     pub(crate) fn soonest_successor(&self, group: &GroupHandle) -> Option<ReplicaId> {
         Some(self.candidates(group)?.soonest_successor()?.replica)
     }
 
-    /// Who could lead a group that this node leads; `None` if it does not.
+    /// Returns the possible successors for a group, or `None` if this node does not lead it.
     fn candidates(&self, group: &GroupHandle) -> Option<SuccessorCandidates> {
         if !leads(group) {
             return None;
@@ -218,7 +224,7 @@ impl ShardLeadership {
         let leader = group.replica_id();
         let members = group.members();
         let matched = group.matched();
-        let clocks = self.clocks.borrow();
+        let clocks = self.fitness.borrow();
         let topology = self.system.topology();
         let others = members.all.iter().filter(|(replica, _)| **replica != leader);
         let followers = others.map(|(replica, member)| FollowerProgress {
@@ -226,7 +232,7 @@ impl ShardLeadership {
             node: member.node,
             matched: matched.get(replica).copied().flatten(),
             may_lead: members.voters.contains(replica)
-                && clocks.may_take(member.node)
+                && clocks.may_transfer_to(member.node)
                 && topology.may_lead(member.node),
         });
         let last_index = group.status().last_log_index;
@@ -235,8 +241,11 @@ impl ShardLeadership {
     }
 }
 
-/// How warm the successor of a shard is. One that does not answer has too much to do to lead. A leader without memory for its active
-/// customers does not ask: it reads them again and again, and no successor does worse.
+/// Returns how many of a shard's customers the successor has cached. A successor that does not respond counts as too
+/// busy to lead.
+///
+/// A leader that lacks the memory for its active customers skips the query: it keeps reloading them, so no successor
+/// would do worse.
 async fn standby(
     served: &ServedShard,
     successor: FollowerProgress,
@@ -250,7 +259,7 @@ async fn standby(
     }
     let there = async {
         let node = topology.nodes.get(&successor.node)?;
-        request_step(peers, &node.peer_address, served.shard, MembershipStep::Inspect, ANSWER_MAX).await.ok()
+        request_step(peers, &node.peer_address, served.shard, MembershipStep::Inspect, PEER_CALL_MAX).await.ok()
     };
     let there = there.await.map(|there| (there.standby_customers, there.customers_to_read));
     let (cached, unread) = there.unwrap_or((0, u64::MAX));

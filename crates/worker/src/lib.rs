@@ -1,6 +1,6 @@
 //! Runs the shards on this node: their replicas, actors and leadership, and the node's health checks.
 //!
-//! [`shards::Shards`] starts and stops replicas to match the topology from `baton-control`.
+//! [`shards::LocalShards`] starts and stops replicas to match the topology from `baton-control`.
 //! [`leadership::ShardLeadership`] transfers leadership, and [`health::readiness::NodeReadiness`] reports whether the
 //! node is ready to serve.
 //!

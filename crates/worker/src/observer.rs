@@ -1,4 +1,4 @@
-//! What happens in a node, as metrics.
+//! The observers that record a node's activity as metrics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use baton_model::text_id::{ChannelId, CustomerId};
 use baton_ports::clock::Clock;
 use baton_telemetry::{Bound, EventResult, Metrics};
 
-/// The actors of one shard.
+/// Records the metrics of one shard's actors.
 pub struct ShardObserver {
     pub(crate) shard: ShardId,
     pub(crate) metrics: Arc<Metrics>,
@@ -107,7 +107,7 @@ pub(crate) fn apply_lag(group: &GroupHandle) -> u64 {
     index(status.committed).saturating_sub(index(status.applied))
 }
 
-/// The events that services send, and all calls.
+/// Records the metrics of API calls and ingested events.
 pub struct CallsObserver {
     /// The node's metrics.
     pub metrics: Arc<Metrics>,
@@ -126,7 +126,7 @@ impl baton_rpc::observer::RpcObserver for CallsObserver {
     }
 }
 
-/// The groups of the node.
+/// Records the metrics of the node's Raft groups.
 pub struct GroupsObserver {
     /// The node's clock.
     pub clock: Arc<dyn Clock>,

@@ -1,4 +1,4 @@
-//! The other nodes with a replica of a shard, for a new leader here.
+//! Lets a shard's new leader query the other replicas for delivery attempts that earlier leaders began.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,25 +12,26 @@ use baton_rpc::peer::channels::PeerChannels;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 
-/// How long a node may take to say what it holds. Messages of the shard wait for it.
-const ANSWER_MAX: Duration = Duration::from_secs(1);
+/// How long a node may take to report its attempts. The shard's messages wait for the response.
+const PEER_CALL_MAX: Duration = Duration::from_secs(1);
 
-/// The other nodes, and the way to them.
+/// The other nodes, and the connections to them.
 #[derive(Clone)]
-pub struct Neighbours {
+pub struct ReplicaPeers {
     /// The system group.
     pub system: Arc<SystemGroup>,
     /// The connections to the other nodes.
     pub peers: PeerChannels,
 }
 
-impl Neighbours {
-    /// Those with a replica of a shard.
-    pub fn of(&self, shard: ShardId) -> Others {
-        Others { shard, neighbours: self.clone() }
+impl ReplicaPeers {
+    /// Returns a handle for the other nodes that have a replica of a shard.
+    pub fn for_shard(&self, shard: ShardId) -> ShardPeers {
+        ShardPeers { shard, peers: self.clone() }
     }
 
-    /// Where the other replicas of a shard are, and those that move away: each of them may have been the leader until just now.
+    /// Returns the addresses of a shard's other replicas, including those that are moving away. Any of them may have
+    /// been the leader until just now.
     fn addresses(&self, shard: ShardId) -> Vec<String> {
         let topology = self.system.topology();
         let moving =
@@ -44,19 +45,20 @@ impl Neighbours {
 }
 
 /// The other nodes with a replica of one shard.
-pub struct Others {
+pub struct ShardPeers {
     shard: ShardId,
-    neighbours: Neighbours,
+    peers: ReplicaPeers,
 }
 
-impl OtherReplicas for Others {
+impl OtherReplicas for ShardPeers {
     fn unsettled_attempts(&self, epoch: Epoch) -> BoxFuture<'static, RemoteAttempts> {
-        let peers = self.neighbours.peers.clone();
+        let peers = self.peers.peers.clone();
         let shard = self.shard;
-        let addresses = self.neighbours.addresses(shard);
+        let addresses = self.peers.addresses(shard);
         async move {
-            let ask =
-                async |address: &String| fetch_unrecorded_attempts(&peers, address, (shard, epoch), ANSWER_MAX).await;
+            let ask = async |address: &String| {
+                fetch_unrecorded_attempts(&peers, address, (shard, epoch), PEER_CALL_MAX).await
+            };
             let answers = join_all(addresses.iter().map(ask)).await;
             let is_all = answers.iter().all(Option::is_some);
             RemoteAttempts { attempts: answers.into_iter().flatten().flatten().collect(), is_complete: is_all }

@@ -12,20 +12,20 @@ use baton_storage::records::NodeRecord;
 use futures::future::{BoxFuture, pending};
 use tokio::sync::watch;
 
-use crate::health::clock_agreement::Fitness;
+use crate::health::clock_agreement::LeadershipFitness;
 use crate::leadership::ShardLeadership;
-use crate::shards::Shards;
+use crate::shards::LocalShards;
 
-/// The routes of a node.
-pub struct Routes {
+/// Finds the node to which a call must be routed.
+pub struct NodeRouting {
     here: PeerNode,
     system: Arc<SystemGroup>,
-    shards: Arc<Shards>,
+    shards: Arc<LocalShards>,
     /// The leaders of shards that have no replica here.
-    clocks: watch::Receiver<Fitness>,
+    fitness: watch::Receiver<LeadershipFitness>,
 }
 
-impl Routing for Routes {
+impl Routing for NodeRouting {
     fn shard_of(&self, customer: &CustomerId) -> ShardId {
         self.system.shard_of(customer)
     }
@@ -48,7 +48,7 @@ impl Routing for Routes {
         if let Some(route) = route.filter(|_| topology.replica_on(shard, self.here.node).is_some()) {
             return route;
         }
-        if let Some((_, leader)) = self.clocks.borrow().leaders.get(&shard)
+        if let Some((_, leader)) = self.fitness.borrow().leaders.get(&shard)
             && *leader != self.here.node
         {
             return self.peer(*leader);
@@ -68,7 +68,7 @@ impl Routing for Routes {
 
     fn wait_for_shard_leader(&self, shard: ShardId) -> BoxFuture<'_, LeaderRoute> {
         Box::pin(async move {
-            // Of a shard that is elsewhere this node hears nothing.
+            // Without a local replica, there are no leadership changes to watch.
             let mut leadership = self.shards.get(shard).map(|served| served.group.leadership());
             loop {
                 let route = self.shard_leader(shard);
@@ -113,11 +113,11 @@ impl Routing for Routes {
     }
 }
 
-impl Routes {
-    /// The routes of a node.
-    pub fn of(here: PeerNode, leadership: &ShardLeadership) -> Self {
-        let ShardLeadership { system, shards, clocks, .. } = leadership.clone();
-        Self { here, system, shards, clocks }
+impl NodeRouting {
+    /// Creates the routing of the node `here`.
+    pub fn new(here: PeerNode, leadership: &ShardLeadership) -> Self {
+        let ShardLeadership { system, shards, fitness: clocks, .. } = leadership.clone();
+        Self { here, system, shards, fitness: clocks }
     }
 
     fn leader(&self, group: &GroupHandle, reason: impl FnOnce() -> String) -> LeaderRoute {
@@ -146,7 +146,7 @@ fn peer_node(node: &NodeRecord) -> PeerNode {
     PeerNode { node: node.node, peer_address: node.peer_address.clone(), grpc_address: node.grpc_address.clone() }
 }
 
-/// Where others are, and what they lead, is not told any more to a node that was removed.
+/// Returns the route on a removed node, which no longer learns the other nodes' addresses or what they lead.
 fn removed() -> LeaderRoute {
     no_leader("this node was removed from the cluster: connect to another node".to_owned())
 }

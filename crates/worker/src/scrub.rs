@@ -1,5 +1,5 @@
-//! This node's part in a scrub, which removes the bytes of erased customers from disk: it sweeps the shards that it leads, rewrites its
-//! files, and reports to the controller (`baton_control::controller::scrub`).
+//! This node's part in a scrub, which removes the bytes of erased customers from disk: it sweeps the shards that it
+//! leads, rewrites its files, and reports to the controller (`baton_control::controller::scrub`).
 //!
 //! Every stage can be repeated. A node that restarts, or a shard's next leader, starts the current stage again.
 
@@ -24,7 +24,7 @@ use tokio::time::{sleep, timeout};
 use crate::customers::LocalCustomers;
 use crate::shards::{ServedShard, shard_of};
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// The pause after a sweep has failed.
 const SWEEP_AGAIN_AFTER: Duration = Duration::from_secs(3);
@@ -32,7 +32,8 @@ const SWEEP_AGAIN_AFTER: Duration = Duration::from_secs(3);
 /// The pause after rewriting has failed, because each attempt rewrites everything again.
 const RETRY_AFTER: Duration = Duration::from_mins(10);
 
-/// How long the log is kept for an absent replica, so that a restart during a scrub does not cost a snapshot of every shard.
+/// How long the log is kept for an absent replica, so that a restart during a scrub does not cost a snapshot of every
+/// shard.
 const LOG_KEPT_FOR: SignedDuration = SignedDuration::from_hours(1);
 
 /// How long a shard may take to report.
@@ -42,14 +43,14 @@ const REPORT_MAX: Duration = Duration::from_secs(3);
 pub struct Scrubber {
     customers: Arc<LocalCustomers>,
     list: Arc<SuppressionList>,
-    progress: Mutex<Progress>,
-    /// The controller has said that it is another zone's turn to rewrite.
-    is_held: AtomicBool,
+    progress: Mutex<LocalProgress>,
+    /// Set while the controller lets another zone rewrite its files.
+    is_paused: AtomicBool,
     waits_for: watch::Sender<Option<ScrubWait>>,
 }
 
 #[derive(Default)]
-struct Progress {
+struct LocalProgress {
     rewritten: Option<(ScrubId, ReplicaId)>,
     obstacle: Option<String>,
     shard_obstacles: BTreeMap<ShardId, String>,
@@ -62,7 +63,7 @@ impl Scrubber {
             customers,
             list,
             progress: Mutex::default(),
-            is_held: AtomicBool::new(false),
+            is_paused: AtomicBool::new(false),
             waits_for: watch::Sender::new(None),
         })
     }
@@ -77,14 +78,14 @@ impl Scrubber {
                 _ = topology.wait_for(|topology| !topology.scrubs.running().is_some_and(is_same)) => {}
                 () = self.work_on(&scrub) => {}
             }
-            *self.progress() = Progress::default();
+            *self.progress() = LocalProgress::default();
             self.waits_for.send_replace(None);
         }
     }
 
-    /// How far this node and the shards that it leads are.
+    /// Reports the progress of this node and of the shards that it leads. `hold` pauses the rewriting of files.
     pub async fn report(self: Arc<Self>, hold: bool) -> NodeScrubReport {
-        self.is_held.store(hold, Ordering::Relaxed);
+        self.is_paused.store(hold, Ordering::Relaxed);
         let of_shard = async |served: Arc<ServedShard>| {
             let report = timeout(REPORT_MAX, self.report_of(&served)).await.ok()??;
             let obstacle = self.progress().shard_obstacles.get(&served.shard).cloned();
@@ -118,7 +119,7 @@ impl Scrubber {
             } else {
                 self.sweep_led_shards(scrub).await;
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_EVERY).await;
         }
     }
 
@@ -149,7 +150,9 @@ impl Scrubber {
         let node = system.node();
         let newest = topology.newest_arrival(node);
         let is_recorded = topology.scrubs.running().is_some_and(|scrub| topology.has_rewritten(node, scrub));
-        if is_recorded || self.is_held.load(Ordering::Relaxed) || self.progress().rewritten >= Some((scrub.id, newest))
+        if is_recorded
+            || self.is_paused.load(Ordering::Relaxed)
+            || self.progress().rewritten >= Some((scrub.id, newest))
         {
             return;
         }
@@ -172,7 +175,8 @@ impl Scrubber {
         self.progress().rewritten = Some((scrub.id, newest));
     }
 
-    /// Checks that the replicas which are placed here or still have rows here have applied all deletions that the scrub covers.
+    /// Checks that the replicas which are placed here or still have rows here have applied all deletions that the scrub
+    /// covers.
     async fn has_applied(&self, scrub: ScrubId, mut here: BTreeSet<ShardId>) -> Result<(), String> {
         let shards = &self.customers.shards;
         let records = Arc::clone(&shards.records);
@@ -192,7 +196,7 @@ impl Scrubber {
         self.list.catch_up().await.map_err(|error| error.to_string())
     }
 
-    fn progress(&self) -> MutexGuard<'_, Progress> {
+    fn progress(&self) -> MutexGuard<'_, LocalProgress> {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,5 +1,5 @@
-//! The shards that have a replica on this node: started and ended as the topology says, each with the actor that decides while the
-//! replica leads.
+//! The shards that have a replica on this node. Replicas are started and stopped to match the topology, each with the
+//! actor that makes decisions while the replica leads.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -31,32 +31,32 @@ use tokio::time::{Instant, sleep};
 
 use crate::observer::{ShardObserver, apply_lag};
 
-/// How often a leader looks for learners that have no place in its shard.
-const LOOK_FOR_ORPHANS_EVERY: Duration = Duration::from_secs(10);
+/// How often a leader checks for Raft learners that the topology does not assign to its shard.
+const ORPHAN_CHECK_EVERY: Duration = Duration::from_secs(10);
 
-/// How long a node that led a shard stays around for attempts at messages that it has begun: somewhat longer than providers may take by
-/// default.
-pub(crate) const ATTEMPTS_END_WITHIN: Duration = Duration::from_secs(15);
+/// How long a former leader waits for its delivery attempts in flight: somewhat longer than the providers' default
+/// timeout.
+pub(crate) const ATTEMPT_DRAIN_MAX: Duration = Duration::from_secs(15);
 
-/// Within this time the next leader asks again what became of them.
-const HEARD_WITHIN: Duration = Duration::from_millis(500);
+/// The next leader queries the outcomes of those attempts again within this time.
+const OUTCOME_QUERY_WAIT: Duration = Duration::from_millis(500);
 
-/// After a wait for attempts that took a while: gives the leaders of their shards the time to ask how they ended.
-pub(crate) async fn be_heard(began: Instant) {
-    if began.elapsed() > HEARD_WITHIN {
-        sleep(HEARD_WITHIN).await;
+/// After a long wait for delivery attempts, gives the shards' new leaders time to query the outcomes.
+pub(crate) async fn wait_for_outcome_queries(began: Instant) {
+    if began.elapsed() > OUTCOME_QUERY_WAIT {
+        sleep(OUTCOME_QUERY_WAIT).await;
     }
 }
 
 /// The shards of this node.
-pub struct Shards {
+pub struct LocalShards {
     node: NodeId,
     pub(crate) groups: RaftGroups,
     pub(crate) records: Arc<ReplicaStore>,
     arbiters: Arc<Arbiters>,
     config: ActorsConfig,
-    /// What every shard needs, but its replica and its observer.
-    world: Box<dyn Fn(ShardReplica) -> ShardPorts + Send + Sync>,
+    /// Creates the ports of a shard from its replica and observer.
+    make_ports: Box<dyn Fn(ShardReplica) -> ShardPorts + Send + Sync>,
     metrics: Arc<Metrics>,
     waiting: Arc<WaitingSends>,
     rules: Arc<FailingRules>,
@@ -64,9 +64,9 @@ pub struct Shards {
     served: RwLock<BTreeMap<ShardId, Arc<ServedShard>>>,
 }
 
-/// What differs from shard to shard in its ports.
+/// The parts of a shard's ports that are specific to that shard.
 pub struct ShardReplica {
-    /// Which shard.
+    /// The id of the shard.
     pub shard: ShardId,
     /// This node's replica of it.
     pub replica: Arc<dyn ReplicaPort>,
@@ -76,7 +76,7 @@ pub struct ShardReplica {
 
 /// One shard with a replica on this node.
 pub struct ServedShard {
-    /// Which shard.
+    /// The id of the shard.
     pub shard: ShardId,
     /// Its actors.
     pub handle: ShardHandle,
@@ -116,15 +116,16 @@ pub struct ShardsConfig {
     /// The load of the shards.
     pub loads: Arc<LoadMeters>,
     /// Creates the ports of a shard.
-    pub world: Box<dyn Fn(ShardReplica) -> ShardPorts + Send + Sync>,
+    pub make_ports: Box<dyn Fn(ShardReplica) -> ShardPorts + Send + Sync>,
 }
 
-impl Shards {
+impl LocalShards {
     /// Starts without shards.
     pub fn new(config: ShardsConfig) -> Arc<Self> {
-        let ShardsConfig { node, groups, records, arbiters, config, metrics, waiting, rules, loads, world } = config;
+        let ShardsConfig { node, groups, records, arbiters, config, metrics, waiting, rules, loads, make_ports } =
+            config;
         let served = RwLock::default();
-        Arc::new(Self { node, groups, records, arbiters, config, world, metrics, waiting, rules, loads, served })
+        Arc::new(Self { node, groups, records, arbiters, config, make_ports, metrics, waiting, rules, loads, served })
     }
 
     /// A shard that has a replica here.
@@ -142,8 +143,8 @@ impl Shards {
         self.served.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }
 
-    /// Starts and ends replicas as the topology changes, until one fails or the system group's replica stops.
-    pub async fn follow(self: Arc<Self>, system: Arc<SystemGroup>) -> Result<(), ReplicaError> {
+    /// Starts and stops replicas as the topology changes, until one fails or the system group's replica stops.
+    pub async fn follow_topology(self: Arc<Self>, system: Arc<SystemGroup>) -> Result<(), ReplicaError> {
         let mut topology = system.watch_topology();
         loop {
             let now = Arc::clone(&topology.borrow_and_update());
@@ -154,11 +155,11 @@ impl Shards {
         }
     }
 
-    /// Removes learners that have no place in the shard: they were added by a controller that did not know yet that their operation had
-    /// ended.
+    /// Removes learners that the topology does not assign to the shard. A controller can add one before it learns that
+    /// the move has ended.
     pub async fn remove_orphans(self: Arc<Self>, system: Arc<SystemGroup>) {
         loop {
-            sleep(LOOK_FOR_ORPHANS_EVERY).await;
+            sleep(ORPHAN_CHECK_EVERY).await;
             let topology = system.topology();
             for served in self.all() {
                 let group = &served.group;
@@ -187,8 +188,8 @@ impl Shards {
         led.map(|served| (served.shard, Arc::clone(&served.replica))).collect()
     }
 
-    /// Ends the replicas that have left, and then starts those that are placed here, or on their way, and do not run yet. One that
-    /// fails keeps no other from it; the first error is told.
+    /// Stops the replicas that have left this node, and then starts those that are placed on it or moving to it. One
+    /// failure does not stop the others, and the first error is returned.
     pub async fn match_topology(&self, topology: &Topology) -> Result<(), ReplicaError> {
         let records = Arc::clone(&self.records);
         let mut all = Ok(());
@@ -208,7 +209,7 @@ impl Shards {
             if let Some(shard) = shard_of(generation.group)
                 && topology.has_left(shard, self.node, generation.replica)
             {
-                all = all.and(self.end(shard, generation.replica, topology).await);
+                all = all.and(self.stop_replica(shard, generation.replica, topology).await);
             }
         }
         for record in topology.shards.values().chain(topology.running_splits().flat_map(SplitRecord::children)) {
@@ -220,7 +221,8 @@ impl Shards {
                 taken.iter().any(|stored| stored.group == group_of(shard) && Some(stored.replica) > replica);
             if let Some(replica) = replica.filter(|_| !is_superseded && self.group(shard).is_none()) {
                 let started = match self.start(record, replica, topology).await {
-                    // A crash came while it left: its log goes first, and these rows are older than that. Newer ones say so.
+                    // The node crashed while deleting this replica, whose log is deleted first. The topology is older
+                    // than that, and a newer one will show that the replica has left.
                     Err(ReplicaError::Create(error @ CreateGroupError::LogLost { .. })) => {
                         tracing::warn!(%shard, %error, "a replica is waiting to be deleted");
                         Ok(())
@@ -234,12 +236,12 @@ impl Shards {
     }
 
     /// Stops a replica. Its data is deleted, unless the shard is rebuilt from it.
-    async fn end(&self, shard: ShardId, replica: ReplicaId, topology: &Topology) -> Result<(), ReplicaError> {
+    async fn stop_replica(&self, shard: ShardId, replica: ReplicaId, topology: &Topology) -> Result<(), ReplicaError> {
         if let Some(served) = self.get(shard) {
-            // The leader may ask about these attempts: so the shard is known here until they have ended.
+            // The new leader may query these attempts, so the shard stays registered until they have finished.
             let began = Instant::now();
-            let _at_rest = served.handle.pause_delivery(ATTEMPTS_END_WITHIN).await;
-            be_heard(began).await;
+            let _drained = served.handle.pause_delivery(ATTEMPT_DRAIN_MAX).await;
+            wait_for_outcome_queries(began).await;
             self.served.write().unwrap_or_else(PoisonError::into_inner).remove(&shard);
             served.handle.stop().await;
         }
@@ -296,14 +298,15 @@ impl Shards {
             load: self.loads.register(shard),
             group: group.clone(),
         };
-        let ports = (self.world)(ShardReplica { shard, replica: Arc::clone(&replica), observer: Arc::new(observer) });
+        let ports =
+            (self.make_ports)(ShardReplica { shard, replica: Arc::clone(&replica), observer: Arc::new(observer) });
         let handle = ShardHandle::start(shard, &self.arbiters.next(), self.config.clone(), ports);
         let served = Arc::new(ServedShard { shard, handle, group, replica, feed_lock: tokio::sync::Mutex::default() });
         self.served.write().unwrap_or_else(PoisonError::into_inner).insert(shard, served);
     }
 }
 
-/// Why a replica does not start or end.
+/// Why a replica cannot be started or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplicaError {
     /// The replicas on the disk cannot be listed.
@@ -311,11 +314,11 @@ pub enum ReplicaError {
     Generations(#[from] GenerationError),
     /// The task that lists them ended early.
     #[error("a startup task ended unexpectedly: {0}")]
-    Ended(#[from] JoinError),
+    TaskFailed(#[from] JoinError),
     /// Its group does not start.
     #[error(transparent)]
     Create(#[from] CreateGroupError),
-    /// It has left this node, and does not end.
+    /// The replica has left this node, but cannot be removed.
     #[error(transparent)]
     Retire(#[from] RetireError),
     /// The topology cannot be made durable.

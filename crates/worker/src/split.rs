@@ -1,7 +1,8 @@
-//! This node's part in a split: while it leads the parent, it copies the rows into both children and then seals the parent.
+//! This node's part in a split: while it leads the parent, it copies the rows into both children and then seals the
+//! parent.
 //!
-//! The steps are in `baton_storage::records::split_copy`. They continue from the children's rows, so nothing here outlives a crash or
-//! a leader change.
+//! The steps are in `baton_storage::records::split_copy`. They continue from the children's rows, so nothing here
+//! outlives a crash or a leader change.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -28,8 +29,11 @@ const LOG_BYTES: usize = 2 << 20;
 
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
-/// How long a try to seal waits for delivery attempts. No new one begins meanwhile, not even for a login code, so a single slow attempt
-/// is waited out over many short tries. For a provider that is always slow, the limit grows by one part in so many of the time spent.
+/// How long one try to seal the parent waits for delivery attempts. No new attempt begins meanwhile, not even for a
+/// login code, so a single slow attempt is waited out over many short tries.
+///
+/// For a provider that is always slow, the limit grows by the time since the first failed try, divided by
+/// [`DRAIN_GROWTH`].
 const DRAIN_MIN: Duration = Duration::from_secs(2);
 const DRAIN_GROWTH: u32 = 60;
 
@@ -54,7 +58,7 @@ pub async fn run(customers: Arc<LocalCustomers>) -> Result<()> {
     Ok(())
 }
 
-/// How far this node's replica of a child is.
+/// Reads the copy progress of this node's replica of a child.
 pub(crate) async fn progress(child: &GroupHandle) -> Result<Option<CopyProgress>> {
     Ok(child.read(|records| Ok(CopyProgress::read(records))).await??)
 }
@@ -101,7 +105,7 @@ impl<'a> LocalSplit<'a> {
             }
             let drain = DRAIN_MIN + first_failure.map_or(Duration::ZERO, |at| at.elapsed() / DRAIN_GROWTH);
             if self.may_seal() && Instant::now() >= next_seal && !self.try_seal(drain).await? {
-                // The shard sends for at least as long as it was kept from it.
+                // Let the shard send messages for at least as long as this try blocked them.
                 next_seal = Instant::now() + began.elapsed().max(PAUSE_MAX);
                 first_failure.get_or_insert(began);
             }

@@ -1,4 +1,5 @@
-//! The keyring across the cluster: changes reach every node before they are answered, and the uses of keys are gathered from all nodes.
+//! Manages the keyring (the cluster's API keys) across nodes: waits for a change to reach every node before responding,
+//! and collects from all nodes when each key was last used.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,17 +21,17 @@ use tokio::time::{sleep, timeout};
 /// How long a node may take to report, with its probes of the others.
 const REPORT_MAX: Duration = Duration::from_secs(4);
 
-/// How long the answer to a change waits for nodes to know of it, and how often they are asked.
-const SPREAD_MAX: Duration = Duration::from_secs(1);
-const SPREAD_ASK_EVERY: Duration = Duration::from_millis(20);
+/// How long a keyring change waits for all nodes to apply it, and how often it polls them.
+const PROPAGATION_WAIT_MAX: Duration = Duration::from_secs(1);
+const PROPAGATION_POLL_EVERY: Duration = Duration::from_millis(20);
 
-/// How often the last uses of keys are written. Those since are lost with the node that saw them.
-const NOTE_USES_EVERY: Duration = Duration::from_mins(1);
+/// How often the last use of each key is stored. Later uses are lost if the node that saw them fails.
+const RECORD_USES_EVERY: Duration = Duration::from_mins(1);
 
-/// What each node reports, or why it does not.
-pub(super) type Reports = BTreeMap<NodeId, Result<AccessReport, String>>;
+/// Each node's report, or the reason why it could not be fetched.
+pub(super) type AccessReports = BTreeMap<NodeId, Result<AccessReport, String>>;
 
-/// Changes the keyring, and knows how it is used.
+/// Changes the keyring and tracks the use of its keys.
 pub(crate) struct KeyStore {
     pub(crate) system: Arc<SystemGroup>,
     pub(crate) guard: Arc<NodeGatekeeper>,
@@ -38,7 +39,7 @@ pub(crate) struct KeyStore {
 }
 
 impl KeyStore {
-    /// What this node knows. With `probe` it also tries mutual TLS with each other node.
+    /// Returns this node's report. With `probe`, it also tests mutual TLS with every other node.
     pub(crate) async fn report(&self, probe: bool) -> AccessReport {
         let obstacles = if probe { self.probe_mutual_tls().await } else { Vec::new() };
         let topology = self.system.topology();
@@ -52,15 +53,16 @@ impl KeyStore {
         }
     }
 
-    /// Writes down when keys were used, whenever this node leads the system group.
-    pub(crate) async fn note_uses(self: Arc<Self>) {
+    /// Periodically stores when each key was last used, while this node leads the system group.
+    pub(crate) async fn record_uses(self: Arc<Self>) {
         loop {
-            sleep(NOTE_USES_EVERY).await;
+            sleep(RECORD_USES_EVERY).await;
             if self.system.topology().keyring.keys.is_empty() {
                 continue;
             }
-            let reports = self.reports(false).await;
-            // Not by way of `place`: a plan that an operator is reading stays valid.
+            let reports = self.collect_reports(false).await;
+            // Write directly instead of as a placement change, which would invalidate a plan that an operator is
+            // reviewing.
             let Ok(mut writer) = self.system.writer().await else { continue };
             let Ok(topology) = self.system.read_topology().await else { continue };
             let used = with_uses(&topology.keyring, &reports);
@@ -73,8 +75,8 @@ impl KeyStore {
         }
     }
 
-    /// Asks all nodes, this one too.
-    pub(super) async fn reports(&self, probe: bool) -> Reports {
+    /// Collects the reports of all nodes, including this one.
+    pub(super) async fn collect_reports(&self, probe: bool) -> AccessReports {
         let topology = self.system.topology();
         let others = topology.nodes.values().filter(|node| node.node != self.system.node());
         let asked = others.map(async |node| {
@@ -84,16 +86,16 @@ impl KeyStore {
         others.into_iter().chain([(self.system.node(), Ok(own))]).collect()
     }
 
-    /// Waits until the nodes that answer admit by the keyring of this one.
-    pub(crate) async fn spread(&self) {
+    /// Waits briefly until every reachable node has this node's version of the keyring.
+    pub(crate) async fn wait_for_propagation(&self) {
         let version = self.system.topology().keyring.version;
         let spread = async {
-            while self.reports(false).await.values().flatten().any(|report| report.keyring_version < version) {
-                sleep(SPREAD_ASK_EVERY).await;
+            while self.collect_reports(false).await.values().flatten().any(|report| report.keyring_version < version) {
+                sleep(PROPAGATION_POLL_EVERY).await;
             }
         };
-        // One that is later knows that it is behind.
-        let _ = timeout(SPREAD_MAX, spread).await;
+        // A timeout is harmless: a node that takes longer knows that its keyring is stale.
+        let _ = timeout(PROPAGATION_WAIT_MAX, spread).await;
     }
 
     pub(crate) async fn change<T: Send>(
@@ -102,13 +104,13 @@ impl KeyStore {
         change: impl FnOnce(&mut Keyring) -> Result<T, KeyringError> + Send,
     ) -> Result<T, ClusterError> {
         let changed = self.system.administer(call, |placing| placing.change_keyring(change)).await?;
-        self.spread().await;
+        self.wait_for_propagation().await;
         Ok(changed)
     }
 }
 
-/// The keyring with the uses that nodes report.
-pub(super) fn with_uses(keyring: &Keyring, reports: &Reports) -> Keyring {
+/// Returns a copy of the keyring with the last uses that the nodes reported.
+pub(super) fn with_uses(keyring: &Keyring, reports: &AccessReports) -> Keyring {
     let mut keyring = keyring.clone();
     for (name, at) in reports.values().flatten().flat_map(|report| &report.keys_last_used) {
         keyring.record_use(name, to_millis(*at));

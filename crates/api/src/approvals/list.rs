@@ -1,4 +1,4 @@
-//! The open questions, in the order of shard, customer and enrolment.
+//! Lists pending approvals, ordered by shard, customer and enrolment.
 
 use baton_customer::Customer;
 use baton_model::ids::{EnrolmentId, ShardId};
@@ -16,27 +16,27 @@ use baton_wire::pb::v1::approval_service_client::ApprovalServiceClient;
 use baton_wire::{fields, instant};
 use tonic::Request;
 
-use super::{ApprovalService, question};
+use super::{ApprovalService, pending_approval};
 
 /// Index rows that are read at once.
 const ROWS_AT_ONCE: usize = 100;
 
-/// The place of a question among those of its shard.
-type Row = (CustomerId, EnrolmentId);
+/// The sort key of an approval within its shard.
+type ApprovalKey = (CustomerId, EnrolmentId);
 
-/// A question with its place in the list.
-type Listed = (ListCursor<EnrolmentId>, pb::Approval);
+/// An approval with its position in the list.
+type ListedApproval = (ListCursor<EnrolmentId>, pb::Approval);
 
-/// Which questions to list.
+/// Which approvals to list.
 #[derive(Clone)]
-struct Filter {
-    /// Only what that person or team is asked.
+struct ApprovalFilter {
+    /// Only approvals that are assigned to this person or team.
     who: Option<String>,
     journey: Option<JourneyId>,
 }
 
 impl ApprovalService {
-    pub(super) async fn list_of_all(
+    pub(super) async fn list_across_shards(
         &self,
         request: Request<pb::ListApprovalsRequest>,
     ) -> Result<pb::ListApprovalsResponse, RpcError> {
@@ -46,7 +46,7 @@ impl ApprovalService {
         let list =
             page::sharded_list_name(format!("approvals {who}\0{journey}"), &self.customers.system.topology().slots);
         let who = Some(who.clone()).filter(|who| !who.is_empty());
-        let filter = Filter { who, journey: parse_optional_id("journey", journey, JourneyId::new)? };
+        let filter = ApprovalFilter { who, journey: parse_optional_id("journey", journey, JourneyId::new)? };
         let after = sharded_list::cursor_from_token(&list, page_token)?;
         let limit = page::size(*page_size)?;
         let response = |page: ShardedPage<EnrolmentId, _>| {
@@ -56,7 +56,7 @@ impl ApprovalService {
         let here = async { Ok(response(self.list_here(&filter, after, limit).await?)) };
         let merge = |pages: Vec<pb::ListApprovalsResponse>| {
             let pages = pages.into_iter().map(|page| (page.approvals, page.next_page_token));
-            Ok(response(sharded_list::merge(&list, pages, place_of, limit)?))
+            Ok(response(sharded_list::merge(&list, pages, cursor_of, limit)?))
         };
         self.forwarder
             .query_all_leaders(deadline, request.get_ref(), here, method!(ApprovalServiceClient::list), merge)
@@ -65,7 +65,7 @@ impl ApprovalService {
 
     async fn list_here(
         &self,
-        filter: &Filter,
+        filter: &ApprovalFilter,
         after: Option<ListCursor<EnrolmentId>>,
         limit: usize,
     ) -> Result<ShardedPage<EnrolmentId, pb::Approval>, QueryError> {
@@ -74,10 +74,11 @@ impl ApprovalService {
         for served in self.customers.led().into_iter().filter(|served| served.shard >= first_shard) {
             let shard = served.shard;
             let mut after = after.clone().filter(|place| place.0 == shard).map(|(_, customer, id)| (customer, id));
-            // Some at a time: others want to read as well.
+            // Read in batches, so that other readers are not blocked.
             while found.len() <= limit {
                 let filter = filter.clone();
-                let (more, last) = served.read(move |records| some(records, shard, &filter, after.as_ref())).await?;
+                let (more, last) =
+                    served.read(move |records| read_batch(records, shard, &filter, after.as_ref())).await?;
                 found.extend(more);
                 let Some(last) = last else { break };
                 after = Some(last);
@@ -87,15 +88,15 @@ impl ApprovalService {
     }
 }
 
-/// The matching questions of the next rows, and the last row if there may be more.
-fn some(
+/// Reads the next batch of index rows. Returns the matching approvals, and the last key if there may be more rows.
+fn read_batch(
     records: &dyn Records,
     shard: ShardId,
-    filter: &Filter,
-    after: Option<&Row>,
-) -> Result<(Vec<Listed>, Option<Row>), ReadRowError> {
+    filter: &ApprovalFilter,
+    after: Option<&ApprovalKey>,
+) -> Result<(Vec<ListedApproval>, Option<ApprovalKey>), ReadRowError> {
     let rows = approvals(records, after, ROWS_AT_ONCE)?;
-    let mut found: Vec<Listed> = Vec::new();
+    let mut found: Vec<ListedApproval> = Vec::new();
     let mut customer: Option<Customer> = None;
     for (id, enrolment) in &rows {
         if customer.as_ref().is_none_or(|customer| customer.id() != id) {
@@ -108,9 +109,14 @@ fn some(
     Ok((found, last))
 }
 
-fn approval(shard: ShardId, customer: &Customer, enrolment: EnrolmentId, filter: &Filter) -> Option<pb::Approval> {
+fn approval(
+    shard: ShardId,
+    customer: &Customer,
+    enrolment: EnrolmentId,
+    filter: &ApprovalFilter,
+) -> Option<pb::Approval> {
     let enrolment = customer.sections().enrolments.live.get(&enrolment)?;
-    let (who, shown, expires_at) = question(enrolment)?;
+    let (who, shown, expires_at) = pending_approval(enrolment)?;
     let matches = filter.who.as_ref().is_none_or(|wanted| wanted == who)
         && filter.journey.as_ref().is_none_or(|journey| *journey == enrolment.journey);
     matches.then(|| pb::Approval {
@@ -128,6 +134,6 @@ fn approval(shard: ShardId, customer: &Customer, enrolment: EnrolmentId, filter:
     })
 }
 
-fn place_of(approval: &pb::Approval) -> Option<ListCursor<EnrolmentId>> {
+fn cursor_of(approval: &pb::Approval) -> Option<ListCursor<EnrolmentId>> {
     Some((ShardId(approval.shard?), CustomerId::new(&approval.customer_id).ok()?, approval.id.parse().ok()?))
 }

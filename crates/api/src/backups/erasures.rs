@@ -1,8 +1,9 @@
 //! Repeats, in a shard that is being restored, the erasures that are newer than its backup.
 //!
-//! A tombstone has only a hash of the customer id, so the ids of the shard are hashed and compared, a page per call. Each match gets the row
-//! of an erasure in progress, which the shard carries out before it decides anything else about that customer. The tombstones themselves
-//! are written with the last page, because a stored tombstone means that the search for its customer is over.
+//! A tombstone has only a hash of the customer id, so the ids of the shard are hashed and compared, a page per call.
+//! Each match gets the row of an erasure in progress, which the shard carries out before it decides anything else about
+//! that customer. The tombstones themselves are written with the last page, because a stored tombstone means that the
+//! search for its customer is over.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,9 +31,9 @@ const LIST: &str = "restore erasures";
 /// The customer ids that one call compares: about a second of work.
 const IDS_AT_ONCE: usize = 20_000;
 
-/// What one call does.
+/// The writes and the progress of one call.
 #[derive(Default)]
-struct Step {
+struct ErasureBatch {
     writes: Vec<RowWrite>,
     /// The tombstones to apply to the suppression list.
     for_list: Vec<Tombstone>,
@@ -67,9 +68,10 @@ impl BackupService {
         if hasher.secret_id() != secret_id {
             return Err(ClusterError::unavailable("this node does not have the secret of these erasures yet").into());
         }
-        let step = read_rows(self.replica(shard)?, move |rows| Step::of(rows, &hasher, tombstones, after.as_ref()));
+        let step =
+            read_rows(self.replica(shard)?, move |rows| ErasureBatch::plan(rows, &hasher, tombstones, after.as_ref()));
         let step = step.await.map_err(ClusterError::unavailable)?.map_err(ClusterError::unavailable)?;
-        let Step { writes, for_list, customers, last } = step;
+        let ErasureBatch { writes, for_list, customers, last } = step;
         self.list.erase(for_list, Vec::new()).await.map_err(ClusterError::from)?;
         if !writes.is_empty() {
             self.restore_shard(shard, &backup, as_of, |_| Ok(writes)).await?;
@@ -79,14 +81,15 @@ impl BackupService {
     }
 }
 
-impl Step {
-    fn of(
+impl ErasureBatch {
+    fn plan(
         rows: &dyn Records,
         hasher: &ListHasher,
         tombstones: BTreeMap<ErasureId, Tombstone>,
         after: Option<&CustomerId>,
     ) -> Result<Self, ReadRowError> {
-        // An interrupted restore that is run again brings the backup's list entries back, so these are applied to the list once more.
+        // An interrupted restore that is run again brings the backup's list entries back, so these are applied to the
+        // list once more.
         let pending: BTreeMap<_, _> =
             erasures::pending(rows)?.into_iter().map(|(customer, it)| (it.id, (customer, it))).collect();
         let mut step = Self::default();

@@ -1,4 +1,4 @@
-//! Reads the rows of a part as they are at one instant, while the cluster keeps working.
+//! Reads a consistent snapshot of one part of a backup, such as a shard, while the cluster keeps working.
 
 use std::time::Duration;
 
@@ -17,17 +17,18 @@ use baton_wire::pb::admin::v1 as pb;
 use futures::stream::{StreamExt, once};
 use tokio::time::timeout;
 
-use super::{BackupService, Part, Pieces, part};
+use super::{BackupPart, BackupService, PieceStream, parse_part};
 
-/// How long a quorum may take to say that this node leads: many heartbeats.
+/// How long a quorum may take to confirm that this node leads. This spans many heartbeats.
 const CONFIRM_WAIT_MAX: Duration = Duration::from_secs(2);
 
 impl BackupService {
-    /// With `survivors` also if no quorum confirms that the rows are complete.
-    pub(super) async fn read_here(&self, request: pb::ReadPartRequest) -> Result<Pieces, ClusterError> {
-        let part = match part(request.shard) {
-            Part::Shard(shard) if request.offsets => Part::Offsets(shard),
-            Part::Documents if request.keys => Part::Keys,
+    /// Streams a part from this node. If the request sets `survivors`, no quorum has to confirm that the rows are
+    /// complete.
+    pub(super) async fn read_here(&self, request: pb::ReadPartRequest) -> Result<PieceStream, ClusterError> {
+        let part = match parse_part(request.shard) {
+            BackupPart::Shard(shard) if request.offsets => BackupPart::Offsets(shard),
+            BackupPart::Documents if request.keys => BackupPart::Keys,
             part => part,
         };
         if let Some(since) = request.supplement_since_time {
@@ -35,10 +36,10 @@ impl BackupService {
         }
         let survivors = request.survivors;
         let (replica, ranges) = match part {
-            Part::Documents => (self.system.replica(), system_group_rows()),
-            Part::Shard(shard) => (self.replica(shard)?, vec![shard_rows()]),
-            Part::Offsets(shard) => (self.replica(shard)?, vec![offset_rows()]),
-            Part::Keys => (self.system.replica(), vec![keyring_rows()]),
+            BackupPart::Documents => (self.system.replica(), system_group_rows()),
+            BackupPart::Shard(shard) => (self.replica(shard)?, vec![shard_rows()]),
+            BackupPart::Offsets(shard) => (self.replica(shard)?, vec![offset_rows()]),
+            BackupPart::Keys => (self.system.replica(), vec![keyring_rows()]),
         };
         let confirmed =
             timeout(CONFIRM_WAIT_MAX, replica.confirm_leadership()).await.map_err(ClusterError::unavailable);
@@ -46,15 +47,16 @@ impl BackupService {
         if !survivors {
             confirmed.clone()?;
         }
-        if !survivors && matches!(part, Part::Offsets(_)) {
+        if !survivors && matches!(part, BackupPart::Offsets(_)) {
             // Offsets are read first. Counts that were stored after the backup would make an idle shard look changed.
             let _ = timeout(CONFIRM_WAIT_MAX, self.names.flush(&self.customers)).await;
         }
-        let of_list = if part == Part::Documents { self.rows_of_list(survivors).await? } else { None };
+        let of_list = if part == BackupPart::Documents { self.suppression_list_rows(survivors).await? } else { None };
         let read = read_rows(replica, move |records| {
             let gate = AppliedState::read(records)?.gate;
             let mut runs: Vec<Rows> = ranges.into_iter().map(|range| records.range(range)).collect();
-            // After the key that its hashes are made with, and before the documents: those count with the last piece.
+            // The suppression list goes after the key that its hashes depend on, and before the documents, which take
+            // effect with the last piece.
             runs.splice(1..1, of_list);
             let chunks = SnapshotData::from_rows(runs).into_chunks();
             Ok::<_, AppliedStateError>((gate, chunks))
@@ -71,7 +73,7 @@ impl BackupService {
     }
 
     /// The rows of the suppression list and of syncs at one instant; `None` if the cluster has none.
-    async fn rows_of_list(&self, survivors: bool) -> Result<Option<Rows>, ClusterError> {
+    async fn suppression_list_rows(&self, survivors: bool) -> Result<Option<Rows>, ClusterError> {
         if !self.list.exists() {
             return Ok(None);
         }

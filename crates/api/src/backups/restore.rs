@@ -1,7 +1,8 @@
 //! Restores the pieces of a backup into a cluster that has no data.
 //!
-//! A shard is restored under an activation of its own, so its actor writes nothing in between. Its rows name the documents they
-//! were decided under, and no shard decides before it has those: restored last, they wake all shards at once.
+//! A shard is restored in an epoch (a leader activation) of its own, so its actor writes nothing in between. Its rows
+//! name the version of the documents that decided them, and a shard makes no decision until it has that version. The
+//! documents are restored last, which starts all shards at once.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -33,7 +34,7 @@ use baton_storage::records::{
 use baton_wire::pb::admin::v1 as pb;
 use jiff::SignedDuration;
 
-use super::{BackupService, Part, Piece, Stage};
+use super::{BackupPart, BackupPiece, BackupService, Stage};
 
 /// The opt-outs of an older backup that are written to the suppression list in one batch.
 const OPT_OUTS_AT_ONCE: usize = 2_000;
@@ -45,14 +46,14 @@ pub(crate) const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_mins(1);
 const REKEYED_MAX: usize = 10_000;
 
 impl BackupService {
-    /// Writes one piece into a cluster without customers and documents. A piece that comes again changes nothing.
-    pub(super) async fn restore_here(&self, piece: Piece) -> Result<pb::RestorePieceResponse, ClusterError> {
-        let chunk = RowChunk::from_bytes(piece.rows.clone()).map_err(damaged)?;
-        let mut rows = chunk.rows().map_err(damaged)?;
-        if piece.part == Part::Keys {
+    /// Writes one piece into a cluster without customers and documents. Repeating a piece changes nothing.
+    pub(super) async fn restore_here(&self, piece: BackupPiece) -> Result<pb::RestorePieceResponse, ClusterError> {
+        let chunk = RowChunk::from_bytes(piece.rows.clone()).map_err(corrupt_piece)?;
+        let mut rows = chunk.rows().map_err(corrupt_piece)?;
+        if piece.part == BackupPart::Keys {
             return self.restore_keys(&piece, &rows).await;
         }
-        let ranges = if piece.part == Part::Documents {
+        let ranges = if piece.part == BackupPart::Documents {
             system_group_rows()
         } else {
             vec![shard_rows(), offset_rows(), event_name_rows()]
@@ -60,27 +61,27 @@ impl BackupService {
         let list_ranges = suppression_list::backed_up_group_rows();
         let of_list: Vec<RowWrite> = rows
             .extract_if(.., |row| {
-                piece.part == Part::Documents && list_ranges.iter().any(|range| range.contains(&row.key))
+                piece.part == BackupPart::Documents && list_ranges.iter().any(|range| range.contains(&row.key))
             })
             .collect();
         rows.retain(|row| ranges.iter().any(|range| range.contains(&row.key)));
-        let link_key = take_link_key(&mut rows).map_err(damaged)?;
-        let switches = take_kill_switches(&mut rows).map_err(damaged)?;
-        let restoration = take_restoration(&mut rows).map_err(damaged)?;
-        let opt_outs = if self.list.exists() { take_opt_outs(&mut rows).map_err(damaged)? } else { Vec::new() };
+        let link_key = take_link_key(&mut rows).map_err(corrupt_piece)?;
+        let switches = take_kill_switches(&mut rows).map_err(corrupt_piece)?;
+        let restoration = take_restoration(&mut rows).map_err(corrupt_piece)?;
+        let opt_outs = if self.list.exists() { take_opt_outs(&mut rows).map_err(corrupt_piece)? } else { Vec::new() };
         let version = self.definitions.version();
         if version > DefinitionsVersion(0) {
-            if piece.part == Part::Documents && self.has_documents(rows).await? {
+            if piece.part == BackupPart::Documents && self.has_documents(rows).await? {
                 return Ok(pb::RestorePieceResponse::default());
             }
             return Err(already_published(version));
         }
         match piece.part {
-            Part::Documents if piece.stage == Stage::Publish => {
+            BackupPart::Documents if piece.stage == Stage::Publish => {
                 self.restore_documents(&piece, rows, chunk.last.then_some(switches)).await?;
                 Ok(pb::RestorePieceResponse::default())
             }
-            Part::Documents | Part::Keys => {
+            BackupPart::Documents | BackupPart::Keys => {
                 if let Some(link_key) = link_key {
                     self.restore_link_key(&piece, link_key).await?;
                 }
@@ -100,20 +101,23 @@ impl BackupService {
                 self.restore_documents(&piece, rows, None).await?;
                 Ok(pb::RestorePieceResponse { secret_id: self.list.hasher()?.secret_id(), ..Default::default() })
             }
-            Part::Shard(shard) | Part::Offsets(shard) => self.restore_share(shard, &piece, chunk.number, rows).await,
+            BackupPart::Shard(shard) | BackupPart::Offsets(shard) => {
+                self.restore_shard_rows(shard, &piece, chunk.number, rows).await
+            }
         }
     }
 
-    /// Writes the rows of a piece that belong to a shard: all of them, unless the backup has a different number of shards.
-    async fn restore_share(
+    /// Writes the rows of a piece that belong to a shard: all of them, unless the backup has a different number of
+    /// shards.
+    async fn restore_shard_rows(
         &self,
         shard: ShardId,
-        piece: &Piece,
+        piece: &BackupPiece,
         number: u32,
         mut rows: Vec<RowWrite>,
     ) -> Result<pb::RestorePieceResponse, ClusterError> {
-        let requests =
-            merges::repairs_after_restore(&rows, saturating_add(piece.began_at, -CLOCK_SKEW_MAX)).map_err(damaged)?;
+        let requests = merges::repairs_after_restore(&rows, saturating_add(piece.began_at, -CLOCK_SKEW_MAX))
+            .map_err(corrupt_piece)?;
         let append = if piece.is_supplement { supplement::renumber_events } else { |_: &dyn Records, rows| Ok(rows) };
         let Some(origin) = piece.origin else {
             let mut other_shards = BTreeSet::new();
@@ -134,14 +138,15 @@ impl BackupService {
         self.system.check_format(DataFormat::PORTABLE_BACKUPS).map_err(ClusterError::refused)?;
         // A cluster without documents has not been split.
         let share = PieceShare::from_piece(origin, number, rows, shard, self.system.topology().slots.count());
-        let share = share.map_err(damaged)?;
+        let share = share.map_err(corrupt_piece)?;
         let other_shards = share.other_shards.iter().map(|shard| shard.0).collect();
         self.restore_shard(shard, &piece.backup, piece.as_of, move |records| append(records, share.writes(records)?))
             .await?;
         Ok(pb::RestorePieceResponse { other_shards, ..pb::RestorePieceResponse::default() })
     }
 
-    /// Whether these very rows are there: the answer to the first request was lost.
+    /// Returns whether exactly these rows are already stored, as they are when the client retries after a lost
+    /// response.
     async fn has_documents(&self, rows: Vec<RowWrite>) -> Result<bool, ClusterError> {
         let has = move |records: &dyn Records| {
             let mut all = true;
@@ -153,8 +158,9 @@ impl BackupService {
         self.system.read(has).await.map_err(ClusterError::unavailable)
     }
 
-    /// Links in messages that the cluster of the backup has sent are to work here. This one has no documents, so it has sent none.
-    async fn restore_link_key(&self, piece: &Piece, link_key: LinkKey) -> Result<(), ClusterError> {
+    /// Restores the key for links, so that links sent by the backed-up cluster keep working. This cluster has no
+    /// documents, so it has sent no links with its own key.
+    async fn restore_link_key(&self, piece: &BackupPiece, link_key: LinkKey) -> Result<(), ClusterError> {
         if self.list.exists() && self.system.topology().link_key.as_ref() != Some(&link_key) {
             self.rekey_list(ListHasher::new(&link_key)).await?;
         }
@@ -165,7 +171,8 @@ impl BackupService {
         self.system.administer(AuditedCall::new(format!("restore {}", piece.backup), &piece.by), restore).await
     }
 
-    /// Moves the entries that were added before the restore, such as a STOP, to the keys that they have under the backup's secret.
+    /// Moves the entries that were added before the restore, such as a STOP, to the keys that they have under the
+    /// backup's secret.
     async fn rekey_list(&self, hasher: ListHasher) -> Result<(), ClusterError> {
         self.list.catch_up().await?;
         let read = self.list.read(|records, _| {
@@ -195,11 +202,13 @@ impl BackupService {
         Ok(self.list.write(changes).await.map(drop)?)
     }
 
-    /// Only the last piece counts as a publish: until then no node reads any of them. With it come the kill switches, which hold
-    /// before anything is decided.
+    /// Writes a piece of the documents. Only the last piece counts as a publish, so no node reads the documents before
+    /// it.
+    ///
+    /// For the last piece, `last` has the kill switches, which must be in effect before any decision.
     async fn restore_documents(
         &self,
-        piece: &Piece,
+        piece: &BackupPiece,
         rows: Vec<RowWrite>,
         last: Option<KillSwitches>,
     ) -> Result<(), ClusterError> {
@@ -226,8 +235,12 @@ impl BackupService {
         writer.write(rows, version).await.map_err(ClusterError::unavailable)
     }
 
-    /// Takes over the restore of the backed-up cluster, if the piece has it.
-    async fn inherit_restoration(&self, piece: &Piece, backed_up: Option<RestoreState>) -> Result<(), ClusterError> {
+    /// Takes over the restore state of the backed-up cluster, if the piece contains one.
+    async fn inherit_restoration(
+        &self,
+        piece: &BackupPiece,
+        backed_up: Option<RestoreState>,
+    ) -> Result<(), ClusterError> {
         let Some(backed_up) = backed_up else { return Ok(()) };
         let inherit = |placing: &mut TopologyUpdate| {
             placing.inherit_restoration(backed_up, piece.as_of.definitions_version);
@@ -236,9 +249,13 @@ impl BackupService {
         self.system.administer(AuditedCall::new(format!("restore {}", piece.backup), &piece.by), inherit).await
     }
 
-    /// Restores API keys and browser keys. The cluster keeps its own keys, and stays open or closed as it is.
-    async fn restore_keys(&self, piece: &Piece, rows: &[RowWrite]) -> Result<pb::RestorePieceResponse, ClusterError> {
-        let mut backup = keyring_in(rows).map_err(damaged)?;
+    /// Restores API keys and browser keys. The cluster keeps its own keys, and whether it is secured does not change.
+    async fn restore_keys(
+        &self,
+        piece: &BackupPiece,
+        rows: &[RowWrite],
+    ) -> Result<pb::RestorePieceResponse, ClusterError> {
+        let mut backup = keyring_in(rows).map_err(corrupt_piece)?;
         // A typo must not bring a leaked key back.
         let names: Vec<&str> = backup.keys.keys().map(KeyName::as_str).collect();
         if let Some(unknown) = piece.excluded_keys.iter().find(|name| !names.contains(&name.as_str())) {
@@ -254,8 +271,8 @@ impl BackupService {
         Ok(pb::RestorePieceResponse { keys, ..pb::RestorePieceResponse::default() })
     }
 
-    /// Writes rows of a shard that knows of no customer, or of those of the same backup only. `writes` reads the shard under the new
-    /// activation, so its batch is refused if anything else was written in between.
+    /// Writes rows to a shard that is empty or has only data of the same backup. `writes` reads the shard in the new
+    /// epoch, so its batch is rejected if anything else was written in between.
     pub(super) async fn restore_shard(
         &self,
         shard: ShardId,
@@ -269,25 +286,26 @@ impl BackupService {
             ApplyOutcome::Activated(epoch) => epoch,
             other => return Err(ClusterError::unavailable(format!("the shard could not be activated: {other:?}"))),
         };
-        let read =
-            read_rows(Arc::clone(&replica), |records| Ok::<_, ReadRowError>((whose(records)?, writes(records)?)));
+        let read = read_rows(Arc::clone(&replica), |records| {
+            Ok::<_, ReadRowError>((shard_contents(records)?, writes(records)?))
+        });
         let (known, mut writes) = read.await.map_err(ClusterError::unavailable)?.map_err(ClusterError::unavailable)?;
         match known {
-            Whose::Nobody => {}
-            Whose::Backup(id) if id == backup => {}
-            Whose::Backup(id) => {
+            ShardContents::Empty => {}
+            ShardContents::Backup(id) if id == backup => {}
+            ShardContents::Backup(id) => {
                 return Err(ClusterError::refused(format!(
                     "the shard already contains data from backup {id}: restore this backup into a newly initialised cluster"
                 )));
             }
-            Whose::Customers => {
+            ShardContents::Customers => {
                 let reason = "the shard already contains customers: restore into a newly initialised cluster";
                 return Err(ClusterError::refused(reason));
             }
         }
         // In every batch, so that no warm standby caches a customer who is half restored.
         writes.push(restored_write(backup));
-        // The backup may be from before the index and the figures, or from the midst of their making.
+        // The backup may have been taken before or while the index and the statistics were built.
         writes.extend([address_index_progress_write(None), gauge_coverage_write(None)]);
         // A piece of another shard may have come first.
         let definitions_version = as_of.definitions_version.max(replica.gate().definitions_version);
@@ -307,20 +325,20 @@ pub(super) fn already_published(version: DefinitionsVersion) -> ClusterError {
     ))
 }
 
-/// Of whom a shard knows.
-enum Whose {
-    Nobody,
+/// What a shard already contains: nothing, its own customers, or data restored from the backup with this id.
+enum ShardContents {
+    Empty,
     Customers,
     Backup(String),
 }
 
-fn whose(records: &dyn Records) -> Result<Whose, ReadRowError> {
+fn shard_contents(records: &dyn Records) -> Result<ShardContents, ReadRowError> {
     if let Some(backup) = restored_backup_id(records)? {
-        return Ok(Whose::Backup(backup));
+        return Ok(ShardContents::Backup(backup));
     }
-    Ok(if has_customers(records)? { Whose::Customers } else { Whose::Nobody })
+    Ok(if has_customers(records)? { ShardContents::Customers } else { ShardContents::Empty })
 }
 
-fn damaged(error: impl std::fmt::Display) -> ClusterError {
+fn corrupt_piece(error: impl std::fmt::Display) -> ClusterError {
     ClusterError::refused(format!("the backup piece is corrupt: {error}"))
 }

@@ -1,4 +1,4 @@
-//! Reads the supplement to a backup: what has happened since that no service can send again.
+//! Reads the supplement to a backup: the changes since the backup that no service can send again.
 
 use std::sync::Arc;
 
@@ -20,25 +20,29 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use jiff::Timestamp;
 
 use super::restore::CLOCK_SKEW_MAX;
-use super::{BackupService, Part, Pieces};
+use super::{BackupPart, BackupService, PieceStream};
 
 /// The customers of one read.
 const PAGE: usize = 2_000;
 
-/// Events of the largest size fill about half of a request.
+/// At this count, events of the largest size fill about half of a request.
 const ROWS_PER_PIECE: usize = 64;
 
 impl BackupService {
-    pub(super) async fn read_supplement(&self, part: Part, since: Timestamp) -> Result<Pieces, ClusterError> {
+    pub(super) async fn read_supplement(
+        &self,
+        part: BackupPart,
+        since: Timestamp,
+    ) -> Result<PieceStream, ClusterError> {
         self.system.check_format(DataFormat::ARCHIVES).map_err(ClusterError::refused)?;
-        let pieces = if let Part::Shard(shard) = part {
+        let pieces = if let BackupPart::Shard(shard) = part {
             let served = self.customers.served(shard).map_err(ClusterError::unavailable)?;
             let since = saturating_add(since, -CLOCK_SKEW_MAX);
             let pages = stream::try_unfold(Some(None), move |after| {
                 let served = Arc::clone(&served);
                 async move {
                     let Some(after) = after else { return Ok::<_, ClusterError>(None) };
-                    let (pieces, next) = page(&served, after, since).await?;
+                    let (pieces, next) = read_page(&served, after, since).await?;
                     Ok(Some((stream::iter(pieces).map(Ok), next.map(Some))))
                 }
             });
@@ -51,7 +55,8 @@ impl BackupService {
                     .await?,
             )
         };
-        // Rows are restored at the position of their backup, so the first message has none. No part is without a piece.
+        // Rows are restored at the position of their backup, so the first message carries no position. Every part has
+        // at least one piece.
         let first = stream::iter([Ok(Bytes::new()), Ok(RowChunk::from_rows(0, false, &[]).into_compressed_bytes())]);
         Ok(first
             .chain(pieces)
@@ -61,12 +66,12 @@ impl BackupService {
     }
 }
 
-async fn page(
+async fn read_page(
     served: &ServedShard,
     after: Option<CustomerId>,
     since: Timestamp,
 ) -> Result<(Vec<Bytes>, Option<CustomerId>), ClusterError> {
-    let page = served.walk(move |records| {
+    let page = served.scan(move |records| {
         let mut scan = CustomerScan::new(records, after.as_ref(), ScanDetail::State).with_aliases();
         let mut rows = Vec::new();
         for customer in scan.by_ref().take(PAGE) {

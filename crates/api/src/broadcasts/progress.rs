@@ -19,19 +19,20 @@ use jiff::tz::TimeZone;
 use crate::journeys::JourneyService;
 use crate::journeys::warnings::pending_messages;
 
-/// A pause or a cancellation must succeed even while a shard has no leader.
+/// How long to wait for statistics. A pause or a cancellation must succeed even while a shard has no leader.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// For how long after the last entry was due it may still be missing from the statistics.
 const ENTRY_LAG: SignedDuration = SignedDuration::from_secs(5);
 
-/// The same while shards visit their customers, who may enter up to a day late.
+/// Replaces [`ENTRY_LAG`] while shards are applying new documents to their customers, who may then enter up to a day
+/// late.
 const ADOPTION_LAG: SignedDuration = SignedDuration::from_hours(24);
 
 pub(super) const CANCELLED: &str = "cancelled";
 pub(super) const FINISHED: &str = "finished";
 
-struct Counts {
+struct BroadcastStats {
     rows: Vec<pb::Figures>,
     is_adopting: bool,
 }
@@ -59,16 +60,19 @@ impl JourneyService {
         switches.find(|switch| switch.scope == KillSwitchScope::Journey(id.clone())).map(|switch| switch.hold)
     }
 
-    /// Of one journey, or of all if its id is empty.
-    async fn counts(&self, journey: &str) -> Option<Counts> {
+    /// Fetches the statistics of one journey, or of all journeys if `journey` is empty.
+    async fn counts(&self, journey: &str) -> Option<BroadcastStats> {
         let deadline = CallDeadline::after(WAIT_MAX);
         let request = pb::GetStatsRequest { workspace: 0, journey: journey.to_owned() };
         let is_adopting = self.enrolments(deadline, &request).boxed().await.ok()?.is_adopting;
         let request = pb::StatsRequest { journey: journey.to_owned(), ..Default::default() };
-        Some(Counts { rows: self.stats_of_all(deadline, &request).boxed().await.ok()?.rows, is_adopting })
+        Some(BroadcastStats {
+            rows: self.stats_across_shards(deadline, &request).boxed().await.ok()?.rows,
+            is_adopting,
+        })
     }
 
-    fn describe(&self, journey: &Journey, counts: Option<&Counts>) -> pb::Broadcast {
+    fn describe(&self, journey: &Journey, counts: Option<&BroadcastStats>) -> pb::Broadcast {
         let library = self.definitions.newest();
         let set = library.current();
         let now = self.clock.now();
@@ -82,7 +86,7 @@ impl JourneyService {
         let progress = counts.map(|_| row.map(progress).unwrap_or_default());
         let is_idle = progress.is_some_and(|progress| progress.waiting == 0);
         let lag = if counts.is_some_and(|counts| counts.is_adopting) { ADOPTION_LAG } else { ENTRY_LAG };
-        // A local time begins when it has come for the first customer.
+        // A broadcast scheduled in local time starts when that time has come for the first customer.
         let start = if row.is_some_and(|row| row.entered > 0) { earliest } else { latest };
         let state = if set.is_cancelled(&journey.id) {
             CANCELLED

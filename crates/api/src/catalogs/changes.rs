@@ -8,9 +8,10 @@ use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{ReadRowError, item, item_count, item_count_write, item_counts, item_write};
 
-/// The most items of a catalog, and the most bytes of one: every node has them all. What would pass either is rejected.
+/// The most items of a catalog, and the most bytes of an item, because every node stores all items. A change that would
+/// exceed either limit is rejected.
 const ITEMS_MAX: u64 = 1_000_000;
-const ITEM_WEIGHT_MAX: usize = 16 * 1024;
+const ITEM_BYTES_MAX: usize = 16 * 1024;
 
 /// The most items of all catalogs together. Further items are rejected; those that exist can still be changed.
 const ALL_ITEMS_MAX: u64 = 5_000_000;
@@ -18,33 +19,34 @@ const ALL_ITEMS_MAX: u64 = 5_000_000;
 /// The most bytes of rows in one entry of the log. An upload with more is written in several.
 const ENTRY_BYTES_MAX: usize = 1 << 20;
 
-/// What becomes of an item.
+/// A change to one item.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum ItemChange {
-    /// These fields replace those of their names; a `null` removes one.
+    /// Overwrites these fields and keeps the others. A `null` removes a field.
     Merge(Fields),
-    /// It has these fields and no others.
+    /// Replaces all fields.
     Replace(Fields),
-    /// It is gone.
+    /// Deletes the item.
     Remove,
 }
 
-/// What an upload came to.
+/// The result of an upload.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct Uploaded {
+pub(super) struct UploadResult {
     /// How many items the catalog has now.
     pub(super) count: u64,
-    /// The changes that were not taken, by their place, and why.
+    /// The index of each rejected change, with the reason.
     pub(super) rejected: Vec<(usize, String)>,
 }
 
-/// The rows that differ after the changes, by entry of the log; each entry has the count as it is then.
+/// Returns the row writes for the changes, grouped by Raft log entry. Each group also stores the item count as of that
+/// entry.
 pub(super) fn merge(
     records: &dyn Records,
     catalog: &CatalogId,
     changes: Vec<(ItemId, ItemChange)>,
-) -> Result<(Vec<Vec<RowWrite>>, Uploaded), ReadRowError> {
-    let mut uploaded = Uploaded { count: item_count(records, catalog)?, rejected: Vec::new() };
+) -> Result<(Vec<Vec<RowWrite>>, UploadResult), ReadRowError> {
+    let mut uploaded = UploadResult { count: item_count(records, catalog)?, rejected: Vec::new() };
     let in_others = item_counts(records)?.iter().map(|(_, count)| count).sum::<u64>() - uploaded.count;
     let mut changed = BTreeMap::<ItemId, Option<EncodedFields>>::new();
     let mut entries = Vec::new();
@@ -53,13 +55,13 @@ pub(super) fn merge(
     let mut changes = changes.into_iter().enumerate().peekable();
     while let Some((place, (id, change))) = changes.next() {
         let before = changed.get(&id).cloned().map_or_else(|| item(records, catalog, &id), Ok)?;
-        let after = after(before.as_ref(), change);
+        let after = apply_change(before.as_ref(), change);
         let count = uploaded.count + u64::from(after.is_some()) - u64::from(before.is_some());
         let weight = after.as_ref().map_or(0, EncodedFields::weight);
-        if weight > ITEM_WEIGHT_MAX {
+        if weight > ITEM_BYTES_MAX {
             uploaded
                 .rejected
-                .push((place, format!("the item would be {weight} bytes, but the limit is {ITEM_WEIGHT_MAX}")));
+                .push((place, format!("the item would be {weight} bytes, but the limit is {ITEM_BYTES_MAX}")));
         } else if count > ITEMS_MAX {
             uploaded.rejected.push((
                 place,
@@ -89,7 +91,7 @@ pub(super) fn merge(
     Ok((entries, uploaded))
 }
 
-fn after(before: Option<&EncodedFields>, change: ItemChange) -> Option<EncodedFields> {
+fn apply_change(before: Option<&EncodedFields>, change: ItemChange) -> Option<EncodedFields> {
     let (mut fields, stated) = match change {
         ItemChange::Merge(stated) => (before.map(EncodedFields::to_fields).unwrap_or_default(), stated),
         ItemChange::Replace(stated) => (Fields::new(), stated),

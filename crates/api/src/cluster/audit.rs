@@ -16,7 +16,7 @@ impl ClusterService {
     pub(super) async fn audit_log(&self, request: pb::GetAuditLogRequest) -> Result<pb::AuditLog, RpcError> {
         let before = page::decode_numeric_token(AUDIT, &request.page_token)?;
         let size = page::size(request.page_size)?;
-        // One more tells whether there is another page.
+        // Read one extra entry to learn whether there is another page.
         let mut entries = self.system.audit_entries(before, size + 1).await.map_err(ClusterError::unavailable)?;
         let more = entries.len() > size;
         entries.truncate(size);

@@ -14,13 +14,13 @@ use jiff::SignedDuration;
 
 use super::ClusterService;
 
-/// The longest pause. Milliseconds.
+/// The longest pause.
 const PAUSE_MAX_MS: i64 = 30 * 24 * 3_600_000;
-/// What the balancer may wait for. Milliseconds.
+/// The allowed range of the time that the balancer waits before it acts.
 const PATIENCE_MS: RangeInclusive<u32> = 1_000..=7 * 24 * 3_600_000;
-/// What may change at a time, in the cluster or on a node.
+/// The allowed range of concurrent moves, in the cluster or on one node.
 const MOVES_AT_ONCE: RangeInclusive<u32> = 1..=1_000;
-/// What a snapshot may take of the network. MiB a second.
+/// The allowed range of a snapshot's bandwidth, in MiB per second.
 const SNAPSHOT_RATE: RangeInclusive<u32> = 0..=100_000;
 
 impl ClusterService {
@@ -39,13 +39,16 @@ impl ClusterService {
     }
 }
 
-pub(super) fn pause(reason: String, duration_ms: i64) -> Result<BalancerRequest, RequestError> {
-    let (reason, duration) = because(reason, duration_ms)?;
+pub(super) fn parse_pause(reason: String, duration_ms: i64) -> Result<BalancerRequest, RequestError> {
+    let (reason, duration) = parse_reason_and_duration(reason, duration_ms)?;
     Ok(BalancerRequest::Pause { reason, duration })
 }
 
-/// Why something is held, and for how long.
-pub(super) fn because(reason: String, duration_ms: i64) -> Result<(String, SignedDuration), RequestError> {
+/// Validates the reason and the duration of a pause.
+pub(super) fn parse_reason_and_duration(
+    reason: String,
+    duration_ms: i64,
+) -> Result<(String, SignedDuration), RequestError> {
     if reason.is_empty() {
         return Err(invalid_field("reason", "is required: explain why you are making this change"));
     }
@@ -58,7 +61,7 @@ pub(super) fn because(reason: String, duration_ms: i64) -> Result<(String, Signe
     Ok((reason, SignedDuration::from_millis(duration_ms)))
 }
 
-pub(super) fn throttle(request: &pb::SetThrottlesRequest) -> Result<BalancerRequest, RequestError> {
+pub(super) fn parse_throttles(request: &pb::SetThrottlesRequest) -> Result<BalancerRequest, RequestError> {
     let pb::SetThrottlesRequest { by: _, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } =
         *request;
     let within = |field, value: Option<u32>, range: RangeInclusive<u32>| match value {

@@ -1,4 +1,5 @@
-//! Finishing a catch-up, and its preview: each node reports on the shards that it leads, and the reports are added up.
+//! Finishes and previews a catch-up, the phase after a restore or a rebuild in which shards only store events. For a
+//! preview, each node reports on the shards that it leads, and the reports are added up.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -65,14 +66,14 @@ impl ClusterService {
         let mut preview = CatchUpPreview::default();
         for served in self.customers.led() {
             let Some(catch_up) = catch_up_of(served.shard) else { continue };
-            let mut world = self.customers.world();
+            let mut world = self.customers.environment_snapshot();
             world.settings.catch_up =
                 Some(CatchUpPhase { finish: Some(CatchUpFinish { at: world.at, drop_before }), ..catch_up });
             let list = Arc::clone(&self.list);
             let walk = move |records: &dyn Records| {
                 add_shard(records, &list, &world.environment(), &mut preview).map(|()| preview)
             };
-            preview = served.walk(walk).await.map_err(ClusterError::unavailable)?;
+            preview = served.scan(walk).await.map_err(ClusterError::unavailable)?;
         }
         Ok(to_pb(preview))
     }
@@ -106,7 +107,7 @@ fn add_shard(
     Ok(())
 }
 
-/// Whether the suppression list would stop the message; `None` if it has no say, or cannot be read.
+/// Returns whether the suppression list would stop the message, or `None` if the list does not apply or cannot be read.
 fn is_suppressed(
     list: &SuppressionList,
     id: &CustomerId,

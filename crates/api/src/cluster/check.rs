@@ -1,7 +1,8 @@
-//! A walk over the customers of a shard: whatever is to wake their enrolments must be there, and every replica must hold the same rows.
-//! `baton cluster check` asks for it, and each node makes it by itself for what it leads, once a day.
+//! The consistency check of a shard: every enrolment must have something that will wake it, and all replicas must have
+//! the same rows. `baton cluster check` runs it on request, and each node runs it daily for the shards that it leads.
 //!
-//! It holds one customer at a time. Rows that belong to nothing are looked for only if there are more rows than customers say.
+//! The scan keeps one customer in memory at a time. It searches for orphaned rows only if there are more rows than the
+//! customers account for.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +25,7 @@ use baton_storage::records::{
 };
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
-use baton_worker::customers::World;
+use baton_worker::customers::EnvironmentSnapshot;
 use baton_worker::job_runner::Job;
 use baton_worker::shards::ServedShard;
 use jiff::SignedDuration;
@@ -32,11 +33,11 @@ use tonic::Request;
 
 use super::ClusterService;
 
-/// The most violations of one report: more say nothing that these do not.
+/// The most violations in one report. More would add no information.
 const VIOLATIONS_MAX: usize = 1_000;
 
-/// How often a node looks whether a daily check is due. A node that has just taken over a shard waits as long.
-const LOOK_EVERY: Duration = Duration::from_mins(1);
+/// How often a node checks whether a daily check is due. A node that has just taken over a shard also waits this long.
+const POLL_EVERY: Duration = Duration::from_mins(1);
 
 impl ClusterService {
     pub(super) async fn check_all(&self, request: Request<pb::CheckRequest>) -> Result<pb::CheckResponse, RpcError> {
@@ -52,13 +53,13 @@ impl ClusterService {
         self.forwarder.query_all_leaders(deadline, request.get_ref(), here, there, |reports| Ok(sum(reports))).await
     }
 
-    /// Walks over a shard, tells the log what is wrong, and counts the enrolments that nothing will wake.
+    /// Scans a shard, logs its violations, and counts the enrolments that nothing will wake.
     async fn check_shard(&self, served: &ServedShard) -> Result<pb::CheckResponse, QueryError> {
-        let world = self.customers.world();
+        let world = self.customers.environment_snapshot();
         let shard = served.shard;
-        let mut walk = served.walk(move |records| Walk::over(shard, records, &world)).await?;
+        let mut walk = served.scan(move |records| ShardChecker::run(shard, records, &world)).await?;
         self.compare_replicas(served, &mut walk.report).await;
-        self.metrics.wake_source_violations.inc_by(walk.unwoken);
+        self.metrics.wake_source_violations.inc_by(walk.stuck);
         for pb::Violation { customer_id, what, .. } in &walk.report.violations {
             let customer = CustomerId::new(customer_id).ok().map(|id| id.pseudonym().to_string());
             tracing::error!(%shard, customer, what, "the shard consistency check found a violation");
@@ -71,14 +72,14 @@ impl ClusterService {
         let occasion = |this: &Self, _: &ServedShard| Some(today(&this.customers));
         // On a scaled clock, a day can be shorter than the usual interval.
         let day = self.clock.until(saturating_add(self.clock.now(), SignedDuration::from_hours(24)));
-        let interval = day.unwrap_or(LOOK_EVERY).min(LOOK_EVERY);
+        let interval = day.unwrap_or(POLL_EVERY).min(POLL_EVERY);
         Job::per_shard("consistency-check", &self.customers, interval, self, occasion, |this, served| async move {
             this.check_shard(&served).await.map(drop)
         })
     }
 }
 
-/// The sums, and the violations in the order of their shards.
+/// Adds up the reports, and sorts their violations by shard.
 fn sum(reports: impl IntoIterator<Item = pb::CheckResponse>) -> pb::CheckResponse {
     let mut whole = pb::CheckResponse::default();
     for report in reports {
@@ -96,47 +97,53 @@ fn sum(reports: impl IntoIterator<Item = pb::CheckResponse>) -> pb::CheckRespons
     whole
 }
 
-/// What the rows of a shard say must agree with what the sections of its customers say.
-struct Walk<'a> {
+/// Checks a shard's timer rows, outbox rows and gauges against the state of its customers.
+struct ShardChecker<'a> {
     shard: ShardId,
     records: &'a dyn Records,
-    found: Found,
-    /// Timers and sends of customers that have their rows.
+    findings: CheckFindings,
+    /// The numbers of the customers' timers and sends whose rows were found.
     timers: u64,
     sends: u64,
-    /// What the customers add to the figures.
+    /// The gauges of the statistics, as computed from the customers.
     gauges: JournalEntry,
 }
 
-/// What a walk found.
+/// The result of checking one shard.
 #[derive(Default)]
-struct Found {
+struct CheckFindings {
     report: pb::CheckResponse,
-    /// Enrolments, timers and sends that wait for what will not come.
-    unwoken: u64,
+    /// The number of enrolments, timers and sends that nothing will wake.
+    stuck: u64,
 }
 
-impl Walk<'_> {
-    fn over(shard: ShardId, records: &dyn Records, world: &World) -> Result<Found, ReadRowError> {
-        let mut walk =
-            Walk { shard, records, found: Found::default(), timers: 0, sends: 0, gauges: JournalEntry::default() };
+impl ShardChecker<'_> {
+    fn run(shard: ShardId, records: &dyn Records, world: &EnvironmentSnapshot) -> Result<CheckFindings, ReadRowError> {
+        let mut checker = ShardChecker {
+            shard,
+            records,
+            findings: CheckFindings::default(),
+            timers: 0,
+            sends: 0,
+            gauges: JournalEntry::default(),
+        };
         for customer in CustomerScan::new(records, None, ScanDetail::History).with_aliases() {
-            walk.look_at(customer?, world)?;
+            checker.check_customer(customer?, world)?;
         }
-        walk.look_for_strays()?;
-        walk.compare_gauges()?;
-        Ok(walk.found)
+        checker.check_orphaned_rows()?;
+        checker.compare_gauges()?;
+        Ok(checker.findings)
     }
 
-    fn look_at(&mut self, mut customer: Customer, world: &World) -> Result<(), ReadRowError> {
+    fn check_customer(&mut self, mut customer: Customer, world: &EnvironmentSnapshot) -> Result<(), ReadRowError> {
         let violations = customer.wake_violations(&world.environment());
         self.gauges.extend(customer.gauges(&world.library));
         let id = customer.id();
         let sections = customer.sections();
-        self.found.report.customers += 1;
-        self.found.report.enrolments += u64::try_from(sections.enrolments.live.len()).unwrap_or(u64::MAX);
+        self.findings.report.customers += 1;
+        self.findings.report.enrolments += u64::try_from(sections.enrolments.live.len()).unwrap_or(u64::MAX);
         for violation in violations {
-            self.unwoken(
+            self.stuck(
                 id,
                 format!("nothing is scheduled to resume enrolment {}: {}", violation.enrolment, violation.detail),
             );
@@ -145,33 +152,36 @@ impl Walk<'_> {
             if has_timer(self.records, &(*due, id.clone(), *timer))? {
                 self.timers += 1;
             } else {
-                self.unwoken(id, format!("timer {timer:?}, due at {due}, has no stored row"));
+                self.stuck(id, format!("timer {timer:?}, due at {due}, has no stored row"));
             }
         }
         for send in sections.ledger.pending().filter(|send| is_in_outbox(&send.state)) {
             if is_released(self.records, send.id)? {
                 self.sends += 1;
             } else {
-                self.unwoken(id, format!("message {} is released but has no row in the outbox", send.id));
+                self.stuck(id, format!("message {} is released but has no row in the outbox", send.id));
             }
         }
         Ok(())
     }
 
-    /// Rows that no customer knows of.
-    fn look_for_strays(&mut self) -> Result<(), ReadRowError> {
+    /// Reports timer and outbox rows that no customer accounts for.
+    fn check_orphaned_rows(&mut self) -> Result<(), ReadRowError> {
         let records = self.records;
         for row in all_timers(records) {
             row?;
-            self.found.report.timers += 1;
+            self.findings.report.timers += 1;
         }
-        if self.found.report.timers > self.timers {
+        if self.findings.report.timers > self.timers {
             for row in all_timers(records) {
                 let (due, id, timer) = row?;
                 let customer = load_customer(records, &id)?;
                 let armed = customer.as_ref().and_then(|customer| customer.sections().timers.armed.get(&timer));
                 if armed != Some(&due) {
-                    self.note(&id, format!("timer {timer:?}, due at {due}, has a stored row but is not armed"));
+                    self.add_violation(
+                        &id,
+                        format!("timer {timer:?}, due at {due}, has a stored row but is not armed"),
+                    );
                 }
             }
         }
@@ -186,14 +196,14 @@ impl Walk<'_> {
                 let customer = load_customer(records, &id)?;
                 let known = customer.as_ref().and_then(|customer| customer.sections().ledger.get(send));
                 if !known.is_some_and(|send| is_in_outbox(&send.state)) {
-                    self.note(&id, format!("message {send} has a row in the outbox but is not released"));
+                    self.add_violation(&id, format!("message {send} has a row in the outbox but is not released"));
                 }
             }
         }
         Ok(())
     }
 
-    /// What the figures say of the moment must be what the customers say.
+    /// Compares the stored gauges with those computed from the customers.
     fn compare_gauges(&mut self) -> Result<(), ReadRowError> {
         if gauge_coverage(self.records)? != Some(GaugeCoverage::Complete) {
             return Ok(());
@@ -208,26 +218,27 @@ impl Walk<'_> {
                 );
                 pb::Violation { shard: self.shard.0, customer_id: String::new(), what }
             };
-            self.found.report.violations.extend(counts.into_iter().map(violation));
+            self.findings.report.violations.extend(counts.into_iter().map(violation));
         }
-        self.found.report.violations.truncate(VIOLATIONS_MAX);
+        self.findings.report.violations.truncate(VIOLATIONS_MAX);
         Ok(())
     }
 
-    fn unwoken(&mut self, customer: &CustomerId, what: String) {
-        self.found.unwoken += 1;
-        self.note(customer, what);
+    /// Records a violation that leaves an enrolment, timer or send waiting for ever.
+    fn stuck(&mut self, customer: &CustomerId, what: String) {
+        self.findings.stuck += 1;
+        self.add_violation(customer, what);
     }
 
-    fn note(&mut self, customer: &CustomerId, what: String) {
-        let violations = &mut self.found.report.violations;
+    fn add_violation(&mut self, customer: &CustomerId, what: String) {
+        let violations = &mut self.findings.report.violations;
         if violations.len() < VIOLATIONS_MAX {
             violations.push(pb::Violation { shard: self.shard.0, customer_id: customer.to_string(), what });
         }
     }
 }
 
-/// A send that is held is out of the outbox until it is let go.
+/// Returns whether a send must have an outbox row. A deferred send has none until it is released.
 fn is_in_outbox(state: &SendState) -> bool {
     matches!(state, SendState::Released { .. } | SendState::Attempting { hold: None, .. })
 }

@@ -1,7 +1,7 @@
-//! What helps somebody elsewhere to understand this node, made fit to leave the house: no secrets, no customers.
+//! Collects diagnostics of this node that are safe to share with outsiders: without secrets or customer identities.
 //!
-//! A customer has another name in it, the same in all lines of one answer, so that lines about one can be told from lines about another.
-//! The pseudonym of the log does not leave the house: ids can be tried against it.
+//! Each customer gets a random name that is stable within one response, so that lines about different customers can be
+//! told apart. The log's own pseudonym is not shared, because guessed ids could be tested against it.
 
 use std::hash::{BuildHasher, RandomState};
 
@@ -19,8 +19,8 @@ use serde_json::{Map, Value, json};
 /// The field of a log line that names a customer.
 const CUSTOMER: &str = "customer";
 
-/// The node that is meant, unless it is this one.
-pub(super) fn elsewhere(forwarder: &Forwarder, node: u64) -> Result<Option<PeerNode>, RequestError> {
+/// Returns the requested node, or `None` if it is this one.
+pub(super) fn remote_node(forwarder: &Forwarder, node: u64) -> Result<Option<PeerNode>, RequestError> {
     if !forwarder.may_forward() || node == 0 || forwarder.routing.local_node().node == NodeId(node) {
         return Ok(None);
     }
@@ -29,22 +29,22 @@ pub(super) fn elsewhere(forwarder: &Forwarder, node: u64) -> Result<Option<PeerN
     found.map(Some).ok_or_else(|| invalid_field("node", format!("node {node} does not exist")))
 }
 
-/// Everything that this node says of itself.
-pub(super) fn of_this_node(config: &Config, metrics: &Metrics, clock: &dyn Clock) -> pb::Diagnostics {
+/// Collects the diagnostics of this node.
+pub(super) fn collect_local(config: &Config, metrics: &Metrics, clock: &dyn Clock) -> pb::Diagnostics {
     let names = RandomState::new();
-    let lines: Vec<String> = log::recent().iter().map(|line| clean_line(line, &names)).collect();
+    let lines: Vec<String> = log::recent().iter().map(|line| redact_line(line, &names)).collect();
     let mut settings = serde_json::to_value(config).unwrap_or_default();
-    clean(&mut settings);
+    redact(&mut settings);
     let files = [
         ("log.jsonl", lines.join("\n")),
         ("metrics.txt", metrics.encode_plain()),
         ("configuration.json", format!("{settings:#}")),
-        ("machine.json", format!("{:#}", machine(clock))),
+        ("machine.json", format!("{:#}", describe_machine(clock))),
     ];
     pb::Diagnostics { files: files.map(|(name, text)| pb::DiagnosticFile { name: name.to_owned(), text }).into() }
 }
 
-fn machine(clock: &dyn Clock) -> Value {
+fn describe_machine(clock: &dyn Clock) -> Value {
     let kernel = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     json!({
         "version": env!("CARGO_PKG_VERSION"),
@@ -56,8 +56,8 @@ fn machine(clock: &dyn Clock) -> Value {
     })
 }
 
-/// A log line without what names people.
-fn clean_line(line: &str, names: &RandomState) -> String {
+/// Removes from a log line everything that identifies a person.
+fn redact_line(line: &str, names: &RandomState) -> String {
     let Ok(mut fields) = serde_json::from_str::<Map<String, Value>>(line) else { return redacted(line) };
     let customer = match fields.remove(CUSTOMER) {
         Some(Value::String(id)) => Some(id),
@@ -70,18 +70,18 @@ fn clean_line(line: &str, names: &RandomState) -> String {
                 *text = replace_word(text, name, &other_name(name));
             }
         }
-        clean(value);
+        redact(value);
     }
     fields.extend(customer.map(|name| (CUSTOMER.to_owned(), other_name(&name).into())));
     Value::Object(fields).to_string()
 }
 
-/// Cleans every text in a value.
-fn clean(value: &mut Value) {
+/// Redacts every string in a JSON value.
+fn redact(value: &mut Value) {
     match value {
         Value::String(text) => *text = redacted(text),
-        Value::Array(values) => values.iter_mut().for_each(clean),
-        Value::Object(fields) => fields.values_mut().for_each(clean),
+        Value::Array(values) => values.iter_mut().for_each(redact),
+        Value::Object(fields) => fields.values_mut().for_each(redact),
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
@@ -91,11 +91,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_tells_everything_but_who_the_customer_is() {
+    fn redaction_hides_only_the_customers_identity() {
         let names = RandomState::new();
         let line = |id: &str| {
             let line = json!({"level": "ERROR", "customer": id, "shard": 3, "reason": format!("{id} has no rows; ask bo@example.com")});
-            serde_json::from_str::<Value>(&clean_line(&line.to_string(), &names)).unwrap()
+            serde_json::from_str::<Value>(&redact_line(&line.to_string(), &names)).unwrap()
         };
         let ada = line("ada");
         let again = line("ada");
@@ -107,9 +107,9 @@ mod tests {
         assert_eq!(ada, again, "the same customer has the same name");
         assert_ne!(ada["customer"], other["customer"]);
         assert!(!other.to_string().contains("zoe"), "{other}");
-        assert_eq!(clean_line("no JSON of bo@example.com", &names), "no JSON of (hidden)");
+        assert_eq!(redact_line("no JSON of bo@example.com", &names), "no JSON of (hidden)");
         let pseudonym = Pseudonym::of("ada").to_string();
-        let in_error = clean_line(&json!({"error": format!("the row of {pseudonym}")}).to_string(), &names);
+        let in_error = redact_line(&json!({"error": format!("the row of {pseudonym}")}).to_string(), &names);
         assert!(!in_error.contains(&pseudonym), "{in_error}");
     }
 }

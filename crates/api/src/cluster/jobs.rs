@@ -6,7 +6,7 @@ use baton_rpc::method;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
-use baton_worker::job_runner::{FailurePolicy, JobState, JobStatus, Scope};
+use baton_worker::job_runner::{FailurePolicy, JobScope, JobState, JobStatus};
 
 use super::ClusterService;
 use super::view::VIEW_MAX;
@@ -40,10 +40,10 @@ impl ClusterService {
         let stored = self.system.topology().job_run(job.name, &job.instance).map(|run| run.at);
         let started = job.started.map(|started| to_millis(self.system.now() - started.elapsed()));
         let scope = match job.scope {
-            Scope::Node => "node",
-            Scope::Controller => "controller",
-            Scope::ListLeader => "list-leader",
-            Scope::ShardLeader => "shard-leader",
+            JobScope::Node => "node",
+            JobScope::Controller => "controller",
+            JobScope::ListLeader => "list-leader",
+            JobScope::ShardLeader => "shard-leader",
         };
         let state = match job.state {
             JobState::Waiting => "waiting",

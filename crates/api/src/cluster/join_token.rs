@@ -1,4 +1,4 @@
-//! What a node with an empty disk needs to join.
+//! Shows and renews the join token, which a node with an empty disk needs to join the cluster.
 
 use baton_control::membership::join_secrets::generate_token;
 use baton_control::system::audit::AuditedCall;
@@ -13,7 +13,7 @@ use super::ClusterService;
 
 impl ClusterService {
     pub(super) async fn join_token(&self) -> Result<pb::JoinToken, RpcError> {
-        // The node that may write has everything that was written.
+        // Acquiring the writer ensures that this node has applied all earlier writes.
         self.system.writer().await.map_err(ClusterError::unavailable)?;
         // The `Init` call returns before the first rows are written, and the token is one of them.
         let topology = self.system.read_topology().await.map_err(ClusterError::unavailable)?;
@@ -21,17 +21,17 @@ impl ClusterService {
         let read = self.system.read(join_token).await.map_err(ClusterError::unavailable)?;
         let reason = "the cluster stores only a hash of its join token, because it was initialised by an earlier \
                       release: create a new token with `baton cluster token --renew`";
-        Ok(self.invitation(read.ok_or_else(|| ClusterError::refused(reason))?.token))
+        Ok(self.join_token_response(read.ok_or_else(|| ClusterError::refused(reason))?.token))
     }
 
     pub(super) async fn renew_token(&self, by: &AuditActor) -> Result<pb::JoinToken, RpcError> {
         let call = AuditedCall::new("token --renew", by);
         let token = generate_token();
         self.system.administer(call, |placing| placing.renew_join_token(&token)).await?;
-        Ok(self.invitation(token.0))
+        Ok(self.join_token_response(token.0))
     }
 
-    fn invitation(&self, join_token: String) -> pb::JoinToken {
+    fn join_token_response(&self, join_token: String) -> pb::JoinToken {
         let seeds = self.system.topology().nodes.values().map(|node| node.peer_address.clone()).collect();
         pb::JoinToken { cluster_id: self.customers.cluster.to_string(), join_token, seeds }
     }

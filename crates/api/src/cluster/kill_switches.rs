@@ -1,4 +1,4 @@
-//! Kill switches, which hold the messages and steps of a journey, of a channel or of everything.
+//! Sets kill switches, which pause the messages and steps of a journey, of a channel or of everything.
 
 use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::TopologyUpdate;
@@ -15,10 +15,10 @@ use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 
 use super::ClusterService;
-use super::balancer::because;
+use super::balancer::parse_reason_and_duration;
 
 impl ClusterService {
-    pub(super) async fn turn_kill_switch(
+    pub(super) async fn set_kill_switch_here(
         &self,
         request: pb::SetKillSwitchRequest,
         by: &AuditActor,
@@ -34,7 +34,7 @@ impl ClusterService {
             Some(pb::set_kill_switch_request::Scope::Everything(true)) => KillSwitchScope::Everything,
             _ => return Err(invalid_field("scope", "is required: specify a journey, a channel or `everything`").into()),
         };
-        let on = if off { None } else { Some(because(reason, duration_ms)?) };
+        let on = if off { None } else { Some(parse_reason_and_duration(reason, duration_ms)?) };
         let drop_before = request::parse_optional_timestamp("drop_before", drop_before)?;
         let owner = by.owner()?;
         let now = self.clock.now();
@@ -46,7 +46,7 @@ impl ClusterService {
             since: now,
             until: Some(saturating_add(now, duration)),
         });
-        let unknown = self.unknown(&scope);
+        let unknown = self.unknown_scope_reason(&scope);
         let turn = |placing: &mut TopologyUpdate| {
             if let Some(reason) = unknown {
                 return Err(ClusterError::Refused { reason });
@@ -59,15 +59,15 @@ impl ClusterService {
             Ok(())
         };
         self.system.administer(call, turn).await?;
-        // The rows are applied here; the topology follows in a moment.
+        // Read the rows, which are already applied here. The cached topology follows a moment later.
         let read = self.system.read_topology().await;
         let read = read.map_err(ClusterError::unavailable)?;
         let on = read.kill_switches.on.iter().filter(|switch| !read.is_backed_up(switch));
         Ok(pb::KillSwitches { switches: on.map(to_pb).collect() })
     }
 
-    /// Why a switch would hold nothing.
-    fn unknown(&self, scope: &KillSwitchScope) -> Option<String> {
+    /// Explains why a switch with this scope would pause nothing. Returns `None` if the scope exists.
+    fn unknown_scope_reason(&self, scope: &KillSwitchScope) -> Option<String> {
         let definitions = self.definitions.newest();
         let current = definitions.current();
         let known = match scope {

@@ -1,4 +1,4 @@
-//! One view of the cluster out of those of all nodes.
+//! Merges all nodes' views of the cluster into one.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +7,12 @@ use baton_rpc::status::RpcError;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::google;
 
-/// The cluster as its nodes see themselves. The first part is that of the node that was asked: what it knows of nodes and
-/// shards holds where no node knows better. A node knows itself, and the shards that it leads, best; how far it is behind, and since when
-/// it is away, is for the others to say.
+/// Merges the nodes' views. The first is that of the node that received the call, and provides the defaults.
+///
+/// Each node is authoritative for itself and for the shards that it leads. Its lag, and since when it has been
+/// unreachable, come from the other nodes.
 pub(super) fn views(parts: Vec<NodeResponse<pb::Cluster>>) -> Result<pb::Cluster, RpcError> {
-    let told = SeenByOthers::in_parts(&parts);
+    let told = PeerObservations::from_responses(&parts);
     let mut parts = parts.into_iter();
     let Some(NodeResponse { node: this, result: answer }) = parts.next() else {
         return Ok(pb::Cluster::default());
@@ -34,7 +35,7 @@ pub(super) fn views(parts: Vec<NodeResponse<pb::Cluster>>) -> Result<pb::Cluster
                         continue;
                     }
 
-                    // Two nodes believe that they lead while one of them has not heard: the newer activation counts.
+                    // A deposed leader may not know it yet, so two nodes can claim a shard. The newer epoch wins.
                     let known = shards.entry(shard.id).or_default();
                     if known.leader == 0 || known.leader == id || known.epoch <= shard.epoch {
                         *known = pb::Shard { id: shard.id, ..shard };
@@ -49,7 +50,7 @@ pub(super) fn views(parts: Vec<NodeResponse<pb::Cluster>>) -> Result<pb::Cluster
                     ..pb::Node::default()
                 });
                 node.ready = false;
-                node.away_since_time = told.away_since(id);
+                node.away_since_time = told.unreachable_since(id);
                 node.obstacles = vec![format!("unreachable from node {}: {}", this.node, status.message())];
             }
         }
@@ -62,30 +63,30 @@ pub(super) fn views(parts: Vec<NodeResponse<pb::Cluster>>) -> Result<pb::Cluster
     Ok(view)
 }
 
-/// What nodes say of each other.
+/// What the nodes report about each other, by node id.
 #[derive(Default)]
-struct SeenByOthers {
+struct PeerObservations {
     lag: BTreeMap<u64, u64>,
     /// Seconds and nanoseconds since 1970.
-    away_since: BTreeMap<u64, (i64, i32)>,
+    unreachable_since: BTreeMap<u64, (i64, i32)>,
 }
 
-impl SeenByOthers {
-    fn in_parts(parts: &[NodeResponse<pb::Cluster>]) -> Self {
+impl PeerObservations {
+    fn from_responses(parts: &[NodeResponse<pb::Cluster>]) -> Self {
         let mut seen = Self::default();
         for node in parts.iter().filter_map(|part| part.result.as_ref().ok()).flat_map(|view| &view.nodes) {
             *seen.lag.entry(node.id).or_default() += node.lag_entries;
             if let Some(google::Timestamp { seconds, nanos }) = node.away_since_time {
-                let since = seen.away_since.entry(node.id).or_insert((seconds, nanos));
-                // Whoever was restarted since then knows a part of it.
+                let since = seen.unreachable_since.entry(node.id).or_insert((seconds, nanos));
+                // Take the earliest time: a node that restarted meanwhile has seen only part of the outage.
                 *since = (*since).min((seconds, nanos));
             }
         }
         seen
     }
 
-    fn away_since(&self, node: u64) -> Option<google::Timestamp> {
-        self.away_since.get(&node).map(|&(seconds, nanos)| google::Timestamp { seconds, nanos })
+    fn unreachable_since(&self, node: u64) -> Option<google::Timestamp> {
+        self.unreachable_since.get(&node).map(|&(seconds, nanos)| google::Timestamp { seconds, nanos })
     }
 }
 
@@ -105,7 +106,7 @@ mod tests {
         pb::Node { id, ready, zone: format!("zone-{id}"), ..Default::default() }
     }
 
-    fn seen_by(number: u64, nodes: Vec<pb::Node>, shards: &[(u32, u64, u64)]) -> NodeResponse<pb::Cluster> {
+    fn response_from(number: u64, nodes: Vec<pb::Node>, shards: &[(u32, u64, u64)]) -> NodeResponse<pb::Cluster> {
         let shard =
             |&(id, leader, epoch)| pb::Shard { id, leader, epoch, replicas: vec![leader, 9], ..Default::default() };
         let shards = shards.iter().map(shard).collect();
@@ -122,9 +123,10 @@ mod tests {
     }
 
     #[test]
-    fn a_view_takes_from_each_node_what_it_knows_best() {
-        let stale = seen_by(1, vec![node(1, true), node(2, false), node(3, true)], &[(0, 1, 5), (1, 1, 3), (2, 3, 8)]);
-        let theirs = seen_by(2, vec![node(1, false), node(2, true)], &[(0, 1, 4), (1, 2, 6), (2, 3, 7)]);
+    fn each_node_is_authoritative_for_itself_and_its_shards() {
+        let stale =
+            response_from(1, vec![node(1, true), node(2, false), node(3, true)], &[(0, 1, 5), (1, 1, 3), (2, 3, 8)]);
+        let theirs = response_from(2, vec![node(1, false), node(2, true)], &[(0, 1, 4), (1, 2, 6), (2, 3, 7)]);
         let view = views(vec![stale, theirs]).unwrap();
         assert_eq!(view.nodes, [node(1, true), node(2, true), node(3, true)]);
         let shards: Vec<_> = view.shards.iter().map(|shard| (shard.id, shard.leader, shard.epoch)).collect();
@@ -133,16 +135,17 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_does_not_answer_is_shown_so_and_the_others_are_shown_as_they_are() {
-        let nodes =
-            views(vec![seen_by(1, vec![node(1, true), node(2, true)], &[(0, 1, 5)]), unreachable(2)]).unwrap().nodes;
+    fn an_unreachable_node_does_not_hide_the_others() {
+        let nodes = views(vec![response_from(1, vec![node(1, true), node(2, true)], &[(0, 1, 5)]), unreachable(2)])
+            .unwrap()
+            .nodes;
         assert_eq!(nodes.iter().map(|node| (node.id, node.ready)).collect::<Vec<_>>(), [(1, true), (2, false)]);
         assert_eq!(nodes[1].zone, "zone-2", "where it is stays known");
         assert!(nodes[1].obstacles[0].starts_with("unreachable from node 1: node 2 at "), "{:?}", nodes[1].obstacles);
     }
 
     #[test]
-    fn how_far_a_node_is_behind_and_since_when_it_is_away_is_for_the_others_to_say() {
+    fn lag_and_downtime_come_from_peers() {
         let noticed = |id, lag_entries, away_since: Option<i64>| pb::Node {
             id,
             lag_entries,
@@ -150,8 +153,8 @@ mod tests {
             ..Default::default()
         };
         let own = |id| pb::Node { id, version: "1.2.3".to_owned(), ready: true, ..Default::default() };
-        let part = |number, nodes| seen_by(number, nodes, &[]);
-        // The first node was started after the third one went. The second answers, whatever was before.
+        let part = |number, nodes| response_from(number, nodes, &[]);
+        // Node 1 started after node 3 went down. Node 2 responds now, so its earlier outage is ignored.
         let view = views(vec![
             part(1, vec![own(1), noticed(2, 5, Some(70)), noticed(3, 40, Some(90))]),
             part(2, vec![noticed(1, 0, None), own(2), noticed(3, 2, Some(80))]),

@@ -1,4 +1,4 @@
-//! Where replicas are and who leads: operations, and the duties of nodes.
+//! Lists the operations that move replicas, and drains, decommissions and removes nodes.
 
 use std::collections::BTreeSet;
 
@@ -18,23 +18,23 @@ use baton_wire::pb::admin::v1 as pb;
 use super::ClusterService;
 use super::split::split_to_pb;
 
-/// What a node is there for.
+/// A requested change to a node's duty: whether it may lead shards and have replicas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum NodeDuty {
-    /// Everything, and no longer being decommissioned.
-    Serves,
-    /// In maintenance: it leads nothing.
-    Follows,
-    /// No longer in maintenance.
-    Returns,
-    /// Being decommissioned: it leads nothing, and its replicas go to others.
-    Leaves,
-    /// Not in the cluster any more. Refused while it has a replica.
-    Gone,
+pub(super) enum NodeDutyChange {
+    /// Cancels a decommissioning, so that the node serves normally.
+    Recommission,
+    /// The node keeps its replicas but leads no shard.
+    EnterMaintenance,
+    /// Ends the maintenance.
+    LeaveMaintenance,
+    /// The node leads no shard, and its replicas move to other nodes.
+    Decommission,
+    /// Removes the node from the cluster. Refused while it has a replica.
+    Remove,
 }
 
 impl ClusterService {
-    /// Every operation in flight and those that ended last, in the order in which they were begun.
+    /// Returns all running operations and the most recently finished ones, in the order in which they began.
     pub(super) fn operations(&self) -> pb::Operations {
         let topology = self.system.topology();
         let moves = topology.operations.values().cloned().map(operation_to_pb);
@@ -57,7 +57,7 @@ impl ClusterService {
         by: &AuditActor,
     ) -> Result<pb::DrainResponse, RpcError> {
         let call = AuditedCall::new("drain", by);
-        let node = node("node", request.node)?;
+        let node = parse_node("node", request.node)?;
         let led = self.led_by(node);
         let DrainOutcome { leaders, remaining: stay } =
             self.system.administer(call, |placing| placing.drain(node, &led)).await?;
@@ -66,44 +66,46 @@ impl ClusterService {
         Ok(pb::DrainResponse { leads: leads.collect(), stay: stay.collect() })
     }
 
-    /// The shards that a node leads, as it said last.
+    /// Returns the shards that a node leads, according to its latest report.
     fn led_by(&self, node: NodeId) -> BTreeSet<ShardId> {
         if node == self.system.node() {
             return self.customers.led().iter().map(|served| served.shard).collect();
         }
-        let clocks = self.vitals.leadership.clocks.borrow();
+        let clocks = self.vitals.leadership.fitness.borrow();
         clocks.leaders.iter().filter(|(_, (_, leader))| *leader == node).map(|(shard, _)| *shard).collect()
     }
 
-    /// Changes what a node is there for. Returns the operations that begin with it.
+    /// Changes a node's duty, and returns the operations that this starts.
     pub(super) async fn set_duty(
         &self,
         number: u64,
-        duty: NodeDuty,
+        duty: NodeDutyChange,
         by: &AuditActor,
         reason: String,
         dry_run: bool,
     ) -> Result<pb::Operations, RpcError> {
-        let node = node("node", number)?;
-        if duty == NodeDuty::Follows {
+        let node = parse_node("node", number)?;
+        if duty == NodeDutyChange::EnterMaintenance {
             // A report from a second ago may not show that another node has just restarted, or has just caught up.
             self.system.poll_peers().await;
         }
         let action = match duty {
-            NodeDuty::Returns => "maintenance --off",
-            NodeDuty::Serves => "recommission",
-            NodeDuty::Follows => "maintenance",
-            NodeDuty::Leaves => "decommission",
-            NodeDuty::Gone => "remove",
+            NodeDutyChange::LeaveMaintenance => "maintenance --off",
+            NodeDutyChange::Recommission => "recommission",
+            NodeDutyChange::EnterMaintenance => "maintenance",
+            NodeDutyChange::Decommission => "decommission",
+            NodeDutyChange::Remove => "remove",
         };
         let decide = |placing: &mut TopologyUpdate| match duty {
-            NodeDuty::Returns => placing.end_maintenance(node).map(|()| Vec::new()),
-            NodeDuty::Serves => placing.recommission(node, by.as_str()).map(|()| Vec::new()),
-            NodeDuty::Follows => placing.begin_maintenance(node, by.as_str(), &reason).map(|()| Vec::new()),
-            NodeDuty::Leaves => placing.decommission(node, by.as_str(), &reason),
-            NodeDuty::Gone => placing.remove_node(node).map(|()| Vec::new()),
+            NodeDutyChange::LeaveMaintenance => placing.end_maintenance(node).map(|()| Vec::new()),
+            NodeDutyChange::Recommission => placing.recommission(node, by.as_str()).map(|()| Vec::new()),
+            NodeDutyChange::EnterMaintenance => {
+                placing.begin_maintenance(node, by.as_str(), &reason).map(|()| Vec::new())
+            }
+            NodeDutyChange::Decommission => placing.decommission(node, by.as_str(), &reason),
+            NodeDutyChange::Remove => placing.remove_node(node).map(|()| Vec::new()),
         };
-        let is_removal = matches!(duty, NodeDuty::Gone);
+        let is_removal = matches!(duty, NodeDutyChange::Remove);
         let behind = if is_removal { self.list.nodes_behind().await } else { Vec::new() };
         if let Some(other) = behind.iter().find(|other| **other != node) {
             let reason = format!(
@@ -112,7 +114,7 @@ impl ClusterService {
             return Err(ClusterError::Refused { reason }.into());
         }
         if dry_run {
-            return Ok(begun(
+            return Ok(operations_to_pb(
                 self.system.update_topology(|placing| decide(placing).inspect(|_| placing.discard_writes())).await?,
             ));
         }
@@ -120,12 +122,12 @@ impl ClusterService {
         if is_removal {
             self.list.wait_for_voter_removal(node).await;
         }
-        Ok(begun(operations))
+        Ok(operations_to_pb(operations))
     }
 }
 
-/// A node that is required.
-pub(super) fn node(field: &'static str, node: u64) -> Result<NodeId, RequestError> {
+/// Parses a required node number. 0 means that the field is missing.
+pub(super) fn parse_node(field: &'static str, node: u64) -> Result<NodeId, RequestError> {
     if node == 0 { Err(invalid_field(field, "is required: specify a node number")) } else { Ok(NodeId(node)) }
 }
 
@@ -133,7 +135,7 @@ pub(super) fn lead_to_pb((shard, node): (ShardId, NodeId)) -> pb::Lead {
     pb::Lead { shard: shard.0, node: node.0, reason: String::new() }
 }
 
-pub(super) fn begun(operations: Vec<MoveOperation>) -> pb::Operations {
+pub(super) fn operations_to_pb(operations: Vec<MoveOperation>) -> pb::Operations {
     let operations = operations.into_iter().map(operation_to_pb);
     pb::Operations { operations: operations.collect() }
 }
@@ -143,7 +145,7 @@ fn transfer_to_pb(transfer: TransferStatus) -> pb::Transfer {
     pb::Transfer { sent_bytes: sent, total_bytes: total, bytes_per_second }
 }
 
-/// What is written of an operation.
+/// Converts the stored fields of an operation.
 pub(super) fn operation_to_pb(operation: MoveOperation) -> pb::Operation {
     let MoveOperation { id, shard, from, to, leads: _, state, cancelled, target_lost: _, by, begun_at, changed_at } =
         operation;

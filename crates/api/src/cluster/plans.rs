@@ -13,7 +13,8 @@ use baton_wire::pb::admin::v1 as pb;
 use super::ClusterService;
 use super::placement::lead_to_pb;
 
-/// An older plan, or one from another controller, is applied only if planning again gives the same.
+/// How many plans are remembered. An older plan, or one from another controller, is applied only if planning again
+/// gives the same result.
 const SHOWN_MAX: usize = 16;
 
 /// The latest plans of this controller, with their versions.
@@ -52,7 +53,7 @@ impl ClusterService {
             from: from.map_or(0, |from| from.0),
             to: to.0,
             bytes: before.observed.shard_bytes(shard),
-            reason: crate::text(plan.reasons.get(&(shard, to))),
+            reason: crate::string_or_empty(plan.reasons.get(&(shard, to))),
         });
         let leads = plan
             .leaders

@@ -1,4 +1,5 @@
-//! Whether the replicas of a shard hold the same rows: each tells a checksum of its rows as they are right after the same entry of the log.
+//! Checks that all replicas of a shard have the same rows. Each computes a checksum right after applying the same log
+//! entry.
 
 use std::time::Duration;
 
@@ -14,35 +15,36 @@ use tokio::time::sleep;
 
 use super::ClusterService;
 
-/// How often an entry is chosen before replicas that do not come to it together are given up.
+/// How many log entries are tried before a replica is reported as not compared.
 const TRIES_MAX: usize = 5;
 
-/// How long a replica may take to come to the entry.
-const REACH_MAX: Duration = Duration::from_secs(2);
+/// How long a replica may take to apply the chosen entry.
+const APPLY_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Where entries keep coming, one is chosen that comes in about this time: everybody has heard of it by then.
-const AHEAD: Duration = Duration::from_millis(200);
+/// On a busy shard, the chosen entry is about this far in the future, so that the request reaches every replica before
+/// the entry does.
+const LOOKAHEAD: Duration = Duration::from_millis(200);
 
-/// Rows of consensus have this first byte. They say who led last, too.
-const OF_CONSENSUS: u8 = 0;
+/// The first key byte of the consensus layer's rows. They include the last leader, and are left out of the checksum.
+const CONSENSUS_ROW_PREFIX: u8 = 0;
 
 impl ClusterService {
-    /// Compares this node's replica of a shard, which leads, with all others, and adds what it finds to a report.
+    /// Compares the leader's replica on this node with all others, and adds the results to `report`.
     pub(super) async fn compare_replicas(&self, served: &ServedShard, report: &mut pb::CheckResponse) {
         let shard = served.shard;
-        let mut others = self.others_with(shard);
+        let mut others = self.other_replica_nodes(shard);
         let mut ahead = 0;
         for _ in 0..TRIES_MAX {
-            let index = applied(served) + ahead;
+            let index = applied_index(served) + ahead;
             let ask = async |node: NodeRecord| {
-                let told = fetch_checksum(&self.forwarder.peers, &node.peer_address, shard, index).await;
-                (node, told)
+                let remote = fetch_checksum(&self.forwarder.peers, &node.peer_address, shard, index).await;
+                (node, remote)
             };
-            let (own, told) = tokio::join!(checksum_here(served, index), join_all(others.drain(..).map(ask)));
-            for (node, told) in told {
-                match (own, told) {
+            let (own, remote) = tokio::join!(checksum_here(served, index), join_all(others.drain(..).map(ask)));
+            for (node, remote) in remote {
+                match (own, remote) {
                     (Some(own), Ok(Some(its))) if own == its => report.equal_replicas += 1,
-                    (Some(_), Ok(Some(_))) => report.violations.push(differing(shard, &node)),
+                    (Some(_), Ok(Some(_))) => report.violations.push(mismatch_violation(shard, &node)),
                     (_, Ok(_)) => others.push(node),
                     (_, Err(error)) => {
                         tracing::debug!(%shard, %error, "skipped the comparison of a replica");
@@ -53,15 +55,15 @@ impl ClusterService {
             if others.is_empty() {
                 return;
             }
-            let before = applied(served);
-            sleep(AHEAD).await;
-            ahead = applied(served).saturating_sub(before);
+            let before = applied_index(served);
+            sleep(LOOKAHEAD).await;
+            ahead = applied_index(served).saturating_sub(before);
         }
         report.uncompared_replicas += others.len() as u64;
     }
 
     /// The other nodes that have a replica of a shard.
-    fn others_with(&self, shard: ShardId) -> Vec<NodeRecord> {
+    fn other_replica_nodes(&self, shard: ShardId) -> Vec<NodeRecord> {
         let topology = self.system.topology();
         let placed = topology.shards.get(&shard).into_iter().flat_map(|record| &record.replicas);
         let others = placed.filter(|placed| placed.node != self.system.node());
@@ -69,28 +71,29 @@ impl ClusterService {
     }
 }
 
-/// The checksum of the rows here, right after the entry at `index`. `None` if they have changed since, or cannot be read.
+/// The checksum of the rows here, right after the entry at `index`. `None` if they have changed since, or cannot be
+/// read.
 pub(crate) async fn checksum_here(served: &ServedShard, index: u64) -> Option<ReplicaChecksum> {
-    let checksum = served.group.scan_at(index, REACH_MAX, checksum_of).await;
+    let checksum = served.group.scan_at(index, APPLY_WAIT_MAX, checksum_of).await;
     checksum.unwrap_or_else(|error| {
         tracing::debug!(shard = %served.shard, %error, "failed to compare the data of a replica");
         None
     })
 }
 
-fn applied(served: &ServedShard) -> u64 {
+fn applied_index(served: &ServedShard) -> u64 {
     served.group.applied().borrow().unwrap_or_default()
 }
 
-fn differing(shard: ShardId, node: &NodeRecord) -> pb::Violation {
+fn mismatch_violation(shard: ShardId, node: &NodeRecord) -> pb::Violation {
     let what = format!("the data of the replica on node {} differs from the leader's", node.node);
     pb::Violation { shard: shard.0, customer_id: String::new(), what }
 }
 
-/// Over all rows of the group's own.
+/// Computes a checksum of all rows except those of the consensus layer.
 fn checksum_of(records: &dyn Records) -> Result<ReplicaChecksum, RecordError> {
     let mut sum = Sha256::new();
-    for row in records.range(KeyRange::all().after(vec![OF_CONSENSUS, u8::MAX])) {
+    for row in records.range(KeyRange::all().after(vec![CONSENSUS_ROW_PREFIX, u8::MAX])) {
         let row = row?;
         for part in [&row.key, &row.value] {
             sum.update((part.len() as u64).to_be_bytes());
@@ -125,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn only_equal_rows_have_equal_checksums_and_those_of_consensus_do_not_count() {
+    fn checksums_cover_all_rows_except_consensus_rows() {
         check(&[(b"a", "1"), (b"b", "2")], &[(b"a", "1"), (b"b", "2")], true);
         check(&[(b"a", "1"), (b"\0\x02", "7")], &[(b"a", "1"), (b"\0\x02", "8")], true);
         check(&[(b"a", "1"), (b"b", "2")], &[(b"a", "1")], false);

@@ -1,4 +1,4 @@
-//! Starts a scrub, and shows the state of the latest one.
+//! Starts a scrub, which removes deleted rows from the files of every node, and shows the state of the latest one.
 
 use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::TopologyUpdate;

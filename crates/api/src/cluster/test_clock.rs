@@ -1,4 +1,4 @@
-//! Steps customer time, in development.
+//! Advances the test clock, which provides customer time (the time of rules and timers) in development.
 
 use std::time::Duration;
 
@@ -21,8 +21,8 @@ use tonic::Request;
 
 use super::ClusterService;
 
-/// The wait before a row that has not come yet is looked for again.
-const SETTLE_AGAIN_AFTER: Duration = Duration::from_millis(50);
+/// The wait before checking again whether the clock's row has been replicated to this node.
+const COMMIT_RETRY_AFTER: Duration = Duration::from_millis(50);
 
 impl ClusterService {
     pub(super) async fn advance_all(
@@ -34,7 +34,7 @@ impl ClusterService {
         let to = request::parse_optional_timestamp("to", request.get_ref().to)?;
         let to = to.ok_or_else(|| invalid_field("to", "is required: specify the time to advance the clock to"))?;
         let step = |to, settle| async move {
-            let stepped = async { if settle { self.settle(to, by).await } else { self.advance(to).await } };
+            let stepped = async { if settle { self.commit_time(to, by).await } else { self.advance(to).await } };
             deadline.run(stepped).await??;
             Ok(pb::AdvanceClockResponse {})
         };
@@ -42,26 +42,27 @@ impl ClusterService {
             return step(to, request.get_ref().settle).await;
         }
         let there = method!(ClusterServiceClient::advance_clock);
-        let ask = |to, settle| pb::AdvanceClockRequest { to: Some(instant::to_pb(to)), settle, by: by.to_string() };
-        let walk = async |to| {
+        let request_for =
+            |to, settle| pb::AdvanceClockRequest { to: Some(instant::to_pb(to)), settle, by: by.to_string() };
+        let advance_shards = async |to| {
             let done = |_| Ok(pb::AdvanceClockResponse {});
-            self.forwarder.query_all_leaders(deadline, &ask(to, false), step(to, false), there, done).await
+            self.forwarder.query_all_leaders(deadline, &request_for(to, false), step(to, false), there, done).await
         };
         if self.system.topology().merge.mode != MergeMode::Off {
             // Merges end before time moves on either shard. One that waits for an attempt needs the second round.
             let now = self.clock.now().min(to);
-            walk(now).await?;
-            walk(now).await?;
+            advance_shards(now).await?;
+            advance_shards(now).await?;
         }
-        // First every shard comes to the instant, then the clock stands there: a shard that finds another leader in
-        // between begins where all of them began.
-        walk(to).await?;
-        // A node that is away learns it when it is back.
-        let parts = self.forwarder.query_all_nodes(deadline, &ask(to, true), step(to, true), there).await;
-        settled(parts)
+        // Advance all shards before setting the clock. A shard whose leader changes in between then starts from the
+        // same time as the others did.
+        advance_shards(to).await?;
+        // An unreachable node learns the new time when it returns.
+        let parts = self.forwarder.query_all_nodes(deadline, &request_for(to, true), step(to, true), there).await;
+        check_responses(parts)
     }
 
-    /// Everything that is due until `to` happens in the shards that this node leads, in its order.
+    /// Runs, in order, everything that is due until `to` in the shards that this node leads.
     async fn advance(&self, to: Timestamp) -> Result<(), ClusterError> {
         self.test_clock()?;
         let _stepping = self.stepping.lock().await;
@@ -75,8 +76,8 @@ impl ClusterService {
         Err(ClusterError::Unavailable { reason })
     }
 
-    /// Every shard of the cluster has come to `to`, so customer time is `to` on this node, also after a restart.
-    async fn settle(&self, to: Timestamp, by: &AuditActor) -> Result<(), ClusterError> {
+    /// Durably sets this node's customer time to `to`. Every shard of the cluster must have reached that time.
+    async fn commit_time(&self, to: Timestamp, by: &AuditActor) -> Result<(), ClusterError> {
         let clock = self.test_clock()?;
         let mut topology = self.system.watch_topology();
         loop {
@@ -88,7 +89,7 @@ impl ClusterService {
             if let Err(error) = self.system.write_test_clock(to, by).await {
                 tracing::debug!(%error, "waiting for another node to record the test clock");
             }
-            let _ = tokio::time::timeout(SETTLE_AGAIN_AFTER, topology.changed()).await;
+            let _ = tokio::time::timeout(COMMIT_RETRY_AFTER, topology.changed()).await;
         }
     }
 
@@ -98,9 +99,9 @@ impl ClusterService {
     }
 }
 
-/// The clock stands where it was stepped to, on the node that was asked, and for good. One that is away learns it when it is
-/// back; one that says no is told of.
-fn settled(parts: Vec<NodeResponse<pb::AdvanceClockResponse>>) -> Result<pb::AdvanceClockResponse, RpcError> {
+/// Fails if a node refused to set its clock. Unreachable nodes are ignored, because the time is stored and they learn
+/// it when they return.
+fn check_responses(parts: Vec<NodeResponse<pb::AdvanceClockResponse>>) -> Result<pb::AdvanceClockResponse, RpcError> {
     for NodeResponse { result: answer, .. } in parts {
         match answer {
             Ok(_) | Err(RpcError::Peer(PeerError::Unreachable { .. } | PeerError::OutcomeUnknown { .. })) => {}
@@ -118,9 +119,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_that_is_away_does_not_fail_a_step_but_one_that_refuses_does() {
+    fn a_step_tolerates_unreachable_nodes_but_not_refusals() {
         let node = PeerNode { node: NodeId(2), peer_address: String::new(), grpc_address: String::new() };
-        let answered = |failure: RpcError| settled(vec![NodeResponse { node: node.clone(), result: Err(failure) }]);
+        let answered =
+            |failure: RpcError| check_responses(vec![NodeResponse { node: node.clone(), result: Err(failure) }]);
         assert!(
             answered(PeerError::Unreachable { node: node.node, address: String::new(), reason: String::new() }.into())
                 .is_ok()

@@ -26,8 +26,8 @@ use sha2::{Digest, Sha256};
 
 use super::{ClusterService, balancer, kill_switches, merge, scrub};
 
-/// How long a node may take to say how it is. One that takes longer is shown as unreachable: whoever asks for the cluster
-/// wants to know about the others.
+/// How long a node may take to report its status. A slower node is shown as unreachable, so that the caller still
+/// learns about the others.
 pub(super) const VIEW_MAX: Duration = Duration::from_secs(2);
 
 impl ClusterService {
@@ -47,9 +47,9 @@ impl ClusterService {
         let topology = self.system.topology();
         let lags = self.vitals.lags();
         let here = self.system.node();
-        let known = topology.nodes.values().map(|node| (node.node, self.known_node(node, &lags)));
+        let known = topology.nodes.values().map(|node| (node.node, self.peer_view(node, &lags)));
         let mut nodes: BTreeMap<_, _> = known.collect();
-        // A node that the cluster does not know yet has neither.
+        // A node that is not in the topology yet has no zone or capacity.
         let (zone, capacity) = nodes.remove(&here).map(|node| (node.zone, node.capacity)).unwrap_or_default();
         nodes.insert(here, pb::Node { zone, capacity, ..self.this_node() });
         for (node, record) in &topology.duties {
@@ -57,7 +57,7 @@ impl ClusterService {
                 view.duty = audit::describe_duty(record);
             }
         }
-        // Also those without a replica here: of one without a leader no other node may tell.
+        // Include shards without a replica here, because no other node may report a shard that has no leader.
 
         let observed = self.system.observed(&topology);
         let shards = topology.shards.keys().map(|shard| self.shard_view(*shard, &topology, &observed)).collect();
@@ -85,7 +85,7 @@ impl ClusterService {
         let obstacles: Vec<_> = self.readiness.blockers().into_iter().map(|obstacle| obstacle.detail).collect();
         let (disk_free_bytes, disk_size_bytes) =
             self.vitals.disk.borrow().map_or((0, 0), |disk| (disk.free_bytes, disk.size_bytes));
-        let Throughput { events, messages, within } = *self.vitals.throughput.borrow();
+        let Throughput { events, messages, window: within } = *self.vitals.throughput.borrow();
         let per_second = |count: u32| {
             if within.is_zero() { 0.0 } else { (f64::from(count) / within.as_secs_f64() * 10.0).round() / 10.0 }
         };
@@ -94,7 +94,7 @@ impl ClusterService {
             address: self.forwarder.routing.local_node().grpc_address,
             ready: obstacles.is_empty(),
             obstacles,
-            event_warnings: self.warnings.told(),
+            event_warnings: self.warnings.list(),
             failing_providers: self.providers.failing().into_iter().map(failing_to_pb).collect(),
             delivery_problems: [self.providers.problems(&self.list), self.syncs.problems(), self.feed.problems()]
                 .concat(),
@@ -129,8 +129,9 @@ impl ClusterService {
         }
     }
 
-    /// Another node, of which only its row is known here, and what this one notices of it.
-    fn known_node(&self, record: &NodeRecord, lags: &BTreeMap<NodeId, u64>) -> pb::Node {
+    /// Describes another node from its topology record and this node's observations. It is marked unreachable until its
+    /// own view replaces this one.
+    fn peer_view(&self, record: &NodeRecord, lags: &BTreeMap<NodeId, u64>) -> pb::Node {
         let NodeRecord { node, grpc_address, zone, capacity, .. } = record;
         let obstacle = match self.system.topology().replacement_of(record) {
             Some(new) => {
@@ -150,11 +151,11 @@ impl ClusterService {
         }
     }
 
-    /// A shard as its replica here knows it; where there is none, only its place is known.
+    /// Describes a shard from its local replica. Without one, only its placement is known.
     fn shard_view(&self, shard: ShardId, topology: &Topology, observed: &ObservedState) -> pb::Shard {
         let served = self.shards.get(shard);
         let status = served.as_ref().map(|served| served.handle.status()).unwrap_or_default();
-        // One that nobody follows any more decides nothing, and may not know it yet.
+        // A leader that has lost its quorum makes no decisions, although it may still consider itself the leader.
         let leads = status.leading && served.as_ref().is_some_and(|served| served.group.has_quorum());
         let placed = topology.shards.get(&shard).into_iter().flat_map(|record| &record.replicas);
         let slots = topology.slots.slots(shard).unwrap_or_default();
@@ -172,7 +173,7 @@ impl ClusterService {
             replicas: placed.map(|replica| replica.node.0).collect(),
             bytes: served.as_ref().map_or(0, |served| served.group.disk_bytes()),
             catching_up: status.catching_up,
-            hot_customer_id: crate::text(self.system.local().loads.read(shard).hot_customer),
+            hot_customer_id: crate::string_or_empty(self.system.local().loads.read(shard).hot_customer),
             majority_lost: observed.has_lost_majority(RaftGroup::Shard(shard)),
             rebuild: topology.unreleased_rebuild(shard).map(|rebuild| catch_up_to_pb(rebuild.catch_up)),
             pinned: topology.placement.pins.iter().any(|pin| pin.shard == shard),
@@ -180,7 +181,8 @@ impl ClusterService {
     }
 }
 
-/// Where nodes are and who leads, for a caller that may not read: the rest can name customers and people.
+/// Reduces the view to node addresses and shard leaders, for a caller without the read role. The other fields can name
+/// customers and people.
 pub(super) fn routes_only(cluster: pb::Cluster) -> pb::Cluster {
     let pb::Cluster { nodes, shards, closed, .. } = cluster;
     let shards = shards.into_iter().map(|shard| pb::Shard { hot_customer_id: String::new(), ..shard }).collect();
@@ -229,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hot_customer_is_named_only_to_those_who_may_read() {
+    fn hot_customers_are_hidden_without_the_read_role() {
         let shard = pb::Shard { id: 7, hot_customer_id: "ada".to_owned(), bytes: 26 << 30, ..Default::default() };
         let cluster = pb::Cluster { shards: vec![shard], ..Default::default() };
         let warnings = |cluster| baton_wire::health::delivery_warnings(&cluster).join("\n");

@@ -14,7 +14,7 @@ use jiff::Timestamp;
 const SOURCE_CHARS_MAX: usize = 200;
 
 /// A contact without its id and traits, whose problems must not prevent an opt-out.
-pub(super) struct Contact {
+pub(super) struct ParsedContact {
     pub(super) email: LookupAddress,
     pub(super) is_subscribed: bool,
     pub(super) opt_outs: Vec<SuppressionCause>,
@@ -23,7 +23,7 @@ pub(super) struct Contact {
     pub(super) opt_out_time: Option<Timestamp>,
 }
 
-impl Contact {
+impl ParsedContact {
     pub(super) fn parse(contact: &pb::Contact) -> Result<Self, RequestError> {
         let email = LookupAddress::new(AddressKind::Email, &contact.email).filter(|email| is_email(email.as_str()));
         let causes = [SuppressionCause::Unsubscribe, SuppressionCause::Complaint, SuppressionCause::Bounce];
@@ -46,8 +46,8 @@ impl Contact {
     }
 }
 
-/// What the subscribers of a request agree to. A default is used only where there is no choice.
-pub(super) fn consent(
+/// Parses the consent that the request's subscribers give. A default is used only where there is no choice.
+pub(super) fn parse_consent(
     request: &pb::ImportContactsRequest,
     definitions: &Definitions,
 ) -> Result<ImportedConsent, RequestError> {

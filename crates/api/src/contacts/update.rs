@@ -29,11 +29,11 @@ use baton_wire::pb::v1::{self as pb, ContactChange};
 use futures::future::try_join_all;
 use jiff::Timestamp;
 
-use super::request::{Contact, consent};
+use super::request::{ParsedContact, parse_consent};
 use super::{ContactService, skipped};
 
-/// What a shard has under an id.
-enum Stored {
+/// What a shard stores under a customer id.
+enum StoredCustomer {
     /// The profile of a customer who does not exist has only what an erasure has kept.
     Profile {
         profile: Box<Profile>,
@@ -44,19 +44,20 @@ enum Stored {
 }
 
 /// A contact whose customer can be updated.
-struct Update {
+struct ContactUpdate {
     index: usize,
     customer: CustomerId,
-    contact: Contact,
+    contact: ParsedContact,
     exists: bool,
-    /// With the contact's traits.
+    /// The profile, with the contact's traits applied.
     profile: Profile,
-    /// Those that have changed.
+    /// The traits that have changed.
     traits: Fields,
 }
 
 impl ContactService {
-    /// The result of a contact has no customer id unless this node leads its shard, and no change if it must be repeated.
+    /// Updates the contacts in the shards that this node leads. The result of any other contact has no customer id, and
+    /// a result without a change must be retried.
     pub(super) async fn update_here(
         &self,
         request: &pb::ImportContactsRequest,
@@ -68,14 +69,14 @@ impl ContactService {
         for (index, customer, stored) in self.read(request).await? {
             let mut customer_id = customer.to_string();
             match stored {
-                Stored::Alias(primary) => customer_id = primary.to_string(),
-                Stored::Erased => results[index] = skipped("the customer was erased".to_owned()),
-                Stored::Profile { exists: false, .. } if request.contacts[index].update_only => {
+                StoredCustomer::Alias(primary) => customer_id = primary.to_string(),
+                StoredCustomer::Erased => results[index] = skipped("the customer was erased".to_owned()),
+                StoredCustomer::Profile { exists: false, .. } if request.contacts[index].update_only => {
                     results[index] = skipped("the customer does not exist".to_owned());
                     results[index].set_change(ContactChange::NotFound);
                 }
-                Stored::Profile { mut profile, exists } => {
-                    let contact = Contact::parse(&request.contacts[index])?;
+                StoredCustomer::Profile { mut profile, exists } => {
+                    let contact = ParsedContact::parse(&request.contacts[index])?;
                     let opt_out = address_to_unsubscribe(
                         &profile,
                         &contact,
@@ -84,7 +85,7 @@ impl ContactService {
                     .and_then(|email| self.opt_out(email, SuppressionCause::Unsubscribe, &contact, request));
                     match self.apply_traits(&mut profile, &contact, &request.contacts[index].traits_json, now) {
                         Ok(traits) => {
-                            updates.push(Update { index, customer, contact, exists, profile: *profile, traits });
+                            updates.push(ContactUpdate { index, customer, contact, exists, profile: *profile, traits });
                         }
                         Err(_) if opt_out.is_some() => results[index].set_change(ContactChange::Unchanged),
                         Err(problem) => results[index] = skipped(problem),
@@ -105,12 +106,12 @@ impl ContactService {
     /// Adds the consent of subscribers, and sends what has changed to the customers.
     async fn apply(
         &self,
-        updates: Vec<Update>,
+        updates: Vec<ContactUpdate>,
         request: &pb::ImportContactsRequest,
         results: &mut [pb::ContactResult],
     ) -> Result<(), RpcError> {
         let library = self.0.definitions.newest();
-        let consent = consent(request, library.current())?;
+        let consent = parse_consent(request, library.current())?;
         let now = self.0.clock.now();
         let taxonomy = &library.current().taxonomy;
         let channel = taxonomy
@@ -147,7 +148,10 @@ impl ContactService {
         Ok(())
     }
 
-    async fn read(&self, request: &pb::ImportContactsRequest) -> Result<Vec<(usize, CustomerId, Stored)>, RpcError> {
+    async fn read(
+        &self,
+        request: &pb::ImportContactsRequest,
+    ) -> Result<Vec<(usize, CustomerId, StoredCustomer)>, RpcError> {
         let mut by_shard = BTreeMap::<_, Vec<_>>::new();
         let hasher = self.0.list.hasher().map_err(ClusterError::from)?;
         for (index, contact) in request.contacts.iter().enumerate() {
@@ -165,7 +169,7 @@ impl ContactService {
             let read = move |records: &dyn Records| {
                 let each = customers
                     .into_iter()
-                    .map(|(index, erasure, id)| stored(records, &id, erasure).map(|stored| (index, id, stored)));
+                    .map(|(index, erasure, id)| read_stored(records, &id, erasure).map(|stored| (index, id, stored)));
                 each.collect::<Result<Vec<_>, _>>()
             };
             reads.push(async move { served.read(read).await });
@@ -173,11 +177,12 @@ impl ContactService {
         Ok(try_join_all(reads).await?.into_iter().flatten().collect())
     }
 
-    /// Returns the traits that have changed. An address is never replaced, because the file may be older than a correction.
+    /// Returns the traits that have changed. An address is never replaced, because the file may be older than a
+    /// correction.
     fn apply_traits(
         &self,
         profile: &mut Profile,
-        contact: &Contact,
+        contact: &ParsedContact,
         json: &str,
         now: Timestamp,
     ) -> Result<Fields, String> {
@@ -229,7 +234,7 @@ impl ContactService {
     }
 }
 
-impl Update {
+impl ContactUpdate {
     /// Records and returns the part of the consent about which the customer has made no statement yet.
     fn record_consent(&mut self, consent: &ImportedConsent, now: Timestamp) -> ImportedConsent {
         let mut new = ImportedConsent { time: self.contact.consent_time, ..consent.clone() };
@@ -288,7 +293,7 @@ impl Update {
 }
 
 /// The customer's address, if the contact has opted out under another one, or takes back an imported consent.
-fn address_to_unsubscribe<'p>(profile: &'p Profile, contact: &Contact, has_declined: bool) -> Option<&'p str> {
+fn address_to_unsubscribe<'p>(profile: &'p Profile, contact: &ParsedContact, has_declined: bool) -> Option<&'p str> {
     let email = profile.traits.get("email")?.as_str()?;
     let has_moved = LookupAddress::new(AddressKind::Email, email).as_ref() != Some(&contact.email);
     let has_opted_out = contact.opt_outs.iter().any(|cause| *cause != SuppressionCause::Bounce);
@@ -302,21 +307,21 @@ fn has_only_imported_consent(profile: &Profile, purposes: &[String]) -> bool {
         && profile.consents.values().all(|consent| consent.authority == permission::StatementBasis::Undated)
 }
 
-fn stored(records: &dyn Records, id: &CustomerId, erasure: ErasureId) -> Result<Stored, ReadRowError> {
+fn read_stored(records: &dyn Records, id: &CustomerId, erasure: ErasureId) -> Result<StoredCustomer, ReadRowError> {
     if let Some((primary, _)) = merged_into(records, id)? {
-        return Ok(Stored::Alias(primary));
+        return Ok(StoredCustomer::Alias(primary));
     }
     if has_customer(records, id)? {
-        return Ok(Stored::Profile { profile: Box::new(profile_of(records, id)?), exists: true });
+        return Ok(StoredCustomer::Profile { profile: Box::new(profile_of(records, id)?), exists: true });
     }
     let mut profile = Box::<Profile>::default();
     if let Some(tombstone) = erasures::tombstone(records, erasure)? {
         if tombstone.allowed.is_none() && tombstone.expiry.is_none() {
-            return Ok(Stored::Erased);
+            return Ok(StoredCustomer::Erased);
         }
         for statement in tombstone.kept.statements("") {
             profile.record(statement);
         }
     }
-    Ok(Stored::Profile { profile, exists: false })
+    Ok(StoredCustomer::Profile { profile, exists: false })
 }

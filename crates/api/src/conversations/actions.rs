@@ -1,4 +1,4 @@
-//! Turns an agent's call into the event that the customer's actor takes.
+//! Turns a support agent's call into an event for the customer's actor.
 
 use baton_customer::{CommandResponse, CustomerCommand, IngestVerdict};
 use baton_model::conversation::{ACTION_MARK, AgentAction};
@@ -31,7 +31,7 @@ impl ConversationService {
         let customers = &self.messages.customers;
         let mut properties = self.properties(action, &request, &self.view(&id).await?).await?;
         properties.insert("agent".to_owned(), by.owner()?.as_str().into());
-        let event = event(action, &request, properties);
+        let event = action_event(action, &request, properties);
         let event_id = event.message_id.clone();
         let duplicate = match customers.command(id.clone(), CustomerCommand::Ingest(Box::new(event))).await? {
             CommandResponse::Ingest(IngestVerdict::Accepted) => false,
@@ -60,9 +60,10 @@ impl ConversationService {
         let mut texts = Vec::new();
         match action {
             AgentAction::Note => texts.push(("text", text)),
-            // With another revision the actor finds either a duplicate or a conflict, and that is what the caller must learn.
+            // With another revision the actor finds either a duplicate or a conflict, and that is what the caller must
+            // learn.
             AgentAction::Reply if request.revision == conversation.revision => {
-                let route = choose(self.routes(customer).await?, request)?;
+                let route = choose_route(self.routes(customer).await?, request)?;
                 if route.channel_type == "email" {
                     texts.extend(self.email_properties(customer, &route.channel, &request.sender_name).await);
                 }
@@ -104,7 +105,7 @@ fn check(action: AgentAction, request: &pb::ConversationAction) -> Result<(), Re
     Ok(())
 }
 
-fn choose(routes: Vec<pb::ReplyRoute>, request: &pb::ConversationAction) -> Result<pb::ReplyRoute, RequestError> {
+fn choose_route(routes: Vec<pb::ReplyRoute>, request: &pb::ConversationAction) -> Result<pb::ReplyRoute, RequestError> {
     let usable: Vec<_> =
         routes.iter().filter(|route| route.refusal.is_empty()).map(|route| format!("`{}`", route.channel)).collect();
     let advice = if usable.is_empty() {
@@ -125,7 +126,7 @@ fn choose(routes: Vec<pb::ReplyRoute>, request: &pb::ConversationAction) -> Resu
 }
 
 /// The same action at the same revision has the same id, which makes calls safe to repeat.
-fn event(action: AgentAction, request: &pb::ConversationAction, properties: Fields) -> Event {
+fn action_event(action: AgentAction, request: &pb::ConversationAction, properties: Fields) -> Event {
     let pb::ConversationAction { customer_id, revision, by, text, channel, .. } = request;
     let hash = Sha256::digest(
         [

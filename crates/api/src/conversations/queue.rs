@@ -1,4 +1,5 @@
-//! The queue: each leader reads the indexes of its shards, and loads only the customers of one page.
+//! Lists the queue of conversations. Each leader reads the indexes of its shards, and loads only the customers of one
+//! page.
 
 use baton_model::conversation::{ConversationQueueEntry, ConversationState};
 use baton_model::format::DataFormat;

@@ -15,7 +15,8 @@ use super::ConversationService;
 use super::view::ConversationView;
 
 impl ConversationService {
-    /// The channels of the type on which the customer last wrote come first, and among those the one that last reached them.
+    /// Returns the channels on which an agent can reply. Those of the type on which the customer last wrote come first,
+    /// led by the one that last reached the customer.
     pub(super) async fn routes(&self, customer: &ConversationView) -> Result<Vec<pb::ReplyRoute>, RpcError> {
         let library = self.messages.definitions.newest();
         let taxonomy = &library.current().taxonomy;
@@ -70,7 +71,8 @@ impl ConversationService {
         Ok(routes)
     }
 
-    /// The properties of a reply by email. It keeps the sender of the previous email, so that the customer's next one arrives too.
+    /// The properties of a reply by email. It keeps the sender of the previous email, so that the customer's next one
+    /// arrives too.
     pub(super) async fn email_properties(
         &self,
         customer: &ConversationView,
@@ -95,7 +97,7 @@ impl ConversationService {
         let property = |name| received.and_then(|event| event.properties.text(name));
         let email_id = property("email_id").unwrap_or_default();
         [
-            ("from", from.map(|from| renamed(&from, sender_name)).unwrap_or_default()),
+            ("from", from.map(|from| with_display_name(&from, sender_name)).unwrap_or_default()),
             ("reply_to", previous.reply_to),
             ("subject", reply_subject(property("subject").unwrap_or(&previous.subject))),
             ("in_reply_to", message_ids(email_id)),
@@ -124,7 +126,7 @@ fn last_sent<'c>(customer: &'c ConversationView, channel: &str) -> Option<&'c Ou
 }
 
 /// A mailbox with another display name.
-fn renamed(mailbox: &str, name: &str) -> String {
+fn with_display_name(mailbox: &str, name: &str) -> String {
     let name = name.replace(|letter: char| letter.is_control() || "\"\\<>".contains(letter), " ");
     let address = mailbox.rsplit('<').next().unwrap_or_default().trim_end_matches(['>', ' ']);
     if name.trim().is_empty() { mailbox.to_owned() } else { format!("\"{}\" <{address}>", name.trim()) }

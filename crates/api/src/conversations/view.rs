@@ -24,10 +24,10 @@ pub(super) struct ConversationView {
 }
 
 impl ConversationView {
-    pub(super) fn of(customer: &Customer) -> Option<Self> {
+    pub(super) fn from_customer(customer: &Customer) -> Option<Self> {
         let sections = customer.sections();
         let conversation = sections.enrolments.conversation.as_deref()?.clone();
-        // Anybody can send an unsigned event.
+        // Unsigned events are left out, because they can be forged.
         let is_part = |event: &&Arc<StoredEvent>| {
             (channel_type_of(event).is_some() && !was_unsigned(event))
                 || AgentAction::from_event(&event.name, &event.context).is_some()
@@ -54,7 +54,7 @@ impl ConversationView {
         baton_wire::conversation::to_pb(&self.id, &self.profile, &self.conversation)
     }
 
-    /// The message that the event of a reply has made.
+    /// Returns the message that an agent's reply event created.
     pub(super) fn message_of(&self, event: &MessageId) -> Option<pb::Message> {
         let enrolment = event.as_str().parse().ok()?;
         Some(message::to_pb(&self.id, self.sends.iter().find(|send| send.enrolment == enrolment)?))

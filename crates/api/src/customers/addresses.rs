@@ -1,4 +1,5 @@
-//! Who has an address: every shard knows it of its own customers, so an answer counts only if each has been searched.
+//! Finds the customers who have an address (its *holders*). Each shard indexes only its own customers, so a result is
+//! valid only if every shard was searched.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,23 +32,23 @@ use tonic::Status;
 
 use super::CustomerService;
 
-/// How long a node waits for the others when it asks for itself.
-const OWN_CALL_MAX: Duration = Duration::from_secs(2);
+/// How long a lookup that this node makes for its own use waits for the other nodes.
+const INTERNAL_CALL_MAX: Duration = Duration::from_secs(2);
 
-/// The customers with one address: the first [`Holders::MAX`] by id.
+/// The customers who have one address: the first [`AddressHolders::MAX`] by id.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Holders(pub Vec<CustomerId>);
+pub struct AddressHolders(pub Vec<CustomerId>);
 
-impl Holders {
-    /// More than a household has. An address that more share, such as `none@example.org`, is nobody's.
+impl AddressHolders {
+    /// More than a household has. An address that more customers share, such as `none@example.org`, identifies no one.
     pub const MAX: usize = 20;
 
-    /// Those who are not anonymous visitors. Anyone can type an address into a browser.
+    /// Returns the holders who are not anonymous visitors. Anyone can type an address into a browser.
     pub fn identified(&self) -> impl Iterator<Item = &CustomerId> {
         self.0.iter().filter(|id| !id.is_visitor())
     }
 
-    /// Adds those of other shards.
+    /// Adds the holders from other shards.
     fn add(&mut self, more: Vec<CustomerId>) {
         self.0.extend(more);
         self.0.sort();
@@ -57,11 +58,11 @@ impl Holders {
 }
 
 impl CustomerService {
-    /// For this node itself: any number of addresses.
-    pub(crate) async fn find_all(&self, addresses: Vec<LookupAddress>) -> Result<Vec<Holders>, String> {
+    /// Looks up any number of addresses, for this node's own use.
+    pub(crate) async fn find_all(&self, addresses: Vec<LookupAddress>) -> Result<Vec<AddressHolders>, String> {
         let mut all = Vec::with_capacity(addresses.len());
         for some in addresses.chunks(PAGE_SIZE_MAX) {
-            let found = self.holders(some, false, CallDeadline::after(OWN_CALL_MAX)).await;
+            let found = self.holders(some, false, CallDeadline::after(INTERNAL_CALL_MAX)).await;
             all.extend(found.map_err(|failure| Status::from(failure).message().to_owned())?);
         }
         Ok(all)
@@ -73,11 +74,11 @@ impl CustomerService {
         addresses: &[LookupAddress],
         include_former: bool,
         deadline: CallDeadline,
-    ) -> Result<Vec<Holders>, RpcError> {
+    ) -> Result<Vec<AddressHolders>, RpcError> {
         let request =
             pb::FindCustomersRequest { workspace: 0, include_former, addresses: addresses.iter().map(to_pb).collect() };
         let found = self.find_within(&self.forwarder.for_new_call(), &request, deadline).await?;
-        Ok(found.holders.iter().map(|holders| Holders(ids(holders))).collect())
+        Ok(found.holders.iter().map(|holders| AddressHolders(ids(holders))).collect())
     }
 
     pub(super) async fn find_within(
@@ -87,7 +88,7 @@ impl CustomerService {
         deadline: CallDeadline,
     ) -> Result<pb::FindCustomersResponse, RpcError> {
         let addresses = parse(request)?;
-        let mut all = vec![Holders::default(); addresses.len()];
+        let mut all = vec![AddressHolders::default(); addresses.len()];
         let mut searched = BTreeSet::new();
         let merge = |parts: Vec<pb::FindCustomersResponse>| {
             for part in parts {
@@ -112,9 +113,9 @@ impl CustomerService {
     ) -> Result<pb::FindCustomersResponse, RpcError> {
         self.system.check_format(DataFormat::ADDRESS_INDEX)?;
         let led = self.customers.led();
-        let mut all = vec![Holders::default(); addresses.len()];
+        let mut all = vec![AddressHolders::default(); addresses.len()];
         let addresses: Arc<Vec<_>> =
-            Arc::new(addresses.into_iter().map(|address| Lookup::new(address, &self.list)).collect());
+            Arc::new(addresses.into_iter().map(|address| AddressLookup::new(address, &self.list)).collect());
         let searches = led.iter().map(|served| {
             let addresses = Arc::clone(&addresses);
             let list = Arc::clone(&self.list);
@@ -137,14 +138,14 @@ impl CustomerService {
     }
 }
 
-/// An address as it was asked for, with its canonical form and the other spellings under which the index may have that.
-struct Lookup {
+/// A requested address, with its canonical form and the other spellings under which the index may have it.
+struct AddressLookup {
     written: LookupAddress,
     canonical: Option<CanonicalAddress>,
     spellings: Vec<LookupAddress>,
 }
 
-impl Lookup {
+impl AddressLookup {
     fn new(written: LookupAddress, list: &SuppressionList) -> Self {
         let kind = if written.kind() == AddressKind::Email { ChannelKind::Email } else { ChannelKind::Sms };
         let canonical = list.destination(kind, written.as_str(), &Fields::new()).map(|destination| destination.address);
@@ -167,10 +168,10 @@ impl Lookup {
         list: &SuppressionList,
         include_former: bool,
     ) -> Result<Vec<CustomerId>, ReadRowError> {
-        let mut holders = customers_with_address(records, &self.written, Holders::MAX, include_former)?;
+        let mut holders = customers_with_address(records, &self.written, AddressHolders::MAX, include_former)?;
         let Some(canonical) = &self.canonical else { return Ok(holders) };
         for spelling in &self.spellings {
-            for customer in customers_with_address(records, spelling, Holders::MAX, false)? {
+            for customer in customers_with_address(records, spelling, AddressHolders::MAX, false)? {
                 // The same national digits are another number in another country.
                 let theirs =
                     list.destination_of(&Channel::placeholder(canonical.kind), &profile_of(records, &customer)?);
@@ -205,7 +206,7 @@ fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<LookupAddress>, Reque
 fn to_pb(address: &LookupAddress) -> pb::Address {
     let written = match address.kind() {
         AddressKind::Email => Written::Email(address.as_str().to_owned()),
-        // Whoever reads it takes that away again, and no zeros of the number itself.
+        // The parser strips the `00` again. Without the prefix, it could strip zeros of the number itself.
         AddressKind::Phone => Written::Phone(format!("00{}", address.as_str())),
     };
     pb::Address { address: Some(written) }
@@ -215,7 +216,8 @@ fn ids(holders: &pb::Holders) -> Vec<CustomerId> {
     holders.customer_ids.iter().filter_map(|id| CustomerId::new(id).ok()).collect()
 }
 
-fn response(holders: &[Holders], shards: Vec<u32>) -> pb::FindCustomersResponse {
-    let to_pb = |holders: &Holders| pb::Holders { customer_ids: holders.0.iter().map(ToString::to_string).collect() };
+fn response(holders: &[AddressHolders], shards: Vec<u32>) -> pb::FindCustomersResponse {
+    let to_pb =
+        |holders: &AddressHolders| pb::Holders { customer_ids: holders.0.iter().map(ToString::to_string).collect() };
     pb::FindCustomersResponse { holders: holders.iter().map(to_pb).collect(), shards }
 }

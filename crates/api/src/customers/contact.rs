@@ -32,7 +32,8 @@ impl CustomerService {
         let (verb, event) = parse(&request, &by.owner()?, &self.definitions.newest().current().taxonomy)?;
 
         let known = self.customers.customer(&customer).await?;
-        // An opt-out is stored for later. An address is not, because messages that are sent again would still go to the old one.
+        // An opt-out is stored for later. An address is not, because messages that are sent again would still go to the
+        // old one.
         if matches!(request.change, Some(Change::Email(_) | Change::Phone(_)))
             && known.parked(self.definitions.version()).is_some()
         {

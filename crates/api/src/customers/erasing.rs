@@ -1,9 +1,9 @@
 //! Erases a customer, and allows their id again.
 //!
-//! The suppression list is changed before the shard, because afterwards nothing knows the customer's addresses. If the call fails in
-//! between, the caller repeats it.
+//! The suppression list is changed before the shard, because afterwards nothing knows the customer's addresses. If the
+//! call fails in between, the caller repeats it.
 
-mod found;
+mod inventory;
 mod list;
 
 use std::collections::BTreeSet;
@@ -35,10 +35,11 @@ use jiff::{SignedDuration, Timestamp};
 use tokio::time::sleep;
 use tonic::{Code, Request};
 
-use self::found::Found;
+use self::inventory::ErasureInventory;
 use super::CustomerService;
 
-/// How often, and how many times, a call checks whether the opt-outs of an older data format have been copied to the suppression list.
+/// How often, and how many times, a call checks whether the opt-outs of an older data format have been copied to the
+/// suppression list.
 const COPIED_CHECK_EVERY: Duration = Duration::from_millis(100);
 const COPIED_CHECKS_MAX: u32 = 50;
 
@@ -49,7 +50,8 @@ impl CustomerService {
         customer: CustomerId,
         by: &AuditActor,
     ) -> Result<pb::EraseCustomerResponse, RpcError> {
-        // An alias, or an id that waits to become one, refers to its primary, whose erasure covers all ids of the person.
+        // An alias, or an id that waits to become one, refers to its primary, whose erasure covers all ids of the
+        // person.
         let id = customer.clone();
         let identity = self.customers.read(&customer, move |records| identity_of(records, &id)).await?;
         if let Some((into, _)) = identity.claimed_by
@@ -74,8 +76,8 @@ impl CustomerService {
 
     /// Begins the merges of the sign-ins that a catch-up has only stored, so that the erasure covers those visitors.
     async fn claim_stored_visitors(&self, customer: &CustomerId) -> Result<(), QueryError> {
-        // A parked customer takes no claim.
-        if !self.customers.shard_with(customer)?.handle.status().catching_up
+        // A parked customer, whose decisions are suspended, cannot accept a merge claim.
+        if !self.customers.served_for(customer)?.handle.status().catching_up
             || self
                 .customers
                 .customer(customer)
@@ -99,7 +101,8 @@ impl CustomerService {
         Ok(())
     }
 
-    /// Erasing another customer's address as if it were an id would give a receipt while that customer remains.
+    /// Rejects an id that is really another customer's address. Erasing it would give a receipt while that customer
+    /// remains.
     async fn refuse_address(&self, customer: &CustomerId) -> Result<(), RpcError> {
         let address = match customer.as_str() {
             email if email.contains('@') => LookupAddress::new(AddressKind::Email, email),
@@ -121,7 +124,8 @@ impl CustomerService {
             .into())
     }
 
-    /// Whether the primary has the id, or a claim on it. After a restore it may have neither, and erasing it would leave the id.
+    /// Whether the primary has the id, or a claim on it. After a restore it may have neither, and erasing it would
+    /// leave the id.
     async fn is_merging(&self, primary: &CustomerId, id: &CustomerId) -> Result<bool, RpcError> {
         let request = Request::new(pb::GetCustomerRequest { customer_id: primary.to_string(), ..Default::default() });
         let here = |request, id| self.overview(request, id);
@@ -133,7 +137,7 @@ impl CustomerService {
         }
     }
 
-    /// Erases another id of a person who has that tombstone. It gets their opt-outs too.
+    /// Erases another id of the person whose tombstone is `primary`. The id inherits that person's opt-outs.
     pub(super) async fn erase_alias(
         &self,
         alias: CustomerId,
@@ -141,7 +145,7 @@ impl CustomerService {
         primary: &Tombstone,
     ) -> Result<(), RpcError> {
         let id = self.erasure_view()?.hasher.erasure_id(&alias);
-        let known = self.customers.shard_with(&alias)?.read(move |records| erasures::tombstone(records, id)).await?;
+        let known = self.customers.served_for(&alias)?.read(move |records| erasures::tombstone(records, id)).await?;
         // After a restore, the id may have been erased and allowed again already.
         if known.is_some_and(|known| known.allowed.is_some_and(|(at, _)| at > primary.erased_at)) {
             return Ok(());
@@ -153,7 +157,8 @@ impl CustomerService {
         self.erase_id(request, primary.by.clone(), &alias, alias_of, &primary.kept, cutoff).await.map(drop)
     }
 
-    /// With a `cutoff`, this is an expiry: it spares a customer who was active since then, and the id is allowed at once.
+    /// Erases one id. With a `cutoff`, this is an expiry: it spares a customer who was active since then, and the id is
+    /// allowed again at once.
     pub(super) async fn erase_id(
         &self,
         request: pb::EraseCustomerRequest,
@@ -173,14 +178,14 @@ impl CustomerService {
         }
         let mut found = self
             .customers
-            .shard_with(customer)?
-            .read(move |records| Found::read(records, &name, id, &channels))
+            .served_for(customer)?
+            .read(move |records| ErasureInventory::read(records, &name, id, &channels))
             .await?;
         found.add_copies(self.definitions.newest().current());
         if request.dry_run {
             return Ok(pb::EraseCustomerResponse { erasure: self.find_erasure(customer).await?, ..found.response });
         }
-        // The customer decides this too, but by then the suppression list has been changed.
+        // The customer's actor checks this too, but by then the suppression list has been changed.
         if cutoff.is_some() && (found.is_corrupt || cutoff <= found.last_active) {
             return Ok(found.response);
         }
@@ -197,7 +202,7 @@ impl CustomerService {
         let complete = found.tombstone.clone().filter(|_| !found.is_pending && !found.response.found);
         let mut tombstone = match found.tombstone {
             Some(known) if known.allowed.is_none() => known,
-            Some(earlier) => following(earlier, new, found.has_customer),
+            Some(earlier) => combine_tombstones(earlier, new, found.has_customer),
             None => new,
         };
         tombstone.kept.add(inherited);
@@ -241,10 +246,10 @@ impl CustomerService {
     }
 
     async fn delete_derived_rows(&self, customer: &CustomerId) -> Result<(), QueryError> {
-        let served = self.customers.shard_with(customer)?;
+        let served = self.customers.served_for(customer)?;
         let epoch = served.handle.status().epoch;
         let id = customer.clone();
-        let rows = served.walk(move |records| erasures::derived_row_deletions(records, &id)).await?;
+        let rows = served.scan(move |records| erasures::derived_row_deletions(records, &id)).await?;
         if rows.is_empty() || served.handle.write(epoch, rows).await {
             Ok(())
         } else {
@@ -294,7 +299,8 @@ impl CustomerService {
         Ok(self.customers.read(customer, read).await?)
     }
 
-    /// After an upgrade or a restore, a profile may have the only copy of a bounce or a complaint.
+    /// Waits until the opt-outs in profiles have been copied to the suppression list. After an upgrade or a restore, a
+    /// profile may have the only copy of a bounce or a complaint.
     async fn wait_for_copied_opt_outs(&self) -> Result<(), ClusterError> {
         for _ in 0..COPIED_CHECKS_MAX {
             if self.definitions.version() == DefinitionsVersion(0)
@@ -310,8 +316,9 @@ impl CustomerService {
     }
 }
 
-/// The tombstone of a further erasure of an id. It includes the earlier one, because a backup from before that may still be restored.
-fn following(earlier: Tombstone, mut new: Tombstone, has_returned: bool) -> Tombstone {
+/// The tombstone of a further erasure of an id. It includes the earlier one, because a backup from before that may
+/// still be restored.
+fn combine_tombstones(earlier: Tombstone, mut new: Tombstone, has_returned: bool) -> Tombstone {
     new.erased_at = new.erased_at.max(saturating_add(earlier.erased_at, SignedDuration::from_millis(1)));
     for old in earlier.addresses {
         if new.addresses.len() < Tombstone::HASHES_MAX && new.addresses.iter().all(|known| known.key != old.key) {

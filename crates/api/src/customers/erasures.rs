@@ -1,5 +1,5 @@
-//! Lists erasures in the order of their slots, so a list continues across a split. A page token has the id after which the page begins,
-//! and one of the cluster's initial shards, which is all that earlier releases route by.
+//! Lists erasures in the order of their slots, so a list continues across a split. A page token has the id after which
+//! the page begins, and one of the cluster's initial shards, which is all that earlier releases route by.
 
 use baton_consensus::group::GroupHandle;
 use baton_control::suppression::ListHasher;
@@ -20,7 +20,7 @@ use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use tonic::{Request, Response, Status};
 
 use super::CustomerService;
-use crate::text;
+use crate::string_or_empty;
 
 const LIST: &str = "erasures";
 
@@ -52,7 +52,7 @@ impl CustomerService {
         }
         let topology = self.system.topology();
         let initial_count = topology.initial_shard_count();
-        let (initial, after) = place(request.get_ref(), initial_count).map_err(RpcError::from)?;
+        let (initial, after) = parse_cursor(request.get_ref(), initial_count).map_err(RpcError::from)?;
         let slot = initial_slots(initial, initial_count).start.max(after.map_or(Slot(0), slot_after));
         let shard = topology.slots.owner(slot);
         let end = topology.slots.slots(shard).map_or(Slot::COUNT, |slots| slots.end.0);
@@ -87,7 +87,10 @@ fn slot_after(id: ErasureId) -> Slot {
     Slot(id.slot.0 + u16::from(id.hash == u128::MAX))
 }
 
-fn place(request: &pb::ListErasuresRequest, shard_count: u32) -> Result<(ShardId, Option<ErasureId>), RequestError> {
+fn parse_cursor(
+    request: &pb::ListErasuresRequest,
+    shard_count: u32,
+) -> Result<(ShardId, Option<ErasureId>), RequestError> {
     check_workspace(request.workspace)?;
     let Some(place) = page::decode_token(LIST, &request.page_token)? else { return Ok((ShardId(0), None)) };
     let parse = || {
@@ -98,7 +101,7 @@ fn place(request: &pb::ListErasuresRequest, shard_count: u32) -> Result<(ShardId
     parse().ok_or_else(page::invalid_token)
 }
 
-/// Also returns whether the shard has more.
+/// Reads a page of tombstones, and returns whether the shard has more.
 fn read_page(
     records: &dyn Records,
     in_progress: bool,
@@ -148,7 +151,7 @@ impl ErasureView {
             reason: tombstone.reason.clone(),
             suppress_time: tombstone.suppressed_at.map(instant::to_pb),
             allow_time: allowed.map(|(at, _)| instant::to_pb(*at)),
-            allowed_by: text(allowed.map(|(_, by)| by)),
+            allowed_by: string_or_empty(allowed.map(|(_, by)| by)),
             secret_id: self.hasher.secret_id(),
             record: format!("{:x}", erasures::encode(tombstone)),
             outstanding_removals,

@@ -22,7 +22,7 @@ use jiff::Timestamp;
 
 use super::CustomerService;
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// The customers that are checked in one read, and the most that are erased at once.
 const PAGE: usize = 500;
@@ -38,12 +38,13 @@ impl CustomerService {
             let is_wanted = !served.handle.status().catching_up;
             is_wanted.then(|| format!("{} {visitor_days} {silent_days}", today(&this.customers)))
         };
-        Job::per_shard("retention", &self.customers, LOOK_EVERY, self, occasion, |this, served| async move {
+        Job::per_shard("retention", &self.customers, POLL_EVERY, self, occasion, |this, served| async move {
             this.scan(&served, this.system.topology().retention).await
         })
     }
 
-    /// Stops when the settings change. A customer who cannot be read or erased does not keep the others from it.
+    /// Erases the expired customers of a shard, and stops early if the settings change. A failure for one customer does
+    /// not stop the scan.
     async fn scan(&self, served: &ServedShard, retention: CustomerRetention) -> Result<(), RpcError> {
         // Without a retention, only the range of pending sign-ups is read.
         let reads_all = retention != CustomerRetention::default();
@@ -61,7 +62,7 @@ impl CustomerService {
                 };
                 Ok((ids.into_iter().filter_map(check).collect::<Vec<_>>(), last))
             };
-            let (expired, last) = served.walk(read).await?;
+            let (expired, last) = served.scan(read).await?;
             let erase = |(customer, cutoff): (CustomerId, Result<_, _>)| async move {
                 let cutoff = cutoff.map_err(QueryError::internal)?;
                 if is_wanted() { self.expire(&customer, retention, cutoff).await } else { Ok(()) }

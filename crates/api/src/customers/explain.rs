@@ -1,9 +1,10 @@
-//! Why something about a customer is as it is: the decisions about it, and what rules say now.
+//! Explains a customer's message, segment membership or journey, from the recorded decisions and from evaluating the
+//! rules now.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_customer::Customer;
-use baton_jobs::unknown;
+use baton_jobs::unknown_id_error;
 use baton_journey::journey::EntryTrigger;
 use baton_journey::library::DefinitionsLibrary;
 use baton_model::attempt_summary::AttemptSummary;
@@ -20,14 +21,14 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::explain_request::Subject;
 use baton_wire::summary::{Clock, sentence};
 use baton_wire::{decision, instant, message};
-use baton_worker::customers::{Aged, ReadLevel};
+use baton_worker::customers::{AgedRead, ReadLevel};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::{CustomerService, level, staleness};
+use super::{CustomerService, read_level, staleness_to_pb};
 use crate::blocking;
 use crate::messages::list::why_waiting;
-use crate::missing::{no_journey, no_message};
+use crate::not_found::{no_journey, no_message};
 use crate::replay::decided_until;
 
 /// The most ignored events that an explanation shows, the newest.
@@ -44,38 +45,39 @@ enum ExplainSubject {
     Journey(JourneyId),
 }
 
-/// Why something is as it is.
+/// The facts that explain a subject.
 #[derive(Default)]
 struct Explanation {
-    /// The send itself, when one was asked for.
+    /// The send, if it is the subject.
     send: Option<OutboundMessage>,
-    /// The attempts at it, oldest first.
+    /// The send's delivery attempts, oldest first.
     attempts: Vec<AttemptSummary>,
     /// Every record about the subject, oldest first.
     records: Vec<DecisionRecord>,
-    /// Whether the customer is in the segment, when one was asked for.
+    /// Whether the customer is a member, if the subject is a segment.
     member: Option<bool>,
-    /// Since when.
+    /// Since when the customer has been a member.
     member_since: Option<Timestamp>,
-    /// What the segment's rule says of the customer now, or, when nothing was decided about the journey, what its entry would.
+    /// The current result of the segment's rule, or of the journey's entry conditions if no decision about the journey
+    /// is recorded.
     checks: Vec<CheckRecord>,
-    /// The first inputs of the customer are no longer kept, and what followed from them is missing.
-    begins_late: bool,
-    /// Where the customer is in the journey that was asked for: the newest of several enrolments.
-    stay: Option<Stay>,
-    /// When the message has waited for too long.
+    /// The customer's first inputs have expired, so the decisions that followed from them are missing.
+    is_truncated: bool,
+    /// The position of the newest enrolment, if the subject is a journey.
+    position: Option<JourneyPosition>,
+    /// When the message expires if it is still waiting.
     expires: Option<Timestamp>,
-    /// The time that was asked about.
+    /// The time that the explanation is about.
     at: Timestamp,
-    /// The clock on which the customer is told times; `None`: UTC.
+    /// The time zone in which times are shown. `None` means UTC.
     zone: Option<TimeZone>,
 }
 
-/// Where somebody is in a journey.
-struct Stay {
-    /// Since when they are in it.
+/// Where a customer is in a journey.
+struct JourneyPosition {
+    /// When the customer entered.
     since: Timestamp,
-    /// The step on which they stand, if that is known.
+    /// The current step, if it is known.
     step: Option<StepId>,
 }
 
@@ -87,39 +89,39 @@ impl CustomerService {
     ) -> Result<pb::ExplainResponse, RpcError> {
         let subject = parse_subject(request.subject)?;
         let as_of = request::parse_optional_timestamp("as_of", request.as_of)?;
-        let Aged { answer: found, staleness: age } = match as_of {
-            None => self.explain_now(&customer, subject.clone(), level(request.stale)).await?,
-            Some(until) => Aged { answer: self.explain_then(&customer, &subject, until).await?, staleness: None },
+        let AgedRead { value: found, staleness: age } = match as_of {
+            None => self.explain_now(&customer, subject.clone(), read_level(request.stale)).await?,
+            Some(until) => AgedRead { value: self.explain_at(&customer, &subject, until).await?, staleness: None },
         };
         Ok(pb::ExplainResponse {
-            staleness: age.map(staleness),
+            staleness: age.map(staleness_to_pb),
             message: found.send.as_ref().map(|send| message::attempted_to_pb(&customer, send, &found.attempts)),
             records: found.records.iter().map(decision::to_pb).collect(),
             member: found.member,
-            begins_late: found.begins_late,
+            begins_late: found.is_truncated,
             member_since: found.member_since.map(instant::to_pb),
             checks: found.checks.iter().map(decision::check_to_pb).collect(),
-            sentence: in_words(&subject, &found),
+            sentence: summarise(&subject, &found),
         })
     }
 
-    /// Why something is as it is.
+    /// Explains the current state of a subject.
     async fn explain_now(
         &self,
         customer: &CustomerId,
         subject: ExplainSubject,
         level: ReadLevel,
-    ) -> Result<Aged<Explanation>, QueryError> {
+    ) -> Result<AgedRead<Explanation>, QueryError> {
         let known = self.customers.customer_at(level, customer).await?;
         let id = customer.clone();
         let about = subject.clone();
         let library = self.definitions.newest();
         let read = move |rows: &dyn Records| records_about(rows, &id, &about, &library);
-        let Aged { answer: mut records, staleness } = self.customers.read_at(level, customer, read).await?;
+        let AgedRead { value: mut records, staleness } = self.customers.read_at(level, customer, read).await?;
         records.reverse();
-        // Whichever is older.
+        // Report the staler of the two reads.
         let staleness = staleness.max(known.staleness);
-        let known = known.answer;
+        let known = known.value;
         self.add_ignored(known.clone(), &subject, Timestamp::MAX, level, &mut records).await?;
         let sections = known.sections();
         let mut answer = Explanation { records, ..Explanation::default() };
@@ -133,7 +135,7 @@ impl CustomerService {
                 let about = answer.send.clone();
                 let read = move |rows: &dyn Records| attempts(rows, &id, &about);
                 answer.attempts =
-                    self.customers.read_at(level, customer, read).await?.answer.remove(send).unwrap_or_default();
+                    self.customers.read_at(level, customer, read).await?.value.remove(send).unwrap_or_default();
                 let waiting = self.waiting.all();
                 answer
                     .attempts
@@ -146,13 +148,13 @@ impl CustomerService {
             ExplainSubject::Journey(journey) => {
                 let live = sections.enrolments.live.values().filter(|live| live.journey == *journey);
                 let newest = live.max_by_key(|live| (live.entered_at, live.id));
-                answer.stay =
-                    newest.map(|live| Stay { since: live.entered_at, step: Some(live.position.step.clone()) });
+                answer.position = newest
+                    .map(|live| JourneyPosition { since: live.entered_at, step: Some(live.position.step.clone()) });
             }
         }
-        let looked = self.look(known, subject, answer.send.clone(), !answer.records.is_empty()).await?;
-        let Looked { checks, expires, zone, at } = looked;
-        Ok(Aged { answer: Explanation { checks, expires, zone: Some(zone), at, ..answer }, staleness })
+        let evaluation = self.evaluate_now(known, subject, answer.send.clone(), !answer.records.is_empty()).await?;
+        let CurrentEvaluation { checks, expires, zone, at } = evaluation;
+        Ok(AgedRead { value: Explanation { checks, expires, zone: Some(zone), at, ..answer }, staleness })
     }
 
     /// Adds the newest refusals up to `until` that were not stored, because the journey ignored the event.
@@ -168,13 +170,13 @@ impl CustomerService {
         let id = customer.id().clone();
         let key = customer.id().clone();
         let read = move |rows: &dyn Records| inputs(rows, &key, u64::MAX, usize::MAX);
-        let rows = self.customers.read_at(level, &id, read).await?.answer;
+        let rows = self.customers.read_at(level, &id, read).await?.value;
         // Earlier releases stored these refusals.
         let is_entry = |record: &&DecisionRecord| {
             matches!(record.verdict, DecisionOutcome::Entered(_) | DecisionOutcome::EntryRefused { .. })
         };
         let decided: BTreeSet<_> = records.iter().filter(is_entry).map(|record| record.input).collect();
-        let world = self.customers.world();
+        let world = self.customers.environment_snapshot();
         let derive = move || {
             let environment = world.environment();
             let rows = rows.iter().filter(|row| row.at <= until && !decided.contains(&row.number));
@@ -186,38 +188,41 @@ impl CustomerService {
         Ok(())
     }
 
-    /// What can be said of the customer now beside the decisions: what the rule of a segment says, or the entry of a journey about which
-    /// nothing was decided, and times. Of what is no longer published there are only the decisions, if it `was_there`.
-    async fn look(
+    /// Evaluates the segment's rule, or the entry of a journey without recorded decisions, and computes the message's
+    /// expiry.
+    ///
+    /// A subject that is no longer published is an error, unless `has_records` says that there are decisions about it.
+    async fn evaluate_now(
         &self,
         mut customer: Customer,
         subject: ExplainSubject,
         send: Option<OutboundMessage>,
-        was_there: bool,
-    ) -> Result<Looked, QueryError> {
-        let world = self.customers.world();
-        let look = move || {
+        has_records: bool,
+    ) -> Result<CurrentEvaluation, QueryError> {
+        let world = self.customers.environment_snapshot();
+        let evaluate = move || {
             let environment = world.environment();
             let checks = match &subject {
                 ExplainSubject::Segment(segment) => {
                     customer.explain_segment(segment, &environment).map(|check| vec![check])
                 }
-                ExplainSubject::Journey(journey) if !was_there => customer.explain_entry(journey, &environment),
+                ExplainSubject::Journey(journey) if !has_records => customer.explain_entry(journey, &environment),
                 ExplainSubject::Send(_) | ExplainSubject::Journey(_) => Some(Vec::new()),
             };
-            let checks = checks.or(was_there.then(Vec::new)).ok_or_else(|| unpublished(&world.library, &subject))?;
+            let checks =
+                checks.or(has_records.then(Vec::new)).ok_or_else(|| unpublished_error(&world.library, &subject))?;
             let expires = send.as_ref().and_then(|send| customer.explain_expiry(send, &environment));
             let journey = match &subject {
                 ExplainSubject::Journey(journey) => Some(journey),
                 _ => send.as_ref().map(|send| &send.kind.journey),
             };
-            Ok(Looked { checks, expires, zone: customer.explain_zone(journey, &environment), at: world.at })
+            Ok(CurrentEvaluation { checks, expires, zone: customer.explain_zone(journey, &environment), at: world.at })
         };
-        blocking(look).await?
+        blocking(evaluate).await?
     }
 
-    /// Why something was as it was then: the decisions that are kept, and before them those that are made again.
-    async fn explain_then(
+    /// Explains a subject as of `until`, from the retained decision records and a replay of the time before them.
+    async fn explain_at(
         &self,
         customer: &CustomerId,
         subject: &ExplainSubject,
@@ -234,7 +239,7 @@ impl CustomerService {
             let again = decided_until(&self.customers, customer, until).await?;
             records = again.records;
             records.retain(|record| first.is_none_or(|first| record.input < first));
-            begins_late = again.begins_late;
+            begins_late = again.is_truncated;
         }
         records.extend(kept.into_iter().filter(|record| record.at <= until));
         records.retain(|record| is_about(record, subject));
@@ -242,26 +247,33 @@ impl CustomerService {
             |record: &&DecisionRecord| matches!(record.verdict, DecisionOutcome::Segment { entered: true, .. });
         let member_since = records.last().filter(entered).map(|record| record.at);
         let member = segment_of(subject).map(|_| member_since.is_some());
-        let stay = stay(&records);
+        let stay = position_after(&records);
         let known = self.customers.customer(customer).await?;
         self.add_ignored(known.clone(), subject, until, ReadLevel::Linearizable, &mut records).await?;
-        let Looked { zone, .. } = self.look(known, subject.clone(), None, true).await?;
-        let answer = Explanation { records, member, member_since, begins_late, stay, ..Explanation::default() };
+        let CurrentEvaluation { zone, .. } = self.evaluate_now(known, subject.clone(), None, true).await?;
+        let answer = Explanation {
+            records,
+            member,
+            member_since,
+            is_truncated: begins_late,
+            position: stay,
+            ..Explanation::default()
+        };
         Ok(Explanation { at: until, zone: Some(zone), ..answer })
     }
 }
 
-/// What can be said of a customer beside the decisions.
-struct Looked {
+/// The parts of an [`Explanation`] that are computed now instead of read from decision records.
+struct CurrentEvaluation {
     checks: Vec<CheckRecord>,
     expires: Option<Timestamp>,
     zone: TimeZone,
     at: Timestamp,
 }
 
-/// Where the newest enrolment stood after these records that had not ended.
-fn stay(records: &[DecisionRecord]) -> Option<Stay> {
-    let mut live: BTreeMap<EnrolmentId, Option<Stay>> = BTreeMap::new();
+/// Returns the position of the newest enrolment that is still running after these records.
+fn position_after(records: &[DecisionRecord]) -> Option<JourneyPosition> {
+    let mut live: BTreeMap<EnrolmentId, Option<JourneyPosition>> = BTreeMap::new();
     for record in records {
         let Some(enrolled) = record.verdict.enrolled() else { continue };
         let known = live.entry(enrolled.enrolment).or_default();
@@ -275,12 +287,13 @@ fn stay(records: &[DecisionRecord]) -> Option<Stay> {
             }
             _ => continue,
         };
-        *known = Some(Stay { since: known.as_ref().map_or(record.at, |known| known.since), step });
+        *known = Some(JourneyPosition { since: known.as_ref().map_or(record.at, |known| known.since), step });
     }
     live.into_values().flatten().max_by_key(|stay| stay.since)
 }
 
-/// The records about a subject, newest first. An entry that a segment triggered gets the check that changed the membership.
+/// The records about a subject, newest first. An entry that a segment triggered gets the check that changed the
+/// membership.
 fn records_about(
     records: &dyn Records,
     customer: &CustomerId,
@@ -310,7 +323,6 @@ fn is_trigger_of(entry: &DecisionRecord, earlier: &DecisionRecord, library: &Def
     entry.at == earlier.at && journey().is_some_and(|journey| journey.entry.on == trigger)
 }
 
-/// The segment, if it is about one.
 fn segment_of(subject: &ExplainSubject) -> Option<&SegmentId> {
     if let ExplainSubject::Segment(segment) = subject { Some(segment) } else { None }
 }
@@ -325,12 +337,12 @@ fn is_about(record: &DecisionRecord, subject: &ExplainSubject) -> bool {
     }
 }
 
-fn unpublished(library: &DefinitionsLibrary, subject: &ExplainSubject) -> QueryError {
+fn unpublished_error(library: &DefinitionsLibrary, subject: &ExplainSubject) -> QueryError {
     match subject {
         ExplainSubject::Send(send) => no_message(*send),
         ExplainSubject::Segment(segment) => {
             let known: Vec<&str> = library.current().segments.iter().map(|known| known.id.as_str()).collect();
-            unknown("segment", segment.as_str(), &known)
+            unknown_id_error("segment", segment.as_str(), &known)
         }
         ExplainSubject::Journey(journey) => no_journey(library, journey),
     }
@@ -352,8 +364,8 @@ fn parse_subject(subject: Option<Subject>) -> Result<ExplainSubject, RequestErro
     }
 }
 
-/// The whole in one sentence.
-fn in_words(subject: &ExplainSubject, explanation: &Explanation) -> String {
+/// Summarises an explanation in one sentence.
+fn summarise(subject: &ExplainSubject, explanation: &Explanation) -> String {
     let Explanation { records, checks, .. } = explanation;
     let utc = TimeZone::UTC;
     let clock = Clock { now: explanation.at, zone: explanation.zone.as_ref().unwrap_or(&utc) };
@@ -364,7 +376,7 @@ fn in_words(subject: &ExplainSubject, explanation: &Explanation) -> String {
             sentence::of_segment(explanation.member_since, member, checks.first(), clock)
         }
         ExplainSubject::Journey(_) => {
-            let stay = explanation.stay.as_ref().map(|stay| (stay.since, stay.step.as_ref()));
+            let stay = explanation.position.as_ref().map(|stay| (stay.since, stay.step.as_ref()));
             sentence::of_journey(stay, records, checks, clock)
         }
     }

@@ -1,5 +1,5 @@
-//! Exports all that is stored about a customer: their state, then pages of messages, of the timeline, of stored events, and of the
-//! timelines that their aliases had before they were merged.
+//! Exports all that is stored about a customer: their state, then pages of messages, of the timeline, of stored events,
+//! and of the timelines that their aliases had before they were merged.
 
 use baton_customer::{Customer, MergeClaim, RenderInputs};
 use baton_journey::library::DefinitionsLibrary;
@@ -22,18 +22,19 @@ use baton_worker::customers::no_customer;
 use super::CustomerService;
 use super::timeline::read_timeline;
 use crate::inboxes;
-use crate::messages::list::{MessageFilter, SendView, matching, parse_filter, views};
+use crate::messages::list::{MessageFilter, SendView, load_views, matching, parse_filter};
 
 /// The messages, and the timeline entries or events, of one page. Even the largest then fit into a response.
 const MESSAGES_AT_ONCE: usize = 25;
 const EVENTS_AT_ONCE: u16 = 100;
 
-/// The most aliases that one page reads. Each needs a call to the leader of its shard, so further aliases wait for the next page.
+/// The most aliases that one page reads. Each needs a call to the leader of its shard, so further aliases wait for the
+/// next page.
 const ALIASES_AT_ONCE: usize = 25;
 
-/// What a page begins with.
+/// Where a page of the export begins.
 #[derive(Clone, Copy)]
-enum Place {
+enum ExportCursor {
     State,
     /// The messages from this id on.
     Messages(SendId),
@@ -45,7 +46,8 @@ enum Place {
     Aliases(usize, u64),
 }
 
-type Page = (pb::ExportCustomerResponse, Option<Place>);
+/// A page, and the cursor of the next page if there is one.
+type ExportPage = (pb::ExportCustomerResponse, Option<ExportCursor>);
 
 impl CustomerService {
     pub(super) async fn export_here(
@@ -60,30 +62,30 @@ impl CustomerService {
         let list = format!("export {customer}");
         let shard = self.customers.shard_of(&customer);
         let id = customer.clone();
-        let place = page::decode_token(&list, &request.page_token)?
-            .map(|text| Place::parse(&text).ok_or_else(page::invalid_token));
-        let place = place.transpose()?.unwrap_or(Place::State);
+        let cursor = page::decode_token(&list, &request.page_token)?
+            .map(|text| ExportCursor::parse(&text).ok_or_else(page::invalid_token));
+        let cursor = cursor.transpose()?.unwrap_or(ExportCursor::State);
         let all = parse_filter(pb::ListMessagesRequest::default(), "")?;
-        let library = self.customers.world().library;
+        let library = self.customers.environment_snapshot().library;
         let read = move |records: &dyn Records| {
             // During a catch-up, an id may have stored events and no customer yet.
             let known = match load_customer_lazily(records, &id)? {
                 None if backlog(records, &id)?.is_empty() => return Ok(None),
                 known => known.unwrap_or_else(|| Customer::new(id.clone())),
             };
-            let page = match place {
-                Place::State => (state(&known), Some(Place::Messages(SendId(0)))),
-                Place::Messages(first) => messages(records, shard, &known, &all, first)?,
-                Place::Timeline(before) => {
+            let page = match cursor {
+                ExportCursor::State => (state(&known), Some(ExportCursor::Messages(SendId(0)))),
+                ExportCursor::Messages(first) => messages(records, shard, &known, &all, first)?,
+                ExportCursor::Timeline(before) => {
                     let (timeline, next) = read_timeline(records, &id, before, EVENTS_AT_ONCE.into())?;
                     (
                         pb::ExportCustomerResponse { timeline, ..Default::default() },
-                        Some(next.map_or(Place::Stored(0), Place::Timeline)),
+                        Some(next.map_or(ExportCursor::Stored(0), ExportCursor::Timeline)),
                     )
                 }
-                Place::Stored(first) => stored_events(records, &known, first, &library)?,
-                // They are on other shards.
-                Place::Aliases(..) => Page::default(),
+                ExportCursor::Stored(first) => stored_events(records, &known, first, &library)?,
+                // The aliases' timelines are on other shards.
+                ExportCursor::Aliases(..) => ExportPage::default(),
             };
             let profile = known.sections().profile.clone();
             let aliases = known.sections().identity.aliases.clone();
@@ -91,10 +93,10 @@ impl CustomerService {
         };
         let ((mut page, mut next), profile, aliases, is_known) =
             self.customers.read(&customer, read).await?.ok_or_else(|| no_customer(&customer))?;
-        if let Place::Aliases(first, before) = place {
+        if let ExportCursor::Aliases(first, before) = cursor {
             (page.alias_timeline, next) = Box::pin(self.alias_timelines(&aliases, first, before)).await?;
         }
-        if matches!(place, Place::State) {
+        if matches!(cursor, ExportCursor::State) {
             let request = pb::GetCustomerRequest { overview: true, ..Default::default() };
             if is_known {
                 page.customer = Some(self.overview(request, customer).await?);
@@ -103,7 +105,7 @@ impl CustomerService {
                 page.suppressions = self.suppressions_of(&profile).await?;
             }
         }
-        page.next_page_token = next.map(|next| page::encode_token(&list, &next.text())).unwrap_or_default();
+        page.next_page_token = next.map(|next| page::encode_token(&list, &next.encode())).unwrap_or_default();
         Ok(page)
     }
 
@@ -113,17 +115,17 @@ impl CustomerService {
         aliases: &[MergeClaim],
         first: usize,
         mut before: u64,
-    ) -> Result<(Vec<pb::TimelineEntry>, Option<Place>), RpcError> {
+    ) -> Result<(Vec<pb::TimelineEntry>, Option<ExportCursor>), RpcError> {
         let mut entries = Vec::new();
         for (position, alias) in aliases.iter().enumerate().skip(first) {
             let room = usize::from(EVENTS_AT_ONCE).saturating_sub(entries.len());
             if room == 0 || position - first == ALIASES_AT_ONCE {
-                return Ok((entries, Some(Place::Aliases(position, before))));
+                return Ok((entries, Some(ExportCursor::Aliases(position, before))));
             }
             let (found, oldest) = self.alias_timeline(&alias.secondary, before, room).await?;
             entries.extend(found);
             if let Some(oldest) = oldest {
-                return Ok((entries, Some(Place::Aliases(position, oldest))));
+                return Ok((entries, Some(ExportCursor::Aliases(position, oldest))));
             }
             before = u64::MAX;
         }
@@ -145,8 +147,8 @@ impl CustomerService {
     }
 }
 
-impl Place {
-    fn text(self) -> String {
+impl ExportCursor {
+    fn encode(self) -> String {
         match self {
             Self::State => String::new(),
             Self::Messages(first) => format!("messages {first}"),
@@ -211,11 +213,13 @@ fn messages(
     customer: &Customer,
     all: &MessageFilter,
     first: SendId,
-) -> Result<Page, ReadRowError> {
+) -> Result<ExportPage, ReadRowError> {
     let mut sends = matching(customer.sections().ledger, all);
     sends.retain(|found| found.send.id >= first);
     sends.sort_by_key(|found| found.send.id);
-    let next = sends.get(MESSAGES_AT_ONCE).map_or(Place::Timeline(u64::MAX), |next| Place::Messages(next.send.id));
+    let next = sends
+        .get(MESSAGES_AT_ONCE)
+        .map_or(ExportCursor::Timeline(u64::MAX), |next| ExportCursor::Messages(next.send.id));
     sends.truncate(MESSAGES_AT_ONCE);
     let mut message_values = Vec::new();
     for id in sends.iter().map(|found| found.send.id) {
@@ -230,7 +234,7 @@ fn messages(
                 .push(stored_values(id.to_string(), &values.map(|(name, value)| (name.to_owned(), value)).collect()));
         }
     }
-    let messages = views(records, shard, customer.id(), sends)?.iter().map(SendView::to_pb).collect();
+    let messages = load_views(records, shard, customer.id(), sends)?.iter().map(SendView::to_pb).collect();
     Ok((pb::ExportCustomerResponse { messages, message_values, ..Default::default() }, Some(next)))
 }
 
@@ -239,7 +243,7 @@ fn stored_events(
     known: &Customer,
     first: u64,
     library: &DefinitionsLibrary,
-) -> Result<Page, ReadRowError> {
+) -> Result<ExportPage, ReadRowError> {
     let customer = known.id();
     let numbers = backlog(records, customer)?;
     let first = first.max(numbers.start);
@@ -250,8 +254,8 @@ fn stored_events(
         CustomerEvent { customer: customer.clone(), event: stored.event.stamped(stored.received_at) }
     });
     let page = pb::ExportCustomerResponse { stored_events: events.map(Into::into).collect(), ..Default::default() };
-    let aliases = (!known.sections().identity.aliases.is_empty()).then_some(Place::Aliases(0, u64::MAX));
-    Ok((page, if end < numbers.end { Some(Place::Stored(end)) } else { aliases }))
+    let aliases = (!known.sections().identity.aliases.is_empty()).then_some(ExportCursor::Aliases(0, u64::MAX));
+    Ok((page, if end < numbers.end { Some(ExportCursor::Stored(end)) } else { aliases }))
 }
 
 fn stored_values(id: String, values: &Fields) -> pb::StoredValues {

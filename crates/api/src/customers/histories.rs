@@ -3,8 +3,8 @@
 //! A page merges the shard's customers with those whom the caller knows, so it also finds the erased ones. It may end
 //! within a history, and the next page therefore begins with the same customer.
 //!
-//! Callers name the shards that the cluster was initialised with, so their positions outlive a split. Each descendant of such a shard reads
-//! a part of the page, and the page ends where the first part does.
+//! Callers name the shards that the cluster was initialised with, so their positions outlive a split. Each descendant
+//! of such a shard reads a part of the page, and the page ends where the first part does.
 
 mod part;
 mod rows;
@@ -95,7 +95,7 @@ impl CustomerService {
             };
             Ok(peer::HistoryPart { histories, backup: restored_backup_id(records)?.unwrap_or_default() })
         };
-        Ok(served.walk(read).await?)
+        Ok(served.scan(read).await?)
     }
 
     fn history_page(&self, parts: Vec<peer::HistoryPart>) -> Result<pb::ReadHistoriesResponse, RpcError> {
@@ -108,8 +108,8 @@ impl CustomerService {
             self.customers.cluster.to_string(),
             topology.initial_shard_count().to_string(),
             self.list.hasher().map_err(ClusterError::from)?.secret_id(),
-            crate::text(parts.first().map(|part| &part.backup)),
-            crate::text(catch_up),
+            crate::string_or_empty(parts.first().map(|part| &part.backup)),
+            crate::string_or_empty(catch_up),
         ];
         Ok(pb::ReadHistoriesResponse {
             origin: origin.join("/"),
@@ -141,7 +141,7 @@ fn queries(request: &pb::ReadHistoriesRequest, topology: &Topology) -> Result<Ve
         .iter()
         .map(|shard| peer::HistoryQuery {
             shard: shard.0,
-            after: crate::text(start.as_ref().map(|start| &start.customer_id)),
+            after: crate::string_or_empty(start.as_ref().map(|start| &start.customer_id)),
             parts: u32::try_from(shards.len()).unwrap_or(u32::MAX),
             with_state: *with_state,
             only_known: *only_known || *only_erasures,

@@ -21,7 +21,7 @@ use baton_wire::pb::v1 as pb;
 use tokio::time::{Instant, sleep};
 
 use super::CustomerService;
-use super::overview::described;
+use super::overview::customer_to_pb;
 use crate::blocking;
 
 /// How long a call waits for its merge to complete, and how often it checks.
@@ -48,7 +48,7 @@ impl CustomerService {
             if request.dry_run || !preview.reason.is_empty() {
                 return Ok(preview);
             }
-            self.customers.done(primary.clone(), CustomerCommand::Merge(Box::new(claim))).await?;
+            self.customers.execute(primary.clone(), CustomerCommand::Merge(Box::new(claim))).await?;
         }
         self.wait_for_requests(&primary, Some(&secondary)).await?;
         let merged = self.customers.customer(&primary).await?;
@@ -63,7 +63,8 @@ impl CustomerService {
         })
     }
 
-    /// Waits a few seconds for a customer's requests for one other id, or for the erasures of their aliases. Returns whether they are done.
+    /// Waits a few seconds for a customer's requests for one other id, or for the erasures of their aliases. Returns
+    /// whether they are done.
     pub(super) async fn wait_for_requests(
         &self,
         customer: &CustomerId,
@@ -73,7 +74,7 @@ impl CustomerService {
         loop {
             let id = customer.clone();
             let other = other.cloned();
-            let served = self.customers.shard_with(customer)?;
+            let served = self.customers.served_for(customer)?;
             let is_waiting =
                 served.read_applied(move |records| merges::has_request(records, &id, other.as_ref())).await?;
             if !is_waiting || Instant::now() >= until {
@@ -113,7 +114,7 @@ impl CustomerService {
                 break;
             }
         }
-        let world = self.customers.world();
+        let world = self.customers.environment_snapshot();
         let preview = blocking(move || {
             let decide = |step| primary.apply(CustomerCommand::Merge(Box::new(step)), &world.environment()).records;
             let decisions = steps.into_iter().flat_map(decide).map(|record| decision::to_pb(&record)).collect();
@@ -124,7 +125,11 @@ impl CustomerService {
 }
 
 fn response(state: &str, customer: &Customer) -> pb::MergeCustomersResponse {
-    pb::MergeCustomersResponse { state: state.to_owned(), customer: Some(described(customer)), ..Default::default() }
+    pb::MergeCustomersResponse {
+        state: state.to_owned(),
+        customer: Some(customer_to_pb(customer)),
+        ..Default::default()
+    }
 }
 
 fn refused(reason: ReasonCode) -> pb::MergeCustomersResponse {

@@ -1,4 +1,4 @@
-//! What is known of a customer now.
+//! Builds the overview of a customer's current state.
 
 use baton_customer::{Customer, Enrolment, MergeCause, MergeClaim, ParkedState, WaitState};
 use baton_model::cap_usage::CapUsage;
@@ -8,10 +8,10 @@ use baton_rpc::status::RpcError;
 use baton_storage::records::backlog;
 use baton_wire::pb::v1 as pb;
 use baton_wire::{instant, message, profile};
-use baton_worker::customers::Aged;
+use baton_worker::customers::AgedRead;
 
-use super::{CustomerService, level, staleness};
-use crate::text;
+use super::{CustomerService, read_level, staleness_to_pb};
+use crate::string_or_empty;
 
 impl CustomerService {
     pub(super) async fn overview(
@@ -19,11 +19,11 @@ impl CustomerService {
         request: pb::GetCustomerRequest,
         id: CustomerId,
     ) -> Result<pb::Customer, RpcError> {
-        let level = level(request.stale);
-        let Aged { answer: mut customer, staleness: age } = self.customers.customer_at(level, &id).await?;
-        let world = self.customers.world();
-        let mut answer = described(&customer);
-        answer.staleness = age.map(staleness);
+        let level = read_level(request.stale);
+        let AgedRead { value: mut customer, staleness: age } = self.customers.customer_at(level, &id).await?;
+        let world = self.customers.environment_snapshot();
+        let mut answer = customer_to_pb(&customer);
+        answer.staleness = age.map(staleness_to_pb);
         if request.overview {
             let environment = world.environment();
             answer.name = customer.sections().profile.name();
@@ -35,17 +35,17 @@ impl CustomerService {
             let cluster = self.system.topology().cluster.clone();
             answer.fallback_zone = cluster.map_or_else(|| "UTC".to_owned(), |cluster| cluster.fallback_zone);
         }
-        if let Some(parked) = customer.parked(world.library.current().version).map(parking) {
+        if let Some(parked) = customer.parked(world.library.current().version).map(parking_to_pb) {
             let stored =
-                self.customers.read_at(level, customer.id(), move |records| backlog(records, &id)).await?.answer;
+                self.customers.read_at(level, customer.id(), move |records| backlog(records, &id)).await?.value;
             answer.parking = Some(pb::Parking { stored_events: stored.end - stored.start, ..parked });
         }
         Ok(answer)
     }
 }
 
-/// What the customer's own sections say. Enrolments and messages come oldest first.
-pub(super) fn described(customer: &Customer) -> pb::Customer {
+/// Converts the customer's own state. Enrolments and messages come oldest first.
+pub(super) fn customer_to_pb(customer: &Customer) -> pb::Customer {
     let sections = customer.sections();
     let mut enrolments: Vec<&Enrolment> = sections.enrolments.live.values().collect();
     enrolments.sort_by_key(|enrolment| (enrolment.entered_at, enrolment.id));
@@ -68,8 +68,8 @@ pub(super) fn described(customer: &Customer) -> pb::Customer {
     }
 }
 
-/// Without the number of stored events.
-pub(super) fn parking(parked: &ParkedState) -> pb::Parking {
+/// Describes why a customer's decisions are suspended. The number of stored events is left unset.
+pub(super) fn parking_to_pb(parked: &ParkedState) -> pb::Parking {
     pb::Parking {
         since: Some(instant::to_pb(parked.since)),
         dead_letter: parked.dead_letter.clone(),
@@ -103,7 +103,7 @@ fn enrolment(enrolment: &Enrolment) -> pb::Enrolment {
         id: enrolment.id.to_string(),
         journey: enrolment.journey.to_string(),
         version: enrolment.version.0,
-        key: text(enrolment.key.as_ref()),
+        key: string_or_empty(enrolment.key.as_ref()),
         run: enrolment.run.0,
         start_time: Some(instant::to_pb(enrolment.entered_at)),
         step: position.step.to_string(),

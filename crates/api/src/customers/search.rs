@@ -1,5 +1,5 @@
-//! A search through all customers, one part of a shard per call, so that an answer comes soon however many there are. Its token names
-//! the shard whose leader looks next, how many were looked at, and who was last.
+//! Searches all customers. Each call scans part of one shard, so it responds quickly however many customers there are.
+//! The page token has the shard to continue in, the number of customers scanned, and the last customer.
 
 mod text;
 
@@ -25,25 +25,25 @@ use tonic::{Request, Response, Status};
 
 use self::text::{folded, in_events, plain};
 use super::CustomerService;
-use super::overview::parking;
-use crate::messages::list::{Found, MessageFilter, SendView, matching, parse_filter, views};
+use super::overview::parking_to_pb;
+use crate::messages::list::{ListedSend, MessageFilter, SendView, load_views, matching, parse_filter};
 use crate::page_budget;
 
-/// The most bytes of what is looked for.
+/// The most bytes of the search text.
 const TEXT_BYTES_MAX: usize = 256;
 
-/// The most messages that are told of one customer, the newest.
+/// The most messages that are returned for one customer. The newest are kept.
 const SENDS_MAX: usize = 100;
 
-/// So much is told of a name or a trait.
+/// Names and traits in results are cut to this length.
 const CHARS_MAX: usize = 200;
 
-/// Whom to look for, and where. All that is said has to hold.
+/// The conditions and the cursor of a search. A customer must match all conditions.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Search {
-    /// Stands in the id, the name or a trait, in any letter case.
+struct SearchQuery {
+    /// Must occur in the id, the name or a trait, ignoring case.
     text: String,
-    /// The customer has this trait, and `text` stands there.
+    /// The customer must have this trait, and `text` must occur in it.
     trait_name: Option<String>,
     /// `text` may also be a property of an event.
     in_events: bool,
@@ -51,32 +51,32 @@ struct Search {
     newest: bool,
     /// Messages must be older than this one.
     before: Option<(Timestamp, SendId)>,
-    /// The customer is parked.
+    /// Only parked customers, whose decisions are suspended.
     parked: bool,
-    /// The customer has such messages; with an id, that one.
+    /// The customer must have a message that matches the filter, and the id if there is one.
     messages: Option<(MessageFilter, Option<SendId>)>,
-    /// Where to look.
+    /// The shard to scan.
     shard: ShardId,
-    /// How many shards come before it.
+    /// The number of shards before `shard`.
     position: u32,
-    /// Who was looked at last.
+    /// The last customer that was scanned.
     after: Option<CustomerId>,
-    /// It ends with so many customers or messages.
+    /// The page ends at this many customers or messages.
     limit: usize,
 }
 
-/// What a part of a shard has.
+/// The matches in one part of a shard.
 #[derive(Default)]
 struct SearchPage {
     found: Vec<pb::FoundCustomer>,
-    /// How many were looked at.
+    /// The number of customers scanned.
     searched: u64,
-    /// Who was looked at last, unless the shard has no more.
+    /// The last customer scanned, or `None` at the end of the shard.
     after: Option<CustomerId>,
 }
 
 impl CustomerService {
-    pub(super) async fn search_on(
+    pub(super) async fn search_next_page(
         &self,
         request: Request<pb::SearchCustomersRequest>,
     ) -> Result<Response<pb::SearchCustomersResponse>, Status> {
@@ -84,16 +84,17 @@ impl CustomerService {
         let shard_count = topology.slots.count();
         let list = page::sharded_list_name(list_name(request.get_ref()), &topology.slots);
         let (search, before) = parse(request.get_ref(), &list, &topology.slots).map_err(RpcError::from)?;
-        let Search { shard, position, .. } = search;
+        let SearchQuery { shard, position, .. } = search;
         let here = |_| async move {
             let SearchPage { found, searched, after } = self.search_shard(search).await?;
             let searched_count = before.saturating_add(searched);
             let searched_shards = position + u32::from(after.is_none());
-            let place = format!("{searched_shards} {searched_count} {}", after.as_ref().map_or("", CustomerId::as_str));
+            let cursor =
+                format!("{searched_shards} {searched_count} {}", after.as_ref().map_or("", CustomerId::as_str));
             Ok(pb::SearchCustomersResponse {
                 customers: found,
                 next_page_token: if searched_shards < shard_count {
-                    page::encode_token(&list, &place)
+                    page::encode_token(&list, &cursor)
                 } else {
                     String::new()
                 },
@@ -105,12 +106,12 @@ impl CustomerService {
         self.forwarder.serve_on_shard_leader(shard, request, here, method!(CustomerServiceClient::search)).await
     }
 
-    async fn search_shard(&self, mut search: Search) -> Result<SearchPage, QueryError> {
+    async fn search_shard(&self, mut search: SearchQuery) -> Result<SearchPage, QueryError> {
         let served = self.customers.served(search.shard)?;
         let version = self.definitions.version();
         let clock = Arc::clone(&self.clock);
         search.text = folded(&search.text);
-        let walk = move |records: &dyn Records| {
+        let read_page = move |records: &dyn Records| {
             let wants_dead =
                 search.messages.as_ref().is_some_and(|(filter, _)| filter.state.as_deref() == Some("dead"));
             let scan = if (search.parked || wants_dead) && gauge_coverage(records)? == Some(GaugeCoverage::Complete) {
@@ -125,9 +126,9 @@ impl CustomerService {
             for customer in &mut scan {
                 let customer = customer?;
                 let mut failure = None;
-                let of_events =
+                let match_events =
                     || in_events(records, customer.id(), &search.text).map_err(|error| failure = Some(error)).ok()?;
-                if let Some((found, sends)) = hit(&customer, &search, version, of_events) {
+                if let Some((found, sends)) = match_customer(&customer, &search, version, match_events) {
                     count += sends.len().max(1);
                     hits.push((customer.id().clone(), found, sends));
                 }
@@ -142,7 +143,7 @@ impl CustomerService {
             }
             page.after = scan.into_cursor();
             for (customer, found, sends) in hits {
-                let mut sends = views(records, search.shard, &customer, sends)?;
+                let mut sends = load_views(records, search.shard, &customer, sends)?;
                 for view in &mut sends {
                     view.attempts.drain(..view.attempts.len().saturating_sub(1));
                 }
@@ -150,19 +151,23 @@ impl CustomerService {
             }
             Ok(page)
         };
-        served.walk(walk).await
+        served.scan(read_page).await
     }
 }
 
-/// Everything that narrows the search: a token is good for no other.
+/// Returns the scope of page tokens. It includes the filters, so a token is not valid for another search.
 fn list_name(request: &pb::SearchCustomersRequest) -> String {
     let pb::SearchCustomersRequest { text, trait_name, parked, messages, .. } = request;
     let pb::MessageSearch { journey, channel, state, id, .. } = messages.clone().unwrap_or_default();
     format!("search {text}\0{trait_name}\0{parked}\0{}\0{journey}\0{channel}\0{state}\0{id}", messages.is_some())
 }
 
-/// With how many were looked at before.
-fn parse(request: &pb::SearchCustomersRequest, list: &str, slots: &SlotTable) -> Result<(Search, u64), RequestError> {
+/// Parses a request. Also returns the number of customers that earlier pages scanned.
+fn parse(
+    request: &pb::SearchCustomersRequest,
+    list: &str,
+    slots: &SlotTable,
+) -> Result<(SearchQuery, u64), RequestError> {
     let pb::SearchCustomersRequest { workspace, text, trait_name, parked, messages, page_size, page_token, in_events } =
         request.clone();
     check_workspace(workspace)?;
@@ -180,9 +185,9 @@ fn parse(request: &pb::SearchCustomersRequest, list: &str, slots: &SlotTable) ->
         let filter = parse_filter(pb::ListMessagesRequest { journey, channel, state, ..Default::default() }, list)?;
         Ok((filter, (!id.is_empty()).then(|| id.parse()).transpose().map_err(|error| invalid_field("id", error))?))
     });
-    let place = page::decode_token(list, &page_token)?.unwrap_or_else(|| "0 0 ".to_owned());
+    let cursor = page::decode_token(list, &page_token)?.unwrap_or_else(|| "0 0 ".to_owned());
     let read = || {
-        let mut parts = place.splitn(3, ' ');
+        let mut parts = cursor.splitn(3, ' ');
         Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?, parts.next()?.parse().ok()))
     };
     let (position, searched, after) = read().ok_or_else(page::invalid_token)?;
@@ -191,18 +196,18 @@ fn parse(request: &pb::SearchCustomersRequest, list: &str, slots: &SlotTable) ->
     let limit = page::size(page_size)?;
     let messages = messages.transpose()?;
     Ok((
-        Search { text, trait_name, in_events, newest, before, parked, messages, shard, position, after, limit },
+        SearchQuery { text, trait_name, in_events, newest, before, parked, messages, shard, position, after, limit },
         searched,
     ))
 }
 
-/// The customer, if they are looked for, with the messages that are.
-fn hit(
+/// Returns the customer and their matching messages, or `None` if the customer does not match.
+fn match_customer(
     customer: &Customer,
-    search: &Search,
+    search: &SearchQuery,
     version: DefinitionsVersion,
-    of_events: impl FnOnce() -> Option<(String, String)>,
-) -> Option<(pb::FoundCustomer, Vec<Found>)> {
+    match_events: impl FnOnce() -> Option<(String, String)>,
+) -> Option<(pb::FoundCustomer, Vec<ListedSend>)> {
     let sections = customer.sections();
     let parked = customer.parked(version);
     if search.parked && parked.is_none() {
@@ -212,8 +217,8 @@ fn hit(
     if let Some((filter, id)) = &search.messages {
         sends = matching(sections.ledger, filter);
         sends.retain(|found| id.is_none_or(|id| id == found.send.id));
-        sends.retain(|found| search.before.is_none_or(|before| order(found) < before));
-        sends.sort_unstable_by_key(|found| Reverse(order(found)));
+        sends.retain(|found| search.before.is_none_or(|before| sort_key(found) < before));
+        sends.sort_unstable_by_key(|found| Reverse(sort_key(found)));
         sends.truncate(SENDS_MAX);
         sends.first()?;
     }
@@ -226,27 +231,30 @@ fn hit(
         None if has_text(customer.id().as_str()) || has_text(&name) => None,
         None => match traits.iter().find(|(_, value)| has_text(&plain(value))) {
             Some((name, _)) => of_trait(name),
-            None => Some(search.in_events.then(of_events)??),
+            None => Some(search.in_events.then(match_events)??),
         },
     };
     let shown = ["email", "phone"].into_iter().filter_map(of_trait).chain(matched);
     let traits = shown.map(|(name, value)| (name, one_line(&value, CHARS_MAX))).collect();
     let customer_id = customer.id().to_string();
     let name = one_line(&name, CHARS_MAX);
-    Some((pb::FoundCustomer { customer_id, name, traits, parking: parked.map(parking), messages: Vec::new() }, sends))
+    Some((
+        pb::FoundCustomer { customer_id, name, traits, parking: parked.map(parking_to_pb), messages: Vec::new() },
+        sends,
+    ))
 }
 
 /// Removes all messages but the newest, and the customers who then have none.
-fn keep_newest(hits: &mut Vec<(CustomerId, pb::FoundCustomer, Vec<Found>)>, limit: usize) {
-    let mut all: Vec<_> = hits.iter().flat_map(|(.., sends)| sends).map(|found| Reverse(order(found))).collect();
+fn keep_newest(hits: &mut Vec<(CustomerId, pb::FoundCustomer, Vec<ListedSend>)>, limit: usize) {
+    let mut all: Vec<_> = hits.iter().flat_map(|(.., sends)| sends).map(|found| Reverse(sort_key(found))).collect();
     all.sort_unstable();
     let Some(Reverse(too_old)) = all.get(limit) else { return };
     hits.retain_mut(|(.., sends)| {
-        sends.retain(|found| order(found) > *too_old);
+        sends.retain(|found| sort_key(found) > *too_old);
         !sends.is_empty()
     });
 }
 
-fn order(found: &Found) -> (Timestamp, SendId) {
+fn sort_key(found: &ListedSend) -> (Timestamp, SendId) {
     (found.send.decided_at, found.send.id)
 }

@@ -22,10 +22,10 @@ use tonic::Request;
 
 use super::CustomerService;
 use crate::audit::audit_export;
-use crate::missing::check_segment;
+use crate::not_found::check_segment;
 
-/// A member is one customer and nothing more.
-const ONLY: u8 = 0;
+/// Fills the last part of a list cursor, which is unused because the customer id alone identifies a member.
+const NO_SUBKEY: u8 = 0;
 
 /// The most traits that one request can name, because each is looked up for each member.
 const TRAITS_MAX: usize = 100;
@@ -86,13 +86,14 @@ impl CustomerService {
         let after = sharded_list::cursor_from_token(&list, &request.page_token)?;
         let limit = page::size(request.page_size)?;
         let response = |mut page: ShardedPage<u8, _>| {
-            page.truncate(fitting(page.items()));
+            page.truncate(count_fitting(page.items()));
             let (members, next_page_token) = page.into_items_and_token(&list);
             pb::ListMembersResponse { members, next_page_token }
         };
         let here = async { Ok(response(self.members_here(&segment, &request.trait_names, after, limit).await?)) };
         let merge = |pages: Vec<pb::ListMembersResponse>| {
-            let place = |member: &pb::Member| Some((ShardId(member.shard), member.customer_id.parse().ok()?, ONLY));
+            let place =
+                |member: &pb::Member| Some((ShardId(member.shard), member.customer_id.parse().ok()?, NO_SUBKEY));
             let pages = pages.into_iter().map(|page| (page.members, page.next_page_token));
             Ok(response(sharded_list::merge(&list, pages, place, limit)?))
         };
@@ -122,7 +123,7 @@ impl CustomerService {
                     let is_full = found.len() == limit || bytes > PAGE_BYTES_MAX;
                     let member = member(records, shard, &customer, &traits)?;
                     bytes += encoded_bytes(&member);
-                    found.push(((shard, customer, ONLY), member));
+                    found.push(((shard, customer, NO_SUBKEY), member));
                     if is_full {
                         return Ok((found, bytes, true));
                     }
@@ -157,7 +158,7 @@ fn member(
 }
 
 /// How many of the first members fit into a page.
-fn fitting<'m>(members: impl Iterator<Item = &'m pb::Member>) -> usize {
+fn count_fitting<'m>(members: impl Iterator<Item = &'m pb::Member>) -> usize {
     let before = members.scan(0, |bytes, member| Some(std::mem::replace(bytes, *bytes + encoded_bytes(member))));
     before.take_while(|bytes| *bytes <= PAGE_BYTES_MAX).count()
 }

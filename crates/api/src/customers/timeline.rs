@@ -17,10 +17,10 @@ use baton_storage::records::{ReadRowError, decision_records, has_customer, input
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_wire::{decision, instant, stored_event, summary};
-use baton_worker::customers::{Aged, no_customer};
+use baton_worker::customers::{AgedRead, no_customer};
 use tonic::Request;
 
-use super::{CustomerService, level, staleness};
+use super::{CustomerService, read_level, staleness_to_pb};
 
 impl CustomerService {
     pub(super) async fn timeline_here(
@@ -29,27 +29,28 @@ impl CustomerService {
         customer: CustomerId,
     ) -> Result<pb::TimelineResponse, RpcError> {
         let limit = page::size(request.page_size)?;
-        let list = list_of(&customer);
+        let list = list_name(&customer);
         let id = customer.clone();
         if !request.page_token.is_empty() && !request.before_merge {
             // The token names the primary, so an alias must be referred to it first.
-            self.customers.read_at(level(request.stale), &customer, |_| Ok(())).await?;
+            self.customers.read_at(read_level(request.stale), &customer, |_| Ok(())).await?;
         }
         let before = page::decode_numeric_token(&list, &request.page_token)?;
         let read = move |records: &dyn Records| read_timeline(records, &id, before.unwrap_or(u64::MAX), limit);
-        let Aged { answer: (entries, next), staleness: age } = if request.before_merge {
-            Aged { answer: self.customers.shard_with(&customer)?.read(read).await?, staleness: None }
+        let AgedRead { value: (entries, next), staleness: age } = if request.before_merge {
+            AgedRead { value: self.customers.served_for(&customer)?.read(read).await?, staleness: None }
         } else {
-            self.customers.read_at(level(request.stale), &customer, read).await?
+            self.customers.read_at(read_level(request.stale), &customer, read).await?
         };
         if entries.is_empty() && before.is_none() {
             return Err(no_customer(&customer).into());
         }
         let next_page_token = next.map(|next| page::encode_token(&list, &next.to_string())).unwrap_or_default();
-        Ok(pb::TimelineResponse { entries, next_page_token, staleness: age.map(staleness) })
+        Ok(pb::TimelineResponse { entries, next_page_token, staleness: age.map(staleness_to_pb) })
     }
 
-    /// Like [`read_timeline`], but for the own timeline of an alias, whose shard may have another leader. It marks the entries.
+    /// Like [`read_timeline`], but for the own timeline of an alias, whose shard may have another leader. It marks the
+    /// entries.
     pub(super) async fn alias_timeline(
         &self,
         alias: &CustomerId,
@@ -60,7 +61,7 @@ impl CustomerService {
             customer_id: alias.to_string(),
             page_size: i32::try_from(limit).unwrap_or_default(),
             // With a token, a timeline whose entries have all expired is empty instead of not found.
-            page_token: page::encode_token(&list_of(alias), &before.to_string()),
+            page_token: page::encode_token(&list_name(alias), &before.to_string()),
             before_merge: true,
             ..Default::default()
         });
@@ -72,7 +73,7 @@ impl CustomerService {
         for entry in &mut entries {
             entry.alias = alias.to_string();
         }
-        Ok((entries, page::decode_numeric_token(&list_of(alias), &next_page_token)?))
+        Ok((entries, page::decode_numeric_token(&list_name(alias), &next_page_token)?))
     }
 }
 
@@ -96,15 +97,15 @@ pub(super) fn read_timeline(
             break;
         }
         // Entries are in descending order of their numbers.
-        if let Ok(place) = entries.binary_search_by(|entry| record.input.0.cmp(&entry.number)) {
-            entries[place].records.insert(0, decision::to_pb(&record));
+        if let Ok(index) = entries.binary_search_by(|entry| record.input.0.cmp(&entry.number)) {
+            entries[index].records.insert(0, decision::to_pb(&record));
         }
     }
     Ok((entries, more.then_some(oldest)))
 }
 
 /// What the page tokens of a timeline are valid for.
-fn list_of(customer: &CustomerId) -> String {
+fn list_name(customer: &CustomerId) -> String {
     format!("timeline {customer}")
 }
 
@@ -112,17 +113,19 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
     let other = |summary| pb::TimelineEntry { summary, ..Default::default() };
     let fact = match row.input {
         HistoryInput::Event { event, traits, .. } | HistoryInput::Absorbed { event, traits } => {
-            of_event(customer, &event, &traits)
+            event_entry(customer, &event, &traits)
         }
-        HistoryInput::Emitted { event } => of_event(customer, &event, &Fields::new()),
-        HistoryInput::Timer { timer, due } => routine(format!("a timer was due at {}", timer.instant(due))),
-        HistoryInput::Permit { send, .. } => routine(format!("a delivery attempt was requested for {send}")),
-        HistoryInput::Outcome { send, outcome } => attempted(send, &outcome, &ProviderReply::default(), false),
-        HistoryInput::OutcomeNoted { send, outcome } => attempted(send, &outcome, &ProviderReply::default(), true),
-        HistoryInput::Attempted { send, outcome, asked, only_noted } => attempted(send, &outcome, &asked, only_noted),
+        HistoryInput::Emitted { event } => event_entry(customer, &event, &Fields::new()),
+        HistoryInput::Timer { timer, due } => routine_entry(format!("a timer was due at {}", timer.instant(due))),
+        HistoryInput::Permit { send, .. } => routine_entry(format!("a delivery attempt was requested for {send}")),
+        HistoryInput::Outcome { send, outcome } => attempt_entry(send, &outcome, &ProviderReply::default(), false),
+        HistoryInput::OutcomeNoted { send, outcome } => attempt_entry(send, &outcome, &ProviderReply::default(), true),
+        HistoryInput::Attempted { send, outcome, asked: reply, only_noted } => {
+            attempt_entry(send, &outcome, &reply, only_noted)
+        }
         HistoryInput::Report { send, status, detail, .. } => {
             let mark = MACHINE_MARKS.iter().map(|(_, mark)| *mark).find(|mark| detail.ends_with(mark));
-            routine(format!("{send} was reported as {}{}", status.name(), mark.unwrap_or_default()))
+            routine_entry(format!("{send} was reported as {}{}", status.name(), mark.unwrap_or_default()))
         }
         HistoryInput::Redelivered { send, by, .. } => other(format!("{by} retried or dropped {send}")),
         HistoryInput::Resent { send, again, by, .. } if again == send.retry() => {
@@ -146,12 +149,12 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
         HistoryInput::Overdue { send, drop: true } => {
             other(format!("{send} was due before the failure that led to a restore"))
         }
-        HistoryInput::Overdue { send, drop: false } => routine(format!("{send} was due during a catch-up")),
+        HistoryInput::Overdue { send, drop: false } => routine_entry(format!("{send} was due during a catch-up")),
         HistoryInput::Returned(_) => {
             other("the customer returned after an erasure, with their earlier opt-outs".to_owned())
         }
         HistoryInput::Merge(step) => other(merge_step(&step)),
-        HistoryInput::Adopted(version) => routine(format!("version {version} of the documents was adopted")),
+        HistoryInput::Adopted(version) => routine_entry(format!("version {version} of the documents was adopted")),
         HistoryInput::SetAside { dead_letter, .. } => other(format!("a command was set aside as {dead_letter}")),
     };
     pb::TimelineEntry { number: row.number.0, time: Some(instant::to_pb(row.at)), ..fact }
@@ -175,7 +178,7 @@ fn merge_step(step: &MergeStep) -> String {
     }
 }
 
-fn of_event(customer: &CustomerId, event: &StoredEvent, traits: &Fields) -> pb::TimelineEntry {
+fn event_entry(customer: &CustomerId, event: &StoredEvent, traits: &Fields) -> pb::TimelineEntry {
     let sent_as = merged_from(&event.context).map(|id| format!(" (as {id})")).unwrap_or_default();
     pb::TimelineEntry {
         event: Some(stored_event::with_traits(customer, event, traits)),
@@ -185,13 +188,13 @@ fn of_event(customer: &CustomerId, event: &StoredEvent, traits: &Fields) -> pb::
     }
 }
 
-/// The work of the cluster: a timer, an attempt, a report.
-fn routine(summary: String) -> pb::TimelineEntry {
+/// Builds an entry for the cluster's own work, such as a timer, an attempt or a report.
+fn routine_entry(summary: String) -> pb::TimelineEntry {
     pb::TimelineEntry { summary, routine: true, ..Default::default() }
 }
 
-/// How an attempt ended, in words.
-fn attempted(send: SendId, outcome: &AttemptOutcome, asked: &ProviderReply, only_noted: bool) -> pb::TimelineEntry {
+/// Builds the entry that describes the outcome of a delivery attempt.
+fn attempt_entry(send: SendId, outcome: &AttemptOutcome, reply: &ProviderReply, only_noted: bool) -> pb::TimelineEntry {
     let ended = match outcome {
         AttemptOutcome::Accepted => "was accepted",
         AttemptOutcome::Responded(_) => "received a response",
@@ -204,7 +207,7 @@ fn attempted(send: SendId, outcome: &AttemptOutcome, asked: &ProviderReply, only
         AttemptOutcome::Exhausted { .. } => "used up the last retry",
         AttemptOutcome::RenderError(_) => "failed because the template could not be rendered",
     };
-    let said = match (outcome.detail(asked), asked.provider.as_str(), outcome.reason()) {
+    let said = match (outcome.detail(reply), reply.provider.as_str(), outcome.reason()) {
         (_, "", Some(reason)) => format!(": {reason}"),
         (said, "", None) if said.is_empty() => said,
         (said, "", None) => format!(" {said}"),
@@ -212,5 +215,5 @@ fn attempted(send: SendId, outcome: &AttemptOutcome, asked: &ProviderReply, only
         (said, provider, _) => format!(" ({provider}: {said})"),
     };
     let noted = if only_noted { "; the outcome was recorded, but no follow-up decision was made" } else { "" };
-    routine(format!("an attempt to send {send} {ended}{said}{noted}"))
+    routine_entry(format!("an attempt to send {send} {ended}{said}{noted}"))
 }

@@ -1,5 +1,5 @@
-//! Deleting documents. The leader of the system group checks them against the other documents. Only the node that receives the call can
-//! ask all shards, so it checks them against running enrolments and pending messages.
+//! Deleting documents. The leader of the system group checks them against the other documents. Only the node that
+//! receives the call can ask all shards, so it checks them against running enrolments and pending messages.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
 use tonic::Request;
 
-use super::{DefinitionService, exits};
+use super::{DefinitionService, parse_exit_running};
 
 /// The most names in one call: as many documents as a set can have.
 const NAMES_MAX: usize = 2_000;
@@ -33,10 +33,11 @@ impl DefinitionService {
             let request = pb::DeleteDefinitionsRequest { dry_run, ..request.clone() };
             self.forwarder.call_system_leader(deadline, request, here, method!(DefinitionServiceClient::delete))
         };
-        self.delete_unused(deadline, request.dry_run, exits(request.running)?, publish).await
+        self.delete_unused(deadline, request.dry_run, parse_exit_running(request.running)?, publish).await
     }
 
-    /// Calls `publish` as a dry run to learn what it deletes, and then for real unless enrolments or pending messages need any of that.
+    /// Calls `publish` as a dry run to learn what it deletes, and then for real unless enrolments or pending messages
+    /// need any of that.
     pub(super) async fn delete_unused<P: Future<Output = Result<pb::ApplyResponse, RpcError>>>(
         &self,
         deadline: CallDeadline,
@@ -96,7 +97,7 @@ fn parse(request: pb::DeleteDefinitionsRequest, by: &AuditActor) -> Result<Apply
     let names = names.iter().map(split).collect::<Option<_>>();
     let names =
         names.ok_or_else(|| invalid_field("names", "each name must be a kind and an id, such as `Journey/welcome`"))?;
-    let exit = exits(running)?;
+    let exit = parse_exit_running(running)?;
     Ok(ApplyRequest {
         dry_run,
         wait: !no_wait,

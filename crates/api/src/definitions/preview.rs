@@ -1,4 +1,5 @@
-//! A template as it would go out to a customer, rendered by the node that leads the customer's shard. Nothing is sent or stored.
+//! A template as it would go out to a customer, rendered by the node that leads the customer's shard. Nothing is sent
+//! or stored.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,7 +7,7 @@ use std::sync::Arc;
 use baton_control::definitions::template_source;
 use baton_customer::{Customer, SampleOptions};
 use baton_delivery::links::Links;
-use baton_jobs::unknown;
+use baton_jobs::unknown_id_error;
 use baton_journey::definitions::Definitions;
 use baton_journey::step::StepKind;
 use baton_model::event::Event;
@@ -29,47 +30,47 @@ use baton_wire::fields;
 use baton_wire::pb::google::Struct;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
-use baton_worker::customers::World;
+use baton_worker::customers::EnvironmentSnapshot;
 use jiff::Timestamp;
 use tonic::{Request, Response, Status};
 
 use super::DefinitionService;
-use crate::{blocking, email_extras, held_template};
+use crate::{blocking, email_extras, provider_template};
 
-/// The message id of an event that is only thought of.
+/// The message id of the hypothetical event of a preview.
 const NO_MESSAGE_ID: &str = "preview";
 
-/// Enough to find stray characters. A text with more is written in another alphabet.
+/// The most characters outside the GSM alphabet that are listed. That is enough to find stray ones: a message with more
+/// uses another alphabet.
 const NON_GSM_SHOWN_MAX: usize = 20;
 
-/// A template, and to whom it would go.
+/// A parsed request to preview a template.
 struct TemplateRequest {
-    /// To whom.
+    /// The recipient.
     customer: CustomerId,
     /// The customer is not read, and has no data.
     is_sample: bool,
-    /// The template.
     template: TemplateId,
-    /// Documents that take the place of published ones, or come to them.
+    /// Draft documents that replace or add to the published ones.
     sources: Vec<pb::DocumentFile>,
-    /// The channel; that of the step that sends it if there is none.
+    /// Defaults to the channel of the step that sends the template.
     channel: Option<ChannelId>,
-    /// Only as a step of this journey sends it.
+    /// Considers only the steps of this journey.
     journey: Option<JourneyId>,
-    /// Only as this step sends it.
+    /// Considers only this step.
     step: Option<StepId>,
-    /// In place of the customer's.
+    /// Overrides the customer's language.
     language: Option<Language>,
-    /// In place of the event that let the customer in.
+    /// Overrides the entry event.
     event: Option<Event>,
-    /// Over what the context of the enrolment has.
+    /// Overrides values in the enrolment's context.
     context: Fields,
-    /// Over what the step gives.
+    /// Overrides the step's variables.
     vars: Fields,
 }
 
 impl DefinitionService {
-    pub(super) async fn look_at_template(
+    pub(super) async fn route_template_preview(
         &self,
         request: Request<pb::PreviewTemplateRequest>,
     ) -> Result<Response<pb::TemplatePreview>, Status> {
@@ -77,7 +78,7 @@ impl DefinitionService {
         self.forwarder.serve_for_customer(request, here, method!(DefinitionServiceClient::preview_template)).await
     }
 
-    /// A template as it would go out to a customer.
+    /// Renders a template as it would be sent to the customer.
     async fn preview_here(&self, request: TemplateRequest) -> Result<pb::TemplatePreview, RpcError> {
         let customer = if request.is_sample {
             Customer::new(request.customer.clone())
@@ -87,38 +88,38 @@ impl DefinitionService {
         let library = if request.sources.is_empty() {
             self.definitions.newest()
         } else {
-            self.journeys.world_with(&request.sources).await?.library
+            self.journeys.snapshot_with_drafts(&request.sources).await?.library
         };
-        let look = Look {
-            world: World { library: Arc::clone(&library), ..self.customers.world() },
+        let preview_context = PreviewContext {
+            snapshot: EnvironmentSnapshot { library: Arc::clone(&library), ..self.customers.environment_snapshot() },
             links: self.links.clone(),
         };
-        let mut draft = blocking(move || look.at(customer, request)).await??;
+        let mut draft = blocking(move || preview_context.prepare(customer, request)).await??;
         let RenderRequest { template, variables, .. } = &mut draft.request;
         let items = self.items.read(library.current(), template, &variables.vars).await;
         variables
             .vars
             .extend(items.map_err(|error| QueryError::Invalid { field: "vars", message: error.to_string() })?);
-        Ok(blocking(move || draft.written(library.current())).await??)
+        Ok(blocking(move || draft.render(library.current())).await??)
     }
 }
 
-/// What a preview is made with.
-struct Look {
-    world: World,
+/// The documents, settings and links with which a preview is prepared.
+struct PreviewContext {
+    snapshot: EnvironmentSnapshot,
     links: Links,
 }
 
-/// A preview before it is written.
-struct Draft {
+/// The inputs of a preview, ready to be rendered.
+struct PreparedPreview {
     request: RenderRequest,
     channel: Option<ChannelId>,
     step: Option<(JourneyId, StepId)>,
     event: String,
 }
 
-impl Draft {
-    fn written(self, definitions: &Definitions) -> Result<pb::TemplatePreview, QueryError> {
+impl PreparedPreview {
+    fn render(self, definitions: &Definitions) -> Result<pb::TemplatePreview, QueryError> {
         let Self { request, channel, step, event } = self;
         let templates = TemplateSet::for_template(&request.template, &|id| template_source(definitions, id));
         let message = templates.preview(&request);
@@ -149,7 +150,7 @@ impl Draft {
             text: text.unwrap_or_default(),
             html: html.unwrap_or_default(),
             extras: email_extras::to_pb(extras),
-            held: held.map(held_template::to_pb),
+            held: held.map(provider_template::to_pb),
             language: language.map(|language| language.to_string()).unwrap_or_default(),
             channel: channel.map(|channel| channel.to_string()).unwrap_or_default(),
             is_mail: request.form != MessageFormat::Note,
@@ -161,15 +162,15 @@ impl Draft {
     }
 }
 
-impl Look {
-    fn at(&self, mut customer: Customer, request: TemplateRequest) -> Result<Draft, QueryError> {
+impl PreviewContext {
+    fn prepare(&self, mut customer: Customer, request: TemplateRequest) -> Result<PreparedPreview, QueryError> {
         let TemplateRequest { template, channel, journey, step, language, event, context, vars, .. } = request;
-        let current = self.world.library.current();
+        let current = self.snapshot.library.current();
         let Some(known) = current.templates.get(&template) else { return Err(no_template(&template, current)) };
-        let environment = self.world.environment();
-        let at = self.world.at;
+        let environment = self.snapshot.environment();
+        let at = self.snapshot.at;
         let is_narrowed = journey.is_some() || step.is_some();
-        let event = event.map(|event| taken(event, at));
+        let event = event.map(|event| as_stored_event(event, at));
         let sample = customer.sample(&template, SampleOptions { journey, step, event, context, vars }, &environment);
         if is_narrowed && sample.step.is_none() {
             let message = format!("no matching step sends the template `{template}`");
@@ -207,22 +208,22 @@ impl Look {
                 message,
             },
         };
-        Ok(Draft { request, channel: channel.map(|channel| channel.id.clone()), step: sample.step, event })
+        Ok(PreparedPreview { request, channel: channel.map(|channel| channel.id.clone()), step: sample.step, event })
     }
 
-    /// The channel that was asked for, else that of the step, else one that fits.
+    /// Returns the requested channel, or else the step's channel, or else one that suits the template.
     fn channel(
         &self,
-        asked: Option<&ChannelId>,
-        of_step: Option<&ChannelId>,
+        requested: Option<&ChannelId>,
+        step_channel: Option<&ChannelId>,
         has_subject: bool,
     ) -> Result<Option<&Channel>, QueryError> {
-        let channels = &self.world.library.current().taxonomy.channels;
-        let Some(asked) = asked.or(of_step) else {
+        let channels = &self.snapshot.library.current().taxonomy.channels;
+        let Some(requested) = requested.or(step_channel) else {
             return Ok(channels.values().find(|channel| (channel.kind == ChannelKind::Email) == has_subject));
         };
         let known: Vec<&str> = channels.keys().map(ChannelId::as_str).collect();
-        channels.get(asked).map(Some).ok_or_else(|| unknown("channel", asked.as_str(), &known))
+        channels.get(requested).map(Some).ok_or_else(|| unknown_id_error("channel", requested.as_str(), &known))
     }
 }
 
@@ -246,10 +247,10 @@ fn has_topic(current: &Definitions, (journey, step): &(JourneyId, StepId)) -> bo
 
 fn no_template(template: &TemplateId, current: &Definitions) -> QueryError {
     let known: Vec<&str> = current.templates.keys().map(TemplateId::as_str).collect();
-    unknown("template", template.as_str(), &known)
+    unknown_id_error("template", template.as_str(), &known)
 }
 
-/// What templates call `message`, as far as there is one.
+/// Builds the template variable `message`, with the fields that a preview can know.
 fn message_fields(channel: Option<&Channel>, step: Option<[&str; 2]>, at: Timestamp) -> Fields {
     let [journey, step] = step.map_or([None, None], |names| names.map(Some));
     let id = SendId(0).to_string();
@@ -264,8 +265,8 @@ fn message_fields(channel: Option<&Channel>, step: Option<[&str; 2]>, at: Timest
     fields.into_iter().filter_map(|(name, text)| Some((name.to_owned(), Value::from(text?)))).collect()
 }
 
-/// An event as if its customer had taken it now.
-fn taken(event: Event, at: Timestamp) -> StoredEvent {
+/// Converts an event as if it had been ingested at `at`.
+fn as_stored_event(event: Event, at: Timestamp) -> StoredEvent {
     let Event { message_id, kind, name, timestamp, properties, context, .. } = event;
     StoredEvent {
         number: InputNumber(0),

@@ -10,11 +10,11 @@ use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 
 use super::{DefinitionService, report_to_pb, required};
-use crate::missing::no_journey;
+use crate::not_found::no_journey;
 use crate::patch::patch;
 
 impl DefinitionService {
-    /// Only for the leader of the system group.
+    /// Must run on the leader of the system group.
     pub(super) async fn roll_out_here(
         &self,
         request: pb::RollOutRequest,

@@ -1,4 +1,5 @@
-//! Test messages. The node that leads the customer's shard renders one; the leader of the system group, which keeps the audit log, sends it.
+//! Test messages. The node that leads the customer's shard renders one; the leader of the system group, which keeps the
+//! audit log, sends it.
 
 use baton_control::system::audit::AuditedCall;
 use baton_model::audit::AuditChange;
@@ -30,7 +31,7 @@ use tonic::Request;
 
 use super::DefinitionService;
 use super::preview::parse_fields;
-use crate::{email_extras, held_template};
+use crate::{email_extras, provider_template};
 
 impl DefinitionService {
     pub(super) async fn send_one_test(
@@ -51,17 +52,18 @@ impl DefinitionService {
         let customer_id = of.customer_id.clone();
         let mut look = Request::new(of);
         look.set_timeout(deadline.remaining());
-        let preview = self.look_at_template(look).await;
+        let preview = self.route_template_preview(look).await;
         let preview = preview.map_err(|status| PeerError::Remote(Box::new(status)))?.into_inner();
         if let Some(hole) = preview.holes.first().filter(|_| !with_holes) {
-            return Err(has_holes(&template, hole, preview.holes.len()).into());
+            return Err(missing_values_error(&template, hole, preview.holes.len()).into());
         }
         let message = peer::TestMessage { template, customer_id, preview: Some(preview), to, by: by.to_string() };
         let here = |message| self.send_test_here(message, by);
         self.forwarder.call_system_leader(deadline, message, here, method!(PeerServiceClient::send_test)).await
     }
 
-    /// Sends a test from this node, and notes in the audit log who asked for it. It is no message to a customer.
+    /// Sends a test message from this node, and records the caller in the audit log. It does not count as a message to
+    /// a customer.
     pub(crate) async fn send_test_here(
         &self,
         message: peer::TestMessage,
@@ -85,7 +87,7 @@ impl DefinitionService {
                 .to_owned();
             return Err(QueryError::Invalid { field: "channel", message }.into());
         }
-        let mut message = rendered(preview, to.clone())?;
+        let mut message = preview_to_message(preview, to.clone())?;
         self.items
             .attach(&mut message, Category::Transactional)
             .await
@@ -122,7 +124,7 @@ impl DefinitionService {
             ScreeningInput { journey: None, destination, contact: ContactIntent::TRANSACTIONAL, profile: None };
         let courier = self.courier.clone();
         let route = DeliveryRoute::urgent(channel, known.map(|known| known.providers).unwrap_or_default());
-        // What has begun ends, also if nobody waits for it any more.
+        // Spawned, so that the attempt finishes even if the caller disconnects.
         let attempt = tokio::spawn(async move {
             let Some(mut admission) = courier.admit(route.clone(), 1, SHORT_ADMISSION_WAIT).await.pop() else {
                 return Ok(courier.blocker(&route).into());
@@ -133,11 +135,11 @@ impl DefinitionService {
         let attempted = attempt.await.map_err(QueryError::internal)?;
         let outcome = attempted
             .map_or_else(|suppressed| ProviderOutcome::OptedOut { reason: suppressed.detail }, |it| it.outcome);
-        Ok(pb::SendTestResponse { outcome: outcome.name().to_owned(), answer: answer(outcome) })
+        Ok(pb::SendTestResponse { outcome: outcome.name().to_owned(), answer: describe_outcome(outcome) })
     }
 }
 
-fn has_holes(template: &str, hole: &pb::Hole, count: usize) -> RequestError {
+fn missing_values_error(template: &str, hole: &pb::Hole, count: usize) -> RequestError {
     let pb::Hole { part, variable, reason } = hole;
     let what = if variable.is_empty() { String::new() } else { format!("`{variable}` ") };
     let more = if count > 1 { format!(", and {} more", count - 1) } else { String::new() };
@@ -145,13 +147,13 @@ fn has_holes(template: &str, hole: &pb::Hole, count: usize) -> RequestError {
     invalid_field("template", format!("`{template}` cannot be sent: {part}: {what}{reason}{more}; {advice}"))
 }
 
-/// A preview as a message to that address.
-fn rendered(preview: pb::TemplatePreview, to: String) -> Result<RenderedMessage, RequestError> {
+/// Converts a preview into a message to the address `to`.
+fn preview_to_message(preview: pb::TemplatePreview, to: String) -> Result<RenderedMessage, RequestError> {
     let pb::TemplatePreview { from, reply_to, subject, text, html, held, is_mail, vars, extras, .. } = preview;
     let stated = |text: String| Some(text).filter(|text| !text.is_empty());
     let data = parse_fields("vars", vars)?;
     if !is_mail {
-        let held = held.map(held_template::from_pb);
+        let held = held.map(provider_template::from_pb);
         return Ok(RenderedMessage::Note(ShortMessage {
             to,
             title: stated(subject),
@@ -172,8 +174,8 @@ fn rendered(preview: pb::TemplatePreview, to: String) -> Result<RenderedMessage,
     }))
 }
 
-/// What the provider said.
-fn answer(outcome: ProviderOutcome) -> String {
+/// Describes the provider's response.
+fn describe_outcome(outcome: ProviderOutcome) -> String {
     match outcome {
         ProviderOutcome::Accepted { provider_message_id } => provider_message_id.unwrap_or_default(),
         ProviderOutcome::Responded { status, .. } => status.to_string(),

@@ -1,10 +1,11 @@
-//! Gives events their labels before their customers see them. The labels are stored with the event, so a replay needs no classifier.
+//! Runs classifiers on events before the customers' actors see them. The labels are stored with the event, so a replay
+//! needs no classifier.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
-use baton_jobs::embeddings::{Embeddings, Unavailable, check_model};
+use baton_jobs::embeddings::{EmbeddingsEndpoint, EmbeddingsUnavailableError, check_model};
 use baton_journey::classifier::ClassifierDefinition;
 use baton_learning::Table;
 use baton_learning::classifier::embedding::{Centroids, Descriptions, ExampleSums, Similarity};
@@ -28,16 +29,16 @@ pub(crate) struct Labeller<'c> {
 
 /// The labels of one text, and how they were found.
 #[derive(Default)]
-pub(crate) struct Labelled {
-    pub(crate) given: Vec<Given>,
+pub(crate) struct LabelResult {
+    pub(crate) labels: Vec<Given>,
     pub(crate) fit: u32,
     /// The name of the model that embedded it.
     pub(crate) model: Option<String>,
-    pub(crate) fallback: Option<Unavailable>,
+    pub(crate) fallback: Option<EmbeddingsUnavailableError>,
 }
 
 impl<'c> Labeller<'c> {
-    pub(crate) async fn of(
+    pub(crate) async fn load(
         store: &DefinitionStore,
         id: &str,
         labelling: &'c Labelling,
@@ -47,7 +48,12 @@ impl<'c> Labeller<'c> {
     }
 
     /// Labels texts that arrived at `since`: by their embeddings if it can, and otherwise by their words.
-    pub(crate) async fn label(&self, texts: &[String], endpoint: Option<&Embeddings>, since: Instant) -> Vec<Labelled> {
+    pub(crate) async fn label(
+        &self,
+        texts: &[String],
+        endpoint: Option<&EmbeddingsEndpoint>,
+        since: Instant,
+    ) -> Vec<LabelResult> {
         let has_fit_of_words = matches!(self.table.as_deref(), Some(Table::Classifier(_)));
         let mut fallback = None;
         if let Some((endpoint, descriptions)) = endpoint.zip(self.labelling.descriptions.as_ref())
@@ -65,8 +71,8 @@ impl<'c> Labeller<'c> {
         };
         let mut all = Vec::new();
         for text in texts {
-            all.push(Labelled {
-                given: self.labelling.label(learned, text),
+            all.push(LabelResult {
+                labels: self.labelling.label(learned, text),
                 fit: learned.map_or(0, |_| self.fit),
                 model: None,
                 fallback: fallback.clone(),
@@ -79,12 +85,12 @@ impl<'c> Labeller<'c> {
     async fn by_embeddings(
         &self,
         texts: &[String],
-        endpoint: &Embeddings,
+        endpoint: &EmbeddingsEndpoint,
         descriptions: &Descriptions,
         since: Instant,
-    ) -> Result<Vec<Labelled>, Unavailable> {
+    ) -> Result<Vec<LabelResult>, EmbeddingsUnavailableError> {
         let written: Vec<_> = texts.iter().map(String::as_str).filter(|text| !text.is_empty()).collect();
-        let (described, embeddings) = endpoint.embed_promptly(&written, descriptions, since).await?;
+        let (described, embeddings) = endpoint.embed_within_deadline(&written, descriptions, since).await?;
         let examples = match self.table.as_deref() {
             Some(Table::Embeddings { examples, .. }) => {
                 check_model(&examples.model, &described.model).map(|()| examples)?
@@ -92,21 +98,22 @@ impl<'c> Labeller<'c> {
             _ => &ExampleSums::default(),
         };
         let centroids = Centroids::new(self.labelling, &described.embeddings, examples);
-        let mut labelled = written.iter().zip(embeddings).map(|(text, embedding)| Labelled {
-            given: centroids.label(text, &embedding),
+        let mut labelled = written.iter().zip(embeddings).map(|(text, embedding)| LabelResult {
+            labels: centroids.label(text, &embedding),
             fit: self.fit,
             model: Some(described.model.name.clone()),
             fallback: None,
         });
         Ok(texts
             .iter()
-            .map(|text| if text.is_empty() { Labelled::default() } else { labelled.next().unwrap_or_default() })
+            .map(|text| if text.is_empty() { LabelResult::default() } else { labelled.next().unwrap_or_default() })
             .collect())
     }
 }
 
 impl LocalEvents {
-    /// The customers whose events wait for the embeddings endpoint. An opt-out never does, nor do the events around it, whose order counts.
+    /// Returns the customers whose events wait for the embeddings endpoint. An opt-out never waits, nor do the events
+    /// around it, because their order matters.
     pub(super) fn customers_to_embed(&self, events: &[IngestEvent]) -> BTreeSet<CustomerId> {
         let mut customers = BTreeSet::new();
         let library = self.definitions.newest();
@@ -132,7 +139,7 @@ impl LocalEvents {
         customers
     }
 
-    /// Labels the events that classifiers name, unless their senders have.
+    /// Labels the events that classifiers apply to, unless their senders already have.
     pub(super) async fn add_labels(&self, events: &mut [IngestEvent], may_wait: bool) {
         let library = self.definitions.newest();
         let since = Instant::now();
@@ -147,7 +154,7 @@ impl LocalEvents {
             }
             // An event may be an opt-out, so it never waits for a table that cannot be read.
             let labeller =
-                Labeller::of(&self.definitions, id.as_str(), &classifier.labelling).await.unwrap_or_else(|error| {
+                Labeller::load(&self.definitions, id.as_str(), &classifier.labelling).await.unwrap_or_else(|error| {
                     tracing::warn!(classifier = %id, %error, "events are labelled without the fit");
                     Labeller { labelling: &classifier.labelling, fit: 0, table: None }
                 });
@@ -161,7 +168,8 @@ impl LocalEvents {
         }
     }
 
-    /// Whether an event's text may leave the node: it is no keyword, and can still trigger a journey.
+    /// Returns whether an event's text may be sent to the endpoint: it is not a keyword, and the event can still
+    /// trigger a journey.
     fn may_embed(&self, event: &Event) -> bool {
         let is_old = event.timestamp.is_some_and(|at| {
             self.customers.clock.now().duration_since(at) > self.customers.settings().trigger_max_age
@@ -175,8 +183,8 @@ fn lacks_labels(event: &Event, id: &str, classifier: &ClassifierDefinition) -> b
     classifier.events.contains(&event.name) && event.context.at([CLASSIFIERS, id]).is_none()
 }
 
-/// An event that would become too large with them stays without labels.
-fn store_in(event: &mut Event, classifier: &str, Labelled { given, fit, model, fallback }: Labelled) {
+/// Stores the labels in the event, unless they would make it too large.
+fn store_in(event: &mut Event, classifier: &str, LabelResult { labels: given, fit, model, fallback }: LabelResult) {
     let list = |texts: Vec<String>| Value::List(texts.into_iter().map(Value::String).collect());
     let map = |fields: Vec<(&str, Value)>| {
         Value::Map(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())

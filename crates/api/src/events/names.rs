@@ -1,4 +1,5 @@
-//! Counts the names in accepted events. A node collects them in memory, and regularly adds them to a shard that it leads.
+//! Counts the names in accepted events. A node collects them in memory, and regularly adds them to a shard that it
+//! leads.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -15,23 +16,24 @@ use baton_worker::customers::LocalCustomers;
 use futures::future::try_join_all;
 use jiff::Timestamp;
 
-/// How often counts are stored. The row is written whole, so each of its bytes adds to the wait: about a minute at the limit.
+/// How often counts are stored. The row is written whole, so each of its bytes adds to the wait: about a minute at the
+/// limit.
 const WAIT_PER_BYTE: Duration = Duration::from_micros(300);
 const STORE_EVERY: Duration = Duration::from_secs(5);
 
 /// What is counted of an event: its name, properties and traits.
-pub(super) type Names = (EventName, EncodedFields, EncodedFields);
+pub(super) type CountedFields = (EventName, EncodedFields, EncodedFields);
 
 /// The counts of a node that are not stored yet.
 #[derive(Default)]
 pub struct NameCounter {
-    pending: Mutex<Pending>,
+    pending: Mutex<PendingCounts>,
     /// Held while counts move into a shard, so that a reader sees them exactly once.
     storing: tokio::sync::RwLock<()>,
 }
 
 #[derive(Default)]
-struct Pending {
+struct PendingCounts {
     names: EventNames,
     /// The number of names that were added since they were last trimmed.
     added: usize,
@@ -39,7 +41,7 @@ struct Pending {
     shard: Option<ShardId>,
 }
 
-pub(super) fn names_of(event: &Event) -> Names {
+pub(super) fn names_of(event: &Event) -> CountedFields {
     // The traits of a `group` call describe the group.
     let traits =
         if event.kind == EventKind::Group { EncodedFields::default() } else { EncodedFields::from(&event.traits) };
@@ -47,7 +49,7 @@ pub(super) fn names_of(event: &Event) -> Names {
 }
 
 impl NameCounter {
-    pub(super) fn count(&self, shard: ShardId, accepted: impl Iterator<Item = Names>, now: Timestamp) {
+    pub(super) fn count(&self, shard: ShardId, accepted: impl Iterator<Item = CountedFields>, now: Timestamp) {
         let pending = &mut *self.pending();
         for (name, properties, traits) in accepted {
             pending.shard = Some(pending.shard.unwrap_or(shard).min(shard));
@@ -67,7 +69,7 @@ impl NameCounter {
         for stored in try_join_all(led.iter().map(|served| served.read(event_names::read))).await? {
             names.merge(stored);
         }
-        names.trim(oldest(customers));
+        names.trim(retention_cutoff(customers));
         Ok(names)
     }
 
@@ -87,7 +89,7 @@ impl NameCounter {
         if is_idle || customers.system.format() < DataFormat::EVENT_NAMES || customers.readiness.disk_is_low() {
             return None;
         }
-        let Pending { names, shard, .. } = std::mem::take(&mut *self.pending());
+        let PendingCounts { names, shard, .. } = std::mem::take(&mut *self.pending());
         let stored = store(customers, shard, names.clone()).await;
         if stored.is_none() {
             self.pending().names.merge(names);
@@ -95,7 +97,7 @@ impl NameCounter {
         stored
     }
 
-    fn pending(&self) -> MutexGuard<'_, Pending> {
+    fn pending(&self) -> MutexGuard<'_, PendingCounts> {
         self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -105,13 +107,13 @@ async fn store(customers: &LocalCustomers, preferred: Option<ShardId>, mut names
     let served = customers.led().into_iter().min_by_key(|served| Some(served.shard) != preferred)?;
     let epoch = served.group.gate().epoch;
     names.merge(served.read(event_names::read).await.ok()?);
-    names.trim(oldest(customers));
+    names.trim(retention_cutoff(customers));
     let row = event_names::write(&names);
     let bytes = u32::try_from(row.value.as_ref()?.len()).ok()?;
     served.handle.write(epoch, vec![row]).await.then_some(bytes)
 }
 
 /// Names are kept for as long as events.
-fn oldest(customers: &LocalCustomers) -> Timestamp {
+fn retention_cutoff(customers: &LocalCustomers) -> Timestamp {
     customers.clock.now().saturating_sub(customers.settings().history_retention).unwrap_or(Timestamp::MIN)
 }

@@ -1,5 +1,6 @@
-//! While merging is off, a visitor's customer id is their plain anonymous id. Once it is on, their next event creates `anonymous:ID`,
-//! usually on another shard. That customer starts with the opt-outs of the plain id, and is refused if the plain id was erased.
+//! While merging is off, a visitor's customer id is their plain anonymous id. Once it is on, their next event creates
+//! `anonymous:ID`, usually on another shard. That customer starts with the opt-outs of the plain id, and is refused if
+//! the plain id was erased.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +31,8 @@ const LOOKUPS_AT_ONCE: usize = 32;
 const SOURCE: &str = "before merging was turned on";
 
 impl LocalEvents {
-    /// Gives the new ones among a shard's visitors their earlier opt-outs. Returns the answer for each whose events must not follow.
+    /// Gives a shard's new visitors the opt-outs of their plain ids. Returns a result for each visitor whose events
+    /// must not be ingested.
     pub(crate) async fn inherit_from_plain_ids(
         &self,
         served: &ServedShard,
@@ -54,7 +56,7 @@ impl LocalEvents {
     /// Answers [`MergeCall::OptOuts`].
     pub(crate) async fn opt_outs_here(&self, id: CustomerId) -> Result<MergeReply, RpcError> {
         let erasure = self.list.hasher().map_err(ClusterError::from)?.erasure_id(&id);
-        let served = self.customers.shard_with(&id)?;
+        let served = self.customers.served_for(&id)?;
         let reply = served.read(move |records| {
             if let Some(customer) = load_customer_lazily(records, &id)? {
                 return Ok(MergeReply::OptOuts(customer.opt_outs()));

@@ -21,11 +21,11 @@ impl LocalEvents {
         match self.ingest(vec![IngestEvent { customer: customer.clone(), event }], parked).await.pop() {
             Some(EventOutcome::Accepted(_)) => Ok(false),
             Some(EventOutcome::Duplicate) => Ok(true),
-            answer => Err(self.not_accepted(answer, customer)),
+            answer => Err(self.rejection_error(answer, customer)),
         }
     }
 
-    fn not_accepted(&self, answer: Option<EventOutcome>, customer: &CustomerId) -> QueryError {
+    fn rejection_error(&self, answer: Option<EventOutcome>, customer: &CustomerId) -> QueryError {
         let invalid = |field, message: &str| QueryError::Invalid { field, message: message.to_owned() };
         match answer {
             Some(EventOutcome::Retry { reason, after }) => {

@@ -1,4 +1,5 @@
-//! The warnings that senders of events were given, for operators, who see them even if nobody reads the answers.
+//! Keeps the warnings that were returned to senders of events, so that operators see them even if the senders ignore
+//! the responses.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -13,63 +14,64 @@ use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use jiff::Timestamp;
 
-/// The most different warnings that are kept: more than anybody mends at once. Beyond, the oldest of the most common reason
-/// goes, so that the paths which a scanner tries do not push out other warnings.
+/// The most distinct warnings that are kept, which is more than an operator fixes at once. Beyond it, the oldest
+/// warning of the most common reason is evicted, so that the paths which a scanner tries do not push out other
+/// warnings.
 const WARNINGS_MAX: usize = 50;
 
-/// A warning repeats what a stranger may have written: so much is kept of its field and its message, each on one line.
+/// A warning quotes untrusted input, so its field and its message are each cut to one line of this length.
 const CHARS_MAX: usize = 300;
 
 /// The warnings since the node was started.
 pub struct EventWarnings {
     clock: Arc<dyn Clock>,
     metrics: Arc<Metrics>,
-    kept: Kept,
+    recent: RecentWarnings,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
-    given: Mutex<BTreeMap<EventWarning, Given>>,
+struct RecentWarnings {
+    by_warning: Mutex<BTreeMap<EventWarning, Occurrences>>,
 }
 
 #[derive(Debug)]
-struct Given {
+struct Occurrences {
     count: u64,
     last: Timestamp,
     customer: Option<CustomerId>,
 }
 
 impl EventWarnings {
-    /// None so far.
+    /// Creates an empty list.
     pub fn new(clock: Arc<dyn Clock>, metrics: Arc<Metrics>) -> Self {
-        Self { clock, metrics, kept: Kept::default() }
+        Self { clock, metrics, recent: RecentWarnings::default() }
     }
 
     /// Counts a warning, and keeps it for operators.
-    pub fn note(&self, warning: &EventWarning, customer: Option<&CustomerId>) {
+    pub fn record(&self, warning: &EventWarning, customer: Option<&CustomerId>) {
         self.metrics.event_warning(&warning.reason);
-        self.show(warning, customer);
+        self.record_without_metric(warning, customer);
     }
 
-    /// Keeps a warning for operators that no sender was given.
-    pub(crate) fn show(&self, warning: &EventWarning, customer: Option<&CustomerId>) {
-        self.kept.note(warning, customer, self.clock.now());
+    /// Keeps, for operators only, a warning that was not returned to any sender.
+    pub(crate) fn record_without_metric(&self, warning: &EventWarning, customer: Option<&CustomerId>) {
+        self.recent.record(warning, customer, self.clock.now());
     }
 
-    /// Those that are kept, the most frequent first.
-    pub(crate) fn told(&self) -> Vec<pb::CountedWarning> {
-        self.kept.told()
+    /// Returns the kept warnings, most frequent first.
+    pub(crate) fn list(&self) -> Vec<pb::CountedWarning> {
+        self.recent.list()
     }
 }
 
-impl Kept {
-    fn note(&self, warning: &EventWarning, customer: Option<&CustomerId>, at: Timestamp) {
+impl RecentWarnings {
+    fn record(&self, warning: &EventWarning, customer: Option<&CustomerId>, at: Timestamp) {
         let field = one_line(&warning.field, CHARS_MAX);
         let message = one_line(&warning.message, CHARS_MAX);
         let warning = EventWarning { reason: warning.reason.clone(), field, message };
-        let mut given = self.given.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut given = self.by_warning.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = given.get_mut(&warning) {
-            *known = Given { count: known.count + 1, last: at, customer: customer.cloned() };
+            *known = Occurrences { count: known.count + 1, last: at, customer: customer.cloned() };
             return;
         }
         if given.len() >= WARNINGS_MAX {
@@ -81,16 +83,16 @@ impl Kept {
             let oldest = oldest.map(|(warning, _)| warning.clone());
             oldest.and_then(|warning| given.remove(&warning));
         }
-        given.insert(warning, Given { count: 1, last: at, customer: customer.cloned() });
+        given.insert(warning, Occurrences { count: 1, last: at, customer: customer.cloned() });
     }
 
-    fn told(&self) -> Vec<pb::CountedWarning> {
-        let given = self.given.lock().unwrap_or_else(PoisonError::into_inner);
-        let counted = |(warning, given): (&EventWarning, &Given)| pb::CountedWarning {
+    fn list(&self) -> Vec<pb::CountedWarning> {
+        let given = self.by_warning.lock().unwrap_or_else(PoisonError::into_inner);
+        let counted = |(warning, given): (&EventWarning, &Occurrences)| pb::CountedWarning {
             warning: Some(baton_wire::warning::to_pb(warning)),
             count: given.count,
             last_time: Some(instant::to_pb(given.last)),
-            customer_id: crate::text(given.customer.as_ref()),
+            customer_id: crate::string_or_empty(given.customer.as_ref()),
         };
         let mut told: Vec<_> = given.iter().map(counted).collect();
         told.sort_by_key(|warning| Reverse(warning.count));
@@ -103,20 +105,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_most_frequent_come_first_and_the_oldest_leave() {
-        let warnings = Kept::default();
+    fn warnings_are_sorted_by_count_and_the_oldest_are_evicted() {
+        let warnings = RecentWarnings::default();
         let warning = |number: usize| EventWarning::new("not_published", "properties.topic", number.to_string());
         let note = |number: usize, second: i64| {
             let customer = CustomerId::new(&format!("c{second}")).unwrap();
-            warnings.note(&warning(number), Some(&customer), Timestamp::from_second(second).unwrap());
+            warnings.record(&warning(number), Some(&customer), Timestamp::from_second(second).unwrap());
         };
         let rare = EventWarning::new("unfit", "id", String::new());
-        warnings.note(&rare, None, Timestamp::MIN);
+        warnings.record(&rare, None, Timestamp::MIN);
         for number in 0..=WARNINGS_MAX {
             note(number, i64::try_from(number).unwrap());
         }
         note(7, 100);
-        let told = warnings.told();
+        let told = warnings.list();
         assert_eq!(told.len(), WARNINGS_MAX);
         let is = |told: &pb::CountedWarning, warning| told.warning == Some(baton_wire::warning::to_pb(&warning));
         assert!(is(&told[0], warning(7)));

@@ -1,7 +1,9 @@
-//! Inbox keys. A key seals when it ends and whose inbox it opens. From format 9, 0x00 and the time of its issue follow.
+//! Issues and verifies inbox keys. A key is a sealed token with its expiry and the inbox's customer. From data format
+//! 9, 0x00 and the time of issue follow.
 //!
-//! A key that was requested with an API key also seals the hash of that key's secret, which is checked on every use. The name would not do:
-//! a revoked key can be created again under the same name, and rotating a leaked secret must end the inbox keys that it issued.
+//! A key that was requested with an API key (its *issuer*) also seals the hash of that key's secret, which is checked
+//! on every use. The name would not be enough: a revoked key can be created again under the same name, and rotating a
+//! leaked secret must invalidate the inbox keys that it issued.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,10 +18,10 @@ use baton_ports::clock::Clock;
 use baton_ports::errors::{InboxKeyError, QueryError};
 use jiff::Timestamp;
 
-/// What keys without an issuer are sealed as.
+/// The kind of token for keys without an issuer.
 const KIND: &str = "inbox keys";
 
-/// What keys with an issuer are sealed as.
+/// The kind of token for keys with an issuer.
 const ISSUED_KIND: &str = "issued inbox keys";
 
 /// The length of a [`KeyHash`].
@@ -34,7 +36,7 @@ pub(crate) struct InboxKeys {
 
 /// What a valid inbox key grants.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct InboxHolder {
+pub(super) struct InboxGrant {
     /// Whose inbox it opens.
     pub(super) customer: CustomerId,
     /// Whether unsubscribe links in the messages work. They do not if the issuer may not change subscriptions itself.
@@ -44,7 +46,7 @@ pub(super) struct InboxHolder {
 }
 
 impl InboxKeys {
-    /// A key to the inbox of one customer, and when it ends. `issuer` is the secret of the caller's API key.
+    /// Returns a key to one customer's inbox, and its expiry. `issuer` is the secret of the caller's API key.
     pub(super) fn issue(
         &self,
         customer: &CustomerId,
@@ -67,8 +69,8 @@ impl InboxKeys {
         Ok((self.links.signer(kind).ok_or_else(not_yet)?.seal(&contents), end))
     }
 
-    /// Whose inbox a key opens now.
-    pub(super) fn holder(&self, key: &str) -> Result<InboxHolder, InboxKeyError> {
+    /// Checks that a key is still valid, and returns what it grants.
+    pub(super) fn verify(&self, key: &str) -> Result<InboxGrant, InboxKeyError> {
         let open = |kind| self.links.signer(kind)?.open(key);
         let issued = || {
             let contents = open(ISSUED_KIND)?;
@@ -93,7 +95,7 @@ impl InboxKeys {
             .ok()
             .filter(|_| self.has_issue_times());
         let issued_at = texts.next().and_then(|millis| millis.parse().ok()).map(from_millis).or(earliest);
-        Ok(InboxHolder { customer, has_links, issued_at })
+        Ok(InboxGrant { customer, has_links, issued_at })
     }
 
     fn has_issue_times(&self) -> bool {

@@ -9,7 +9,8 @@ use baton_wire::pb::v1 as pb;
 use super::InsightService;
 
 impl InsightService {
-    /// As this node's replica of the system group has them. `rows` are the statistics of all journeys.
+    /// Reads the use of budgets from this node's replica of the system group. `rows` are the statistics of all
+    /// journeys.
     pub(crate) async fn budgets(&self, rows: &[pb::Figures]) -> Result<Vec<pb::BudgetUse>, QueryError> {
         let library = self.0.definitions.newest();
         let calendar = self.0.customers.calendar();

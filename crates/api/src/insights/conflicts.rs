@@ -1,4 +1,5 @@
-//! Journeys that compete for recipients: in the past by the statistics, and in the future by their schedules and audiences.
+//! Journeys that compete for recipients: in the past by the statistics, and in the future by their schedules and
+//! audiences.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,11 +17,11 @@ use baton_rpc::status::RpcError;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
-use baton_worker::customers::World;
+use baton_worker::customers::EnvironmentSnapshot;
 use jiff::civil::Date;
 
 use super::InsightService;
-use crate::{blocking, sample, text};
+use crate::{blocking, sample, string_or_empty};
 
 const DAYS_DEFAULT: u32 = 30;
 
@@ -32,7 +33,7 @@ const LISTED_DAYS_MAX: usize = 200_000;
 
 /// The journeys that can be forecast.
 struct Campaigns {
-    world: World,
+    snapshot: EnvironmentSnapshot,
     horizon: ForecastHorizon,
     /// In the order of their ids.
     all: Vec<(Arc<Journey>, SendForecast)>,
@@ -40,8 +41,9 @@ struct Campaigns {
     is_draft: bool,
 }
 
-/// For pairs of campaigns by their places: the shared customers, and their common days if those depend on the customer.
-type Shared = BTreeMap<(usize, usize), (u64, BTreeSet<Date>)>;
+/// For each pair of campaign indexes: the number of shared customers, and their common days if those depend on the
+/// customer.
+type SharedAudiences = BTreeMap<(usize, usize), (u64, BTreeSet<Date>)>;
 
 impl InsightService {
     pub(super) async fn conflicts(
@@ -70,7 +72,7 @@ impl InsightService {
             self.0.forwarder.query_all_leaders(deadline, request, here, there, |parts| Ok(sum(parts))).await?
         };
         if self.0.forwarder.may_forward() {
-            let stats = self.0.stats_of_all(deadline, &pb::StatsRequest { days, ..Default::default() }).await?;
+            let stats = self.0.stats_across_shards(deadline, &pb::StatsRequest { days, ..Default::default() }).await?;
             conflicts.held_back = held_back(&stats.rows, self.0.definitions.newest().current());
         }
         Ok(conflicts)
@@ -84,11 +86,12 @@ impl InsightService {
         counts_withheld: bool,
     ) -> Result<pb::Conflicts, RpcError> {
         let is_draft = !files.is_empty();
-        let world = if is_draft { self.0.world_with(files).await? } else { self.0.customers.world() };
+        let world =
+            if is_draft { self.0.snapshot_with_drafts(files).await? } else { self.0.customers.environment_snapshot() };
         let horizon = ForecastHorizon { now: world.at, days, zone: self.0.customers.calendar().zone };
-        let (campaigns, not_forecast) = blocking(move || Campaigns::of(world, horizon, is_draft)).await?;
+        let (campaigns, not_forecast) = blocking(move || Campaigns::select(world, horizon, is_draft)).await?;
         let campaigns = Arc::new(campaigns);
-        let mut shared = Shared::new();
+        let mut shared = SharedAudiences::new();
         let mut sample = None;
         for served in self.0.customers.led().into_iter().filter(|_| campaigns.all.len() > 1 && !counts_withheld) {
             let campaigns = Arc::clone(&campaigns);
@@ -97,7 +100,7 @@ impl InsightService {
                 let visited = sample::visit(records, sample_size, |customer| campaigns.count(customer, &mut counted))?;
                 Ok((counted, sample::sum([sample, visited])))
             };
-            (shared, sample) = served.walk(walk).await?;
+            (shared, sample) = served.scan(walk).await?;
         }
         let overlaps = blocking(move || campaigns.overlaps(shared)).await?;
         let too_many = || invalid_field("days", "the result would be too large: look fewer days ahead");
@@ -113,8 +116,8 @@ impl InsightService {
 }
 
 impl Campaigns {
-    /// With the ids of the journeys that cannot be forecast.
-    fn of(world: World, horizon: ForecastHorizon, is_draft: bool) -> (Self, Vec<String>) {
+    /// Selects the journeys that can be forecast. Also returns the ids of those that cannot.
+    fn select(world: EnvironmentSnapshot, horizon: ForecastHorizon, is_draft: bool) -> (Self, Vec<String>) {
         let mut all = Vec::new();
         let mut not_forecast = Vec::new();
         let journeys = world.library.current().journeys.values();
@@ -127,11 +130,11 @@ impl Campaigns {
                 None => not_forecast.push(journey.id.to_string()),
             }
         }
-        (Self { world, horizon, all, is_draft }, not_forecast)
+        (Self { snapshot: world, horizon, all, is_draft }, not_forecast)
     }
 
-    fn count(&self, customer: &mut Customer, shared: &mut Shared) {
-        let environment = self.world.environment();
+    fn count(&self, customer: &mut Customer, shared: &mut SharedAudiences) {
+        let environment = self.snapshot.environment();
         if self.is_draft {
             customer.apply(CustomerCommand::Adopt, &environment);
         }
@@ -163,8 +166,8 @@ impl Campaigns {
         }
     }
 
-    /// `None` if they would list too many days.
-    fn overlaps(&self, mut shared: Shared) -> Option<Vec<pb::Overlap>> {
+    /// Returns the overlaps, or `None` if they would list too many days.
+    fn overlaps(&self, mut shared: SharedAudiences) -> Option<Vec<pb::Overlap>> {
         let mut overlaps = Vec::new();
         let mut room = LISTED_DAYS_MAX;
         for (one, (journey, forecast)) in self.all.iter().enumerate() {
@@ -175,9 +178,9 @@ impl Campaigns {
                 room = room.checked_sub(days.len())?;
                 overlaps.extend((!days.is_empty()).then(|| pb::Overlap {
                     journey: journey.id.to_string(),
-                    owner: text(journey.owner.as_ref()),
+                    owner: string_or_empty(journey.owner.as_ref()),
                     other_journey: other_journey.id.to_string(),
-                    other_owner: text(other_journey.owner.as_ref()),
+                    other_owner: string_or_empty(other_journey.owner.as_ref()),
                     days: days.iter().map(Date::to_string).collect(),
                     channels: forecast.channels.intersection(&others.channels).map(ToString::to_string).collect(),
                     shared_customers,
@@ -203,9 +206,9 @@ fn sum(mut parts: Vec<pb::Conflicts>) -> pb::Conflicts {
     pb::Conflicts { overlaps, sample: sample::sum(parts.iter().map(|part| part.sample)), ..parts.swap_remove(0) }
 }
 
-/// Whose messages were held back by whose, from the statistics of all journeys.
+/// Returns which journeys' messages were held back by which other journeys, from the statistics of all journeys.
 pub(crate) fn held_back(rows: &[pb::Figures], definitions: &Definitions) -> Vec<pb::HeldBack> {
-    let owner = |id: &str| text(definitions.journeys.get(id).and_then(|journey| journey.owner.as_ref()));
+    let owner = |id: &str| string_or_empty(definitions.journeys.get(id).and_then(|journey| journey.owner.as_ref()));
     let pairs = rows.iter().flat_map(|row| row.held_by.iter().map(move |other| (row, other)));
     let held = |(row, other): (&pb::Figures, &pb::Count)| pb::HeldBack {
         journey: row.journey.clone(),

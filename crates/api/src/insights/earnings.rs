@@ -1,8 +1,8 @@
-//! What journeys and channels are credited with and cost, beside what hold-outs show that the journeys caused.
+//! Reports the revenue attributed to journeys and channels and their cost, next to the effect that hold-outs measure.
 
 use std::collections::BTreeMap;
 
-use baton_jobs::results::earnings::{caused, credit, holdout, journey_insight, shared_with};
+use baton_jobs::results::earnings::{credit, holdout, incremental_effect, journey_insight, shared_with};
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
@@ -32,12 +32,12 @@ impl InsightService {
         let base = pb::StatsRequest { days, last_day, segment: request.segment.clone(), ..Default::default() };
         let combined = async |by: pb::Dimension| {
             let request = pb::StatsRequest { by: vec![by.into()], combine_journeys: true, ..base.clone() };
-            self.0.stats_of_all(deadline, &request).await.map(|stats| stats.rows.into_iter())
+            self.0.stats_across_shards(deadline, &request).await.map(|stats| stats.rows.into_iter())
         };
-        let pb::StatsResponse { rows, zone, time, .. } = self.0.stats_of_all(deadline, &base).await?;
+        let pb::StatsResponse { rows, zone, time, .. } = self.0.stats_across_shards(deadline, &base).await?;
 
         let library = self.0.definitions.newest();
-        let currency = baton_jobs::text(library.current().revenue.as_ref().map(|revenue| &revenue.currency));
+        let currency = baton_jobs::string_or_empty(library.current().revenue.as_ref().map(|revenue| &revenue.currency));
         let mut journeys = Vec::new();
         let mut holdouts = Vec::new();
         for row in rows.iter().filter(|row| row.entered > 0 || row.sent > 0 || row.last_touch.is_some()) {
@@ -51,7 +51,7 @@ impl InsightService {
             });
             holdouts.extend(holdout(&experiments).filter(|it| !shared_with(it).is_empty()).map(|it| (row, it.clone())));
         }
-        let shared_holdouts = shared(holdouts, &journeys);
+        let shared_holdouts = shared_holdout_rows(holdouts, &journeys);
         let rank = |journey: &pb::JourneyInsight| {
             (
                 journey.caused_value.map_or(f64::MIN, |caused| caused.estimate),
@@ -90,19 +90,20 @@ impl InsightService {
     ) -> Result<Vec<pb::Experiment>, RpcError> {
         let by = vec![pb::Dimension::Version.into()];
         let request = pb::StatsRequest { journey: journey.to_owned(), by, limit_experiments: true, ..base.clone() };
-        let stats = self.0.stats_of_all(deadline, &request).await?;
+        let stats = self.0.stats_across_shards(deadline, &request).await?;
         let present = holdout(&stats.experiments).and_then(|it| it.basis.as_ref()).map(|basis| basis.since_version);
         match stats.rows.iter().filter(|row| row.entered > 0).map(|row| row.version).max() {
             Some(version) if !base.last_day.is_empty() && Some(version) < present => {
-                Ok(self.0.stats_of_all(deadline, &pb::StatsRequest { version, ..request }).await?.experiments)
+                Ok(self.0.stats_across_shards(deadline, &pb::StatsRequest { version, ..request }).await?.experiments)
             }
             _ => Ok(stats.experiments),
         }
     }
 }
 
-/// One row for each shared hold-out. Each of its journeys measures their joint effect, and the one with the most participants is taken.
-fn shared(
+/// One row for each shared hold-out. Each of its journeys measures their joint effect, and the one with the most
+/// participants is taken.
+fn shared_holdout_rows(
     mut holdouts: Vec<(&pb::Figures, pb::Experiment)>,
     journeys: &[pb::JourneyInsight],
 ) -> Vec<pb::JourneyInsight> {
@@ -114,8 +115,10 @@ fn shared(
         ids.sort();
         let members = || journeys.iter().filter(|member| ids.contains(&member.journey));
         let cost = members().map(|member| member.sending_cost + member.step_cost).sum();
-        let mut group =
-            pb::JourneyInsight { journey: ids.join(" + "), ..for_whole_cost(caused(holdout, row.entered), cost) };
+        let mut group = pb::JourneyInsight {
+            journey: ids.join(" + "),
+            ..for_whole_cost(incremental_effect(holdout, row.entered), cost)
+        };
         for member in members() {
             group.sent += member.sent;
             group.sending_cost += member.sending_cost;
@@ -127,7 +130,8 @@ fn shared(
     largest.into_values().map(group).collect()
 }
 
-/// The other journeys may also reach customers whom the largest does not, and whose cost is then not measured.
+/// Weakens a shared hold-out's finding if it does not hold for the `cost` of all its journeys. The other journeys may
+/// reach customers that the largest does not, and whose cost is then not measured.
 fn for_whole_cost(measured: pb::JourneyInsight, cost: f64) -> pb::JourneyInsight {
     let Some((net, covered)) = measured.net_value.zip(measured.measured_cost) else { return measured };
     if covered < cost / 2.0 {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_jobs::unknown;
+use baton_jobs::unknown_id_error;
 use baton_journey::measure::{EventMeasure, MeasuredQuantity};
 use baton_model::text_id::MeasureId;
 use baton_ports::record_store::Records;
@@ -39,7 +39,7 @@ impl InsightService {
         };
         let merge = |parts: Vec<pb::GetMeasuresResponse>| {
             let zone = parts[0].zone.clone();
-            let rows = sum(with_few_groups(sum(parts.into_iter().flat_map(|part| part.rows))));
+            let rows = sum(limit_groups(sum(parts.into_iter().flat_map(|part| part.rows))));
             check_size(rows.len())?;
             Ok(pb::GetMeasuresResponse { rows, zone })
         };
@@ -53,9 +53,12 @@ impl InsightService {
         let measures: Vec<_> =
             all.values().filter(|measure| only.as_ref().is_none_or(|only| *only == measure.id)).cloned().collect();
         if let Some(only) = only.as_ref().filter(|_| measures.is_empty()) {
-            return Err(
-                unknown("measure", only.as_str(), &all.keys().map(MeasureId::as_str).collect::<Vec<_>>()).into()
-            );
+            return Err(unknown_id_error(
+                "measure",
+                only.as_str(),
+                &all.keys().map(MeasureId::as_str).collect::<Vec<_>>(),
+            )
+            .into());
         }
         let mut rows: Vec<_> = measures.iter().filter(|_| query.by.time.is_none()).map(|it| empty_row(it)).collect();
         for served in self.0.customers.led() {
@@ -116,7 +119,8 @@ fn read(
                     _ => {}
                 }
             }
-            // After a merge, a duration can start in one shard and end in another. So a part may be negative, and wraps until all are added.
+            // After a merge, a duration can start in one shard and end in another. So a part may be negative, and wraps
+            // until all are added.
             rows.push(pb::MeasureResult { not_arrived: all.started.wrapping_sub(completed), ..all });
         }
     }
@@ -155,8 +159,9 @@ fn sum(rows: impl IntoIterator<Item = pb::MeasureResult>) -> Vec<pb::MeasureResu
     sums.into_values().map(complete).collect()
 }
 
-/// Renames all groups but the most frequent ones. Each shard has kept its own first groups apart, so together they may have more.
-fn with_few_groups(mut rows: Vec<pb::MeasureResult>) -> Vec<pb::MeasureResult> {
+/// Renames all groups but the most frequent ones. Each shard has kept its own first groups apart, so together they may
+/// have more.
+fn limit_groups(mut rows: Vec<pb::MeasureResult>) -> Vec<pb::MeasureResult> {
     let mut counts = BTreeMap::<String, u64>::new();
     for (group, count) in
         rows.iter().filter_map(|row| Some((row.group.clone().filter(|it| it != OTHER_LABELS)?, row.count)))

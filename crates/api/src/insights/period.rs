@@ -1,4 +1,4 @@
-//! The ways to name the period of Insights.
+//! Parses the reporting period of a request for Insights.
 
 use baton_rpc::request::{RequestError, invalid_field};
 use baton_wire::pb::v1 as pb;

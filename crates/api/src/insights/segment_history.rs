@@ -14,7 +14,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
 
 use super::InsightService;
-use crate::missing::check_segment;
+use crate::not_found::check_segment;
 
 const DAYS_DEFAULT: usize = 30;
 
@@ -71,7 +71,8 @@ fn read(
             amount.map_or(0, |amount| amount.count.unsigned_abs())
         });
         let at_its_end = members;
-        // A restore into other shards moves members and their counts separately. So a part may be negative, and wraps until all are added.
+        // A restore into other shards moves members and their counts separately. So a part may be negative, and wraps
+        // until all are added.
         members = members.wrapping_add(left).wrapping_sub(entered);
         pb::SegmentDay { day: day.to_string(), members: at_its_end, entered, left }
     };

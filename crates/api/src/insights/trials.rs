@@ -1,8 +1,8 @@
 //! The results of the trials of policies.
 
 use baton_jobs::results::experiments;
-use baton_jobs::results::participants::{Participants, selection};
-use baton_jobs::unknown;
+use baton_jobs::results::participants::{ParticipantCounts, selection};
+use baton_jobs::unknown_id_error;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
 use baton_rpc::request::invalid_field;
@@ -26,7 +26,7 @@ impl InsightService {
         match policies.get(only) {
             None if !only.is_empty() => {
                 let known: Vec<_> = policies.values().map(|policy| policy.id.as_str()).collect();
-                return Err(unknown("policy", only, &known).into());
+                return Err(unknown_id_error("policy", only, &known).into());
             }
             Some(policy) if policy.trial.is_none() => {
                 return Err(
@@ -42,12 +42,12 @@ impl InsightService {
                 else {
                     continue;
                 };
-                let mut participants = Participants::default();
+                let mut participants = ParticipantCounts::default();
                 for served in self.0.customers.led() {
                     let scope = Scope::Policy(policy.id.clone());
                     let calendar = self.0.customers.calendar();
                     let read = served.read(move |records| {
-                        Participants::read(
+                        ParticipantCounts::read(
                             &StatsReader::new(records)?,
                             &scope,
                             &selection(None, None, &calendar),

@@ -1,5 +1,5 @@
-//! Who would get a message or be in a segment, counted in a part of one shard. The token of such a page has the counts so far, and the
-//! last customer.
+//! Counts the customers who would get a message or be in a segment. A page scans part of one shard, and its token has
+//! the counts so far and the last customer.
 
 mod budget;
 mod delivery;
@@ -24,18 +24,18 @@ use baton_stats::Sum;
 use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
-use baton_worker::customers::World;
+use baton_worker::customers::EnvironmentSnapshot;
 use futures::FutureExt;
 use tonic::{Request, Response, Status};
 
 use super::JourneyService;
 use super::rows::{add_counts, count};
 use crate::definitions::warning_details;
-use crate::missing::no_journey;
+use crate::not_found::no_journey;
 use crate::page_budget;
 
-/// A token names customers only while it stays short enough for an address.
-const NAMED_BYTES_MAX: usize = 1_500;
+/// A token includes example customers only while it stays short enough for a URL.
+const TOKEN_EXAMPLES_BYTES_MAX: usize = 1_500;
 
 /// The positions of the response's fields.
 const SENT: usize = 0;
@@ -48,39 +48,38 @@ const CHARGES: usize = 5;
 /// The most missing values that are listed. Their names can come from data.
 const MISSING_MAX: usize = 20;
 
-/// The counts of a token: reason, count and customers, in the order of the answer's fields.
-/// Earlier releases read only tokens with four lists, so empty lists after those are left out.
-type Found = Vec<Vec<(String, u64, Vec<String>)>>;
+/// The counts in a page token: for each field of the response, a list of reason, count and example customers. Earlier
+/// releases read only tokens with four lists, so empty lists after those are left out.
+type TokenCounts = Vec<Vec<(String, u64, Vec<String>)>>;
 
 /// The counts of a response.
-type Totals = [Vec<pb::Count>; 6];
+type AudienceTotals = [Vec<pb::Count>; 6];
 
 /// What is counted.
-enum Subject {
+enum AudienceSubject {
     Message(JourneyId, Option<StepId>),
     Segment(SegmentId),
 }
 
-/// What to count, and where to look.
+/// What to count, and where the scan continues.
 struct AudienceRequest {
-    subject: Subject,
-    /// The shard.
+    subject: AudienceSubject,
     shard: ShardId,
-    /// How many shards come before it.
+    /// The number of shards before `shard`.
     position: u32,
-    /// Who was looked at last.
+    /// The last customer that was scanned.
     after: Option<CustomerId>,
 }
 
 /// Customers by reason.
-type Prospects = BTreeMap<String, Sum>;
+type CountsByReason = BTreeMap<String, Sum>;
 
-/// What would become of the message, for a part of a shard.
+/// The counts for one part of a shard.
 #[derive(Default)]
 struct AudiencePage {
     /// In the order of the response's fields.
-    counts: [Prospects; 6],
-    /// Who was looked at last, unless the shard has no more.
+    counts: [CountsByReason; 6],
+    /// The last customer scanned, or `None` at the end of the shard.
     after: Option<CustomerId>,
 }
 
@@ -113,8 +112,12 @@ impl JourneyService {
         Ok(Response::new(audience))
     }
 
-    async fn world_of(&self, files: &[pb::DocumentFile]) -> Result<World, RpcError> {
-        if files.is_empty() { Ok(self.customers.world()) } else { self.world_with(files).await }
+    async fn snapshot_for(&self, files: &[pb::DocumentFile]) -> Result<EnvironmentSnapshot, RpcError> {
+        if files.is_empty() {
+            Ok(self.customers.environment_snapshot())
+        } else {
+            self.snapshot_with_drafts(files).await
+        }
     }
 
     async fn audience_of_one_shard(
@@ -130,12 +133,12 @@ impl JourneyService {
             self.system.check_format(DataFormat::BROADCASTS).map_err(RpcError::from)?;
         }
         let here = |pb::GetAudienceRequest { files, .. }| async move {
-            let world = self.world_of(&files).await?;
+            let snapshot = self.snapshot_for(&files).await?;
             let AudiencePage { counts, after } = match asked.subject {
-                Subject::Segment(segment) => self.count_segment(shard, asked.after, world, segment).await?,
-                Subject::Message(journey, step) => {
-                    let journey = find_journey(&world, &journey, step.as_ref())?;
-                    self.forecast(shard, asked.after, world, journey, step).boxed().await?
+                AudienceSubject::Segment(segment) => self.count_segment(shard, asked.after, snapshot, segment).await?,
+                AudienceSubject::Message(journey, step) => {
+                    let journey = find_journey(&snapshot, &journey, step.as_ref())?;
+                    self.forecast(shard, asked.after, snapshot, journey, step).boxed().await?
                 }
             };
             let mut all = from_token(found);
@@ -158,15 +161,15 @@ impl JourneyService {
         &self,
         shard: ShardId,
         after: Option<CustomerId>,
-        world: World,
+        snapshot: EnvironmentSnapshot,
         segment: SegmentId,
     ) -> Result<AudiencePage, QueryError> {
-        let query = SegmentQuery::new(world.library.current(), &segment)
+        let query = SegmentQuery::new(snapshot.library.current(), &segment)
             .ok_or_else(|| QueryError::NotFound { what: "segment", id: segment.to_string() })?;
         let detail = if query.reads_events() { ScanDetail::History } else { ScanDetail::State };
         let clock = Arc::clone(&self.clock);
         let walk = move |records: &dyn Records| {
-            let environment = DecisionEnvironment { at: clock.now(), ..world.environment() };
+            let environment = DecisionEnvironment { at: clock.now(), ..snapshot.environment() };
             let mut scan = CustomerScan::new(records, after.as_ref(), detail).with_budget(page_budget(clock));
             let mut page = AudiencePage::default();
             for customer in &mut scan {
@@ -182,13 +185,17 @@ impl JourneyService {
             }
             Ok(AudiencePage { after: scan.into_cursor(), ..page })
         };
-        self.customers.served(shard)?.walk(walk).await
+        self.customers.served(shard)?.scan(walk).await
     }
 }
 
 /// The journey, if it sends that message.
-fn find_journey(world: &World, id: &JourneyId, step: Option<&StepId>) -> Result<Arc<Journey>, QueryError> {
-    let journey = world.library.current().journeys.get(id).ok_or_else(|| no_journey(&world.library, id))?;
+fn find_journey(
+    snapshot: &EnvironmentSnapshot,
+    id: &JourneyId,
+    step: Option<&StepId>,
+) -> Result<Arc<Journey>, QueryError> {
+    let journey = snapshot.library.current().journeys.get(id).ok_or_else(|| no_journey(&snapshot.library, id))?;
     let known: Vec<_> = journey.messages().map(|(id, _)| id.as_str()).collect();
     let message = match step {
         _ if known.is_empty() => "the journey has no step that sends a message".to_owned(),
@@ -200,7 +207,7 @@ fn find_journey(world: &World, id: &JourneyId, step: Option<&StepId>) -> Result<
     Err(QueryError::Invalid { field: "step", message })
 }
 
-fn response([sent, held, not_sent, kept_out, mut missing_values, charges]: Totals) -> pb::Audience {
+fn response([sent, held, not_sent, kept_out, mut missing_values, charges]: AudienceTotals) -> pb::Audience {
     missing_values.truncate(MISSING_MAX);
     pb::Audience { sent, held, not_sent, kept_out, missing_values, charges, ..Default::default() }
 }
@@ -209,22 +216,22 @@ fn list_name(request: &pb::GetAudienceRequest, slots: &SlotTable) -> String {
     page::sharded_list_name(format!("audience {}\0{}{}", request.journey, request.step, request.segment), slots)
 }
 
-fn from_token(found: Found) -> Totals {
+fn from_token(found: TokenCounts) -> AudienceTotals {
     let count = |(name, count, customer_ids)| pb::Count { name, count, customer_ids, to: String::new() };
     let mut lists = found.into_iter();
     std::array::from_fn(|_| lists.next().into_iter().flatten().map(count).collect())
 }
 
-fn for_token(all: &Totals) -> Found {
+fn for_token(all: &AudienceTotals) -> TokenCounts {
     let mut named = 0;
     let mut kept = |count: &pb::Count| {
         let has_room = |id: &&String| {
             named += id.len();
-            named <= NAMED_BYTES_MAX
+            named <= TOKEN_EXAMPLES_BYTES_MAX
         };
         (count.name.clone(), count.count, count.customer_ids.iter().take_while(has_room).cloned().collect())
     };
-    let mut found: Found = all.iter().map(|counts| counts.iter().map(&mut kept).collect()).collect();
+    let mut found: TokenCounts = all.iter().map(|counts| counts.iter().map(&mut kept).collect()).collect();
     found[MISSING].truncate(MISSING_MAX);
     if found[MISSING..].iter().all(Vec::is_empty) {
         found.truncate(MISSING);
@@ -236,17 +243,17 @@ fn parse(
     request: &pb::GetAudienceRequest,
     list: &str,
     slots: &SlotTable,
-) -> Result<(AudienceRequest, Found), RequestError> {
+) -> Result<(AudienceRequest, TokenCounts), RequestError> {
     check_workspace(request.workspace)?;
     let subject = match parse_optional_id("segment", &request.segment, SegmentId::new)? {
-        Some(segment) => Subject::Segment(segment),
-        None => Subject::Message(
+        Some(segment) => AudienceSubject::Segment(segment),
+        None => AudienceSubject::Message(
             JourneyId::new(&request.journey).map_err(|error| invalid_field("journey", error))?,
             parse_optional_id("step", &request.step, StepId::new)?,
         ),
     };
     let place = page::decode_token(list, &request.page_token)?.map(|place| serde_json::from_str(&place));
-    let (position, after, found): (u32, _, Found) =
+    let (position, after, found): (u32, _, TokenCounts) =
         place.transpose().map_err(|_| page::invalid_token())?.unwrap_or_default();
     let shard = slots.get(position).ok_or_else(page::invalid_token)?;
     Ok((AudienceRequest { subject, shard, position, after }, found))

@@ -1,4 +1,5 @@
-//! Where enrolments are and what has become of them, by journey and by the version since which the journey has been as it is.
+//! Counts enrolments by step and by outcome, for each journey and version. A journey's version is the publish that last
+//! changed it.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +25,7 @@ use super::JourneyService;
 
 /// What a shard's customers are waiting for.
 #[derive(Default)]
-struct Gauges {
+struct ShardGauges {
     /// Enrolments by journey, version and step.
     enrolments: BTreeMap<(JourneyId, DefinitionsVersion, StepId), u64>,
     /// Pending messages other than dead letters, by journey and version.
@@ -33,15 +34,15 @@ struct Gauges {
 
 /// Sums over shards or nodes.
 #[derive(Default)]
-struct Sums {
+struct EnrolmentTotals {
     steps: BTreeMap<(String, u64, String), u64>,
-    /// With the number of pending messages.
+    /// The outcomes and the number of pending messages, by journey and version.
     versions: BTreeMap<(String, u64), (JourneyCounts, u64)>,
     is_adopting: bool,
 }
 
-impl From<Sums> for pb::GetStatsResponse {
-    fn from(Sums { steps, versions, is_adopting }: Sums) -> Self {
+impl From<EnrolmentTotals> for pb::GetStatsResponse {
+    fn from(EnrolmentTotals { steps, versions, is_adopting }: EnrolmentTotals) -> Self {
         let step = |((journey, version, step), live)| pb::StepStats { journey, version, step, live };
         let version =
             |((journey, version), (JourneyCounts { entered, sent, goals, exited }, pending_message_count))| {
@@ -56,7 +57,8 @@ impl From<Sums> for pb::GetStatsResponse {
 }
 
 impl JourneyService {
-    /// In the whole cluster if this port forwards.
+    /// Counts the enrolments of the whole cluster. On a port that does not forward calls, it counts only the shards
+    /// that this node leads.
     pub(crate) async fn enrolments(
         &self,
         deadline: CallDeadline,
@@ -64,7 +66,7 @@ impl JourneyService {
     ) -> Result<pb::GetStatsResponse, RpcError> {
         let here = self.enrolments_here(parse_optional_id("journey", &request.journey, JourneyId::new)?);
         let merge = |parts: Vec<pb::GetStatsResponse>| {
-            let mut sums = Sums::default();
+            let mut sums = EnrolmentTotals::default();
             for part in parts {
                 sums.is_adopting |= part.is_adopting;
                 for pb::StepStats { journey, version, step, live } in part.steps {
@@ -84,7 +86,7 @@ impl JourneyService {
     }
 
     async fn enrolments_here(&self, only: Option<JourneyId>) -> Result<pb::GetStatsResponse, RpcError> {
-        let mut sums = Sums::default();
+        let mut sums = EnrolmentTotals::default();
         for served in self.customers.led() {
             let status = served.handle.status();
             sums.is_adopting |=
@@ -106,14 +108,14 @@ impl JourneyService {
     }
 
     /// Reads the shard's gauges, or else its customers.
-    async fn gauges(&self, served: &ServedShard, only: Option<JourneyId>) -> Result<Gauges, QueryError> {
+    async fn gauges(&self, served: &ServedShard, only: Option<JourneyId>) -> Result<ShardGauges, QueryError> {
         let library = self.definitions.newest();
         let wanted = only.clone();
         if let Some(counted) = served.read(move |records| from_gauges(records, wanted.as_ref())).await? {
             return Ok(counted);
         }
         let walk = move |records: &dyn Records| {
-            let mut counts = Gauges::default();
+            let mut counts = ShardGauges::default();
             let is_wanted = |id: &JourneyId| only.as_ref().is_none_or(|only| only == id);
             for customer in CustomerScan::new(records, None, ScanDetail::State) {
                 let customer = customer?;
@@ -131,16 +133,16 @@ impl JourneyService {
             }
             Ok(counts)
         };
-        served.walk(walk).await
+        served.scan(walk).await
     }
 }
 
 /// `None` unless the shard's gauges count all its customers.
-fn from_gauges(records: &dyn Records, journey: Option<&JourneyId>) -> Result<Option<Gauges>, ReadRowError> {
+fn from_gauges(records: &dyn Records, journey: Option<&JourneyId>) -> Result<Option<ShardGauges>, ReadRowError> {
     if gauge_coverage(records)? != Some(GaugeCoverage::Complete) {
         return Ok(None);
     }
-    let mut gauges = Gauges::default();
+    let mut gauges = ShardGauges::default();
     let only = journey.cloned().map(Scope::Journey);
     let totals = StatsReader::new(records)?
         .totals(Depth::Steps, only.as_ref().map_or(SubjectFilter::All, SubjectFilter::Only))?;

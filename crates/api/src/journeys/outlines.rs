@@ -1,4 +1,4 @@
-//! The published journeys, for people to look at. Every node has them.
+//! Describes the published journeys and their steps for display. Every node has the documents, so no call is forwarded.
 
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ use baton_wire::{instant, profile};
 use jiff::Timestamp;
 
 use super::JourneyService;
-use crate::missing::no_journey;
-use crate::text;
+use crate::not_found::no_journey;
+use crate::string_or_empty;
 
 impl JourneyService {
     pub(super) async fn outlines(
@@ -35,7 +35,7 @@ impl JourneyService {
             let newest = library.current();
             let outline = |journey: &Journey, since| outline(journey, since, newest, &switches, now);
             let journeys = if let Some(id) = &only {
-                let versions = archive.journey_versions(id, newest.version)?.into_iter().map(published).collect();
+                let versions = archive.journey_versions(id, newest.version)?.into_iter().map(version_to_pb).collect();
                 journey_at(library, id, version).map(|(since, journey)| {
                     let steps = journey.steps.iter().map(|one| step(&journey, one)).collect();
                     vec![pb::Journey { steps, versions, ..outline(&journey, since) }]
@@ -54,7 +54,8 @@ impl JourneyService {
         Ok(outlines.await.map_err(QueryError::internal)??)
     }
 
-    /// A journey at a version, with the version that last changed it. Without a version it is the newest form, even of a deleted journey.
+    /// A journey at a version, with the version that last changed it. Without a version it is the newest form, even of
+    /// a deleted journey.
     pub(crate) async fn journey_at(
         &self,
         id: JourneyId,
@@ -116,10 +117,10 @@ fn outline(
     pb::Journey {
         id: journey.id.to_string(),
         version: since.0,
-        owner: text(journey.owner.as_ref()),
+        owner: string_or_empty(journey.owner.as_ref()),
         category: baton_wire::message::category(journey.category).to_owned(),
         entry: journey.describe_entry(),
-        goal: text(journey.goal.as_ref().map(Goal::name)),
+        goal: string_or_empty(journey.goal.as_ref().map(Goal::name)),
         holdout: journey.holdout.share,
         hold: switch.map(|switch| profile::pause_to_pb(&switch.hold)),
         state: state.to_owned(),
@@ -133,7 +134,7 @@ fn step(journey: &Journey, step: &JourneyStep) -> pb::JourneyStep {
     let edges = journey.edges(step).into_iter();
     pb::JourneyStep {
         id: step.id.to_string(),
-        name: text(step.name.as_ref()),
+        name: string_or_empty(step.name.as_ref()),
         kind: step.kind.name().to_owned(),
         summary: step.describe(),
         template: if let StepKind::Message(message) = &step.kind {
@@ -141,10 +142,10 @@ fn step(journey: &Journey, step: &JourneyStep) -> pb::JourneyStep {
         } else {
             String::new()
         },
-        ways: edges.map(|edge| pb::JourneyWay { when: edge.when, to: text(edge.to) }).collect(),
+        ways: edges.map(|edge| pb::JourneyWay { when: edge.when, to: string_or_empty(edge.to) }).collect(),
     }
 }
 
-fn published((version, at): (DefinitionsVersion, Timestamp)) -> pb::JourneyVersion {
+fn version_to_pb((version, at): (DefinitionsVersion, Timestamp)) -> pb::JourneyVersion {
     pb::JourneyVersion { version: version.0, publish_time: Some(instant::to_pb(at)) }
 }

@@ -14,7 +14,7 @@ use baton_rpc::method;
 use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
-use baton_worker::customers::World;
+use baton_worker::customers::EnvironmentSnapshot;
 use jiff::SignedDuration;
 
 use super::JourneyService;
@@ -22,11 +22,11 @@ use crate::sample;
 
 type Previews = BTreeMap<String, pb::JourneyPreview>;
 
-/// The timers of a decision are due so much after it at the earliest.
-const AT_ONCE: SignedDuration = SignedDuration::from_millis(1);
+/// The shortest time between a decision and a timer that it arms.
+const TIMER_DELAY_MIN: SignedDuration = SignedDuration::from_millis(1);
 
 impl JourneyService {
-    pub(crate) async fn preview_of_all(
+    pub(crate) async fn preview_across_shards(
         &self,
         deadline: CallDeadline,
         request: &pb::PreviewRequest,
@@ -36,11 +36,14 @@ impl JourneyService {
         self.forwarder.query_all_leaders(deadline, request, here, there, |parts| Ok(sum(parts))).await
     }
 
-    /// What customers would decide under if the files were published.
-    pub(crate) async fn world_with(&self, files: &[pb::DocumentFile]) -> Result<World, RpcError> {
+    /// Returns the environment that decisions would have if the files were published.
+    pub(crate) async fn snapshot_with_drafts(
+        &self,
+        files: &[pb::DocumentFile],
+    ) -> Result<EnvironmentSnapshot, RpcError> {
         let mut library = DefinitionsLibrary::clone(&self.definitions.newest());
         library.insert(self.definitions.draft(files).await?);
-        Ok(World { library: Arc::new(library), ..self.customers.world() })
+        Ok(EnvironmentSnapshot { library: Arc::new(library), ..self.customers.environment_snapshot() })
     }
 
     async fn preview_here(
@@ -48,28 +51,28 @@ impl JourneyService {
         files: &[pb::DocumentFile],
         sample_size: u32,
     ) -> Result<pb::PreviewResponse, RpcError> {
-        let world = self.world_with(files).await?;
+        let snapshot = self.snapshot_with_drafts(files).await?;
         let walk = move |records: &dyn Records| {
             let mut found = Previews::new();
             let sample = sample::visit(records, sample_size, |customer| {
-                preview_of(customer, &world.environment(), &mut found);
+                preview_customer(customer, &snapshot.environment(), &mut found);
             })?;
             let journeys = found.into_iter().map(|(journey, it)| pb::JourneyPreview { journey, ..it }).collect();
             Ok(pb::PreviewResponse { journeys, sample, counts_withheld: false })
         };
-        Ok(sum(self.customers.walk_led(walk).await?))
+        Ok(sum(self.customers.scan_led(walk).await?))
     }
 }
 
-/// A customer as a publish would find them.
-fn preview_of(customer: &mut Customer, environment: &DecisionEnvironment<'_>, preview: &mut Previews) {
+/// Applies the new documents to a customer, and adds the effects to `preview`.
+fn preview_customer(customer: &mut Customer, environment: &DecisionEnvironment<'_>, preview: &mut Previews) {
     let version = environment.library.current().version;
     let live = |customer: &Customer| -> Vec<JourneyId> {
         let live = customer.sections().enrolments.live.values().filter(|enrolment| enrolment.version < version);
         live.map(|enrolment| enrolment.journey.clone()).collect()
     };
-    // What is due at once belongs to it.
-    let at_once = DecisionEnvironment { at: saturating_add(environment.at, AT_ONCE), ..*environment };
+    // Timers that are due immediately count as effects of the publish.
+    let at_once = DecisionEnvironment { at: saturating_add(environment.at, TIMER_DELAY_MIN), ..*environment };
     let decisions = [(CustomerCommand::Adopt, environment), (CustomerCommand::Wake, &at_once)];
     let decisions = decisions.map(|(command, environment)| customer.apply(command, environment));
     for record in decisions.into_iter().flat_map(|decision| decision.records) {

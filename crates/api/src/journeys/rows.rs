@@ -1,4 +1,4 @@
-//! Rows of figures as messages, and the sum of those that several nodes give.
+//! Converts rows of statistics to protobuf (`pb::Figures`), and adds up the rows of several nodes.
 
 use std::collections::BTreeMap;
 
@@ -9,18 +9,18 @@ use baton_stats::{Attribution, Bound, Calendar, Group, Measure, Sum};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 
-use crate::text;
+use crate::string_or_empty;
 
 pub(super) fn to_pb(group: Group, sums: BTreeMap<Measure, Sum>, calendar: &Calendar) -> pb::Figures {
     let (split, variant) = group.variant.map(|variant| (variant.split.to_string(), variant.id)).unwrap_or_default();
     let mut row = pb::Figures {
-        journey: text(group.journey),
-        segment: text(group.segment),
-        channel: text(group.channel),
+        journey: string_or_empty(group.journey),
+        segment: string_or_empty(group.segment),
+        channel: string_or_empty(group.channel),
         version: group.version.map_or(0, |version| version.0),
         split,
         variant,
-        step: text(group.step),
+        step: string_or_empty(group.step),
         start_time: calendar.start(group.period).map(instant::to_pb),
         ..Default::default()
     };
@@ -31,7 +31,7 @@ pub(super) fn to_pb(group: Group, sums: BTreeMap<Measure, Sum>, calendar: &Calen
         match measure {
             Measure::Entered | Measure::Arrived => (row.entered, row.customer_ids) = (all.count, all.customer_ids),
             Measure::Refused(reason) => row.refused.push(named(reason)),
-            Measure::Left { by, to } => row.left.push(pb::Count { to: text(to), ..named(by) }),
+            Measure::Left { by, to } => row.left.push(pb::Count { to: string_or_empty(to), ..named(by) }),
             Measure::Exited(reason) => row.exited.push(named(reason)),
             Measure::Goal => (row.goals, row.goal_value) = (all.count, sum.value),
             Measure::Message(MessageStatus::Decided) => row.decided = all.count,
@@ -129,7 +129,7 @@ fn add(row: &mut pb::Figures, more: pb::Figures) {
     add_customers(&mut row.recipient_ids, more.recipient_ids);
 }
 
-/// To millionths, which costs and shares are counted in, so that the order of the addition does not show.
+/// Rounds to millionths, the unit of costs and shares, so that the order of addition does not affect the result.
 fn rounded(amount: f64) -> f64 {
     (amount * 1e6).round() / 1e6
 }
@@ -163,7 +163,7 @@ pub(crate) fn add_buckets(buckets: &mut Vec<pb::Bucket>, more: impl IntoIterator
     }
 }
 
-/// Adds by name, and leaves the most frequent first.
+/// Merges counts by name, and sorts the most frequent first.
 pub(super) fn add_counts(counts: &mut Vec<pb::Count>, more: impl IntoIterator<Item = pb::Count>) {
     for more in more {
         if let Some(known) = counts.iter_mut().find(|known| (&known.name, &known.to) == (&more.name, &more.to)) {

@@ -1,4 +1,4 @@
-//! Replays a customer's history, or given events, under the documents of then or under others.
+//! Replays a customer's history, or given events, with the original documents or with others.
 
 use baton_customer::replay::{RecordedHistory, ReplayDocuments};
 use baton_model::event::Event;
@@ -13,7 +13,7 @@ use baton_wire::pb::v1 as pb;
 use baton_worker::customers::LocalCustomers;
 
 use super::JourneyService;
-use crate::replay::{Replayed, recorded, replayed};
+use crate::replay::{ReplayedDecisions, load_history, replay_history};
 
 impl JourneyService {
     pub(super) async fn simulate_here(
@@ -39,12 +39,12 @@ impl JourneyService {
             )
         };
         let inputs = if events.is_empty() {
-            recorded(&self.customers, &customer).await?
+            load_history(&self.customers, &customer).await?
         } else {
             RecordedHistory::from_events(customer, events)
         };
-        let Replayed { records, begins_late } =
-            replayed(&self.customers, inputs, documents, until.unwrap_or_else(|| clock.now())).await?;
+        let ReplayedDecisions { records, is_truncated: begins_late } =
+            replay_history(&self.customers, inputs, documents, until.unwrap_or_else(|| clock.now())).await?;
         let end = records.len().min(after + size);
         let decisions = records.iter().take(end).skip(after).map(decision::to_pb).collect();
         let next_page_token =
@@ -53,7 +53,7 @@ impl JourneyService {
     }
 }
 
-/// Events of that customer, each with a timestamp.
+/// Parses events, which must belong to `customer` and have timestamps.
 fn parse_events(events: Vec<pb::Event>, customer: &CustomerId) -> Result<Vec<Event>, RequestError> {
     let mut parsed = Vec::with_capacity(events.len());
     for (index, event) in events.into_iter().enumerate() {

@@ -1,11 +1,12 @@
-//! `JourneyService.Stats`: each node answers for the shards that it leads, and the one that was asked adds up and judges the experiments.
+//! `JourneyService.Stats`: each node reports on the shards that it leads. The node that received the call adds the
+//! reports up and evaluates the experiments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::ops::Range;
 use std::sync::Arc;
 
-use baton_jobs::results::participants::{Participants, selection};
+use baton_jobs::results::participants::{ParticipantCounts, selection};
 use baton_jobs::results::{experiments, verdicts};
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
@@ -27,23 +28,23 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 
 use super::{JourneyService, rows};
-use crate::missing::check_segment;
+use crate::not_found::check_segment;
 
-/// The most rows of an answer: gRPC clients take 4 MiB unless they are told otherwise.
+/// The most rows of a response, because gRPC clients accept only 4 MiB by default.
 const ROWS_MAX: usize = 10_000;
 
-/// What one shard has.
-struct Part {
+/// The statistics of one shard.
+struct ShardStatsPart {
     table: Table,
     /// The totals of customers.
     totals: BTreeMap<Subject, Counts>,
-    /// Of the journey that is named.
-    participants: Participants,
-    is_whole: bool,
+    /// The experiment participants of the journey that the query names.
+    participants: ParticipantCounts,
+    is_complete: bool,
 }
 
 impl JourneyService {
-    pub(crate) async fn stats_of_all(
+    pub(crate) async fn stats_across_shards(
         &self,
         deadline: CallDeadline,
         request: &pb::StatsRequest,
@@ -104,12 +105,12 @@ impl JourneyService {
         let mut table = Table::default();
         let mut totals = Vec::new();
         let mut is_partial = false;
-        let mut participants = Participants::default();
+        let mut participants = ParticipantCounts::default();
         for part in try_join_all(reads).await? {
             participants.add(part.participants);
             table.merge(part.table);
             totals.extend(part.totals);
-            is_partial |= !part.is_whole;
+            is_partial |= !part.is_complete;
         }
         check_size(table.0.len())?;
         let sum = |wanted: &dyn Fn(&Subject, &Measure) -> bool| {
@@ -144,15 +145,20 @@ fn read(
     query: &Query,
     calendar: &Calendar,
     selection: &Selection,
-) -> Result<Part, ReadRowError> {
+) -> Result<ShardStatsPart, ReadRowError> {
     let figures = StatsReader::new(records)?;
     let totals = figures.totals(Depth::Journey, SubjectFilter::Only(&Scope::Customers))?;
 
-    let of_journey = |id| Participants::read(&figures, &Scope::Journey(id), selection, calendar);
+    let of_journey = |id| ParticipantCounts::read(&figures, &Scope::Journey(id), selection, calendar);
     let participants = query.journey.clone().map(of_journey).transpose()?.unwrap_or_default();
     let mut table = figures.table(query, calendar)?;
     omit_erased(records, &mut table)?;
-    Ok(Part { table, totals, participants, is_whole: gauge_coverage(records)? == Some(GaugeCoverage::Complete) })
+    Ok(ShardStatsPart {
+        table,
+        totals,
+        participants,
+        is_complete: gauge_coverage(records)? == Some(GaugeCoverage::Complete),
+    })
 }
 
 /// The days of a query, unless it is about all time.
@@ -233,7 +239,7 @@ fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
     Ok(Query { journey, version, variant, segment, channel, combined: request.combine_journeys, by, ..period })
 }
 
-/// A query for nothing more than those days.
+/// Builds a query that has only a period.
 pub(crate) fn parse_period(days: u32, last_day: &str) -> Result<Query, RequestError> {
     let no_day =
         |_| invalid_field("last_day", format!("`{last_day}` is not a valid date: expected a date such as 2024-03-31"));

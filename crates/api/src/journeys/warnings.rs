@@ -34,7 +34,9 @@ impl JourneyService {
             return;
         }
         let request = pb::StatsRequest { by: vec![pb::Dimension::Step.into()], ..Default::default() };
-        let Ok(stats) = Box::pin(self.stats_of_all(CallDeadline::after(WAIT_MAX), &request)).await else { return };
+        let Ok(stats) = Box::pin(self.stats_across_shards(CallDeadline::after(WAIT_MAX), &request)).await else {
+            return;
+        };
         for OutdatedSteps { journey, steps, mut warning } in std::mem::take(&mut consequences.outdated) {
             let rows = || stats.rows.iter().filter(|row| row.journey == journey.as_str());
             let messages: u64 = rows().filter(|row| steps.contains(&row.step)).map(pending_messages).sum();

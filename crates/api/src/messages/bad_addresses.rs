@@ -1,4 +1,5 @@
-//! Reports that put an address on the suppression list: bounces, complaints and unsubscribes. No decision of the customer is needed.
+//! Reports that put an address on the suppression list: bounces, complaints and unsubscribes. No decision of the
+//! customer is needed.
 
 use baton_control::suppression::{BY_LINK, BY_PAGE};
 use baton_customer::HistoryInput;
@@ -34,7 +35,7 @@ impl MessageService {
         send: &OutboundMessage,
         report: &OutcomeReport,
     ) -> Result<(), QueryError> {
-        // The page has told the list itself, and knows the scope better.
+        // The unsubscribe page has already updated the list, and knows the scope better.
         if action(send.kind.topic.as_ref(), report.status).is_none()
             || [BY_LINK, BY_PAGE].contains(&report.detail.as_str())
         {
@@ -90,7 +91,8 @@ impl MessageService {
         stated.map(drop).map_err(|error| QueryError::unavailable(self.customers.shard_of(&report.customer), error))
     }
 
-    /// Lists the addresses of a report whose message was erased with its customer. For any other customer, returns `missing`.
+    /// Lists the addresses of a report whose message was erased with its customer. For any other customer, returns
+    /// `missing`.
     pub(super) async fn report_after_erasure(
         &self,
         report: &OutcomeReport,
@@ -107,7 +109,8 @@ impl MessageService {
             return Err(missing);
         };
         if report.status != MessageStatus::Bounced && (tombstone.allowed.is_none() || has_returned) {
-            // The tombstone keeps this for the id's return. For an allowed id that has not returned, it would create a customer.
+            // The tombstone keeps this for the id's return. For an allowed id that has not returned, it would create a
+            // customer.
             let all = Preference::Subscription(ChannelKind::Email.all_topics(), Subscription::Unsubscribed);
             let opt_out =
                 StatedFact::new(all, report.at.unwrap_or_else(|| self.clock.now()), format!("message {}", report.send));
@@ -150,7 +153,7 @@ impl MessageService {
         self.list.erase(vec![tombstone], keys).await.map_err(unavailable)
     }
 
-    /// A send keeps only a hash of an address that has changed since. The event that set it has the address.
+    /// Searches the customer's events for an address that has since changed, of which the send keeps only a hash.
     async fn former_address(
         &self,
         customer: &CustomerId,

@@ -10,15 +10,15 @@ use baton_model::ids::SendId;
 const LINKS_MIN: usize = 3;
 const WINDOW: Duration = Duration::from_millis(500);
 
-type Links = Mutex<BTreeSet<String>>;
+type ClickedLinks = Mutex<BTreeSet<String>>;
 
 /// The clicks that are waiting on the leader of their shard, by message.
 #[derive(Default)]
-pub struct ClickBursts(Mutex<BTreeMap<SendId, Weak<Links>>>);
+pub struct ClickBursts(Mutex<BTreeMap<SendId, Weak<ClickedLinks>>>);
 
 impl ClickBursts {
     /// Waits for further clicks, and returns whether this one is part of a burst.
-    pub(super) async fn includes(&self, send: SendId, link: &str) -> bool {
+    pub(super) async fn is_in_burst(&self, send: SendId, link: &str) -> bool {
         let links = {
             let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             all.retain(|_, links| links.strong_count() > 0);
@@ -40,8 +40,8 @@ mod tests {
     async fn only_three_different_links_of_one_message_are_a_burst() {
         let bursts = ClickBursts::default();
         let clicks = [(1, "a"), (1, "b"), (1, "c"), (2, "a"), (2, "a"), (2, "b")];
-        let found = futures::future::join_all(clicks.map(|(send, link)| bursts.includes(SendId(send), link))).await;
+        let found = futures::future::join_all(clicks.map(|(send, link)| bursts.is_in_burst(SendId(send), link))).await;
         assert_eq!(found, [true, true, true, false, false, false]);
-        assert!(!bursts.includes(SendId(1), "a").await);
+        assert!(!bursts.is_in_burst(SendId(1), "a").await);
     }
 }

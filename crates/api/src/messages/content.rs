@@ -1,5 +1,6 @@
-//! What a message says. Texts are not stored: they are rendered again from the inputs that were stored with the permit. For a message that
-//! was sent below format 8, those are found by replaying the customer's history.
+//! Shows the content of a message. Content is not stored: it is rendered again from the inputs that were stored with
+//! the permit (the decision that allowed the attempt). For a message sent below data format 8, the inputs are found by
+//! replaying the customer's history.
 
 use baton_actors::render_request;
 use baton_customer::replay::{ReplayedPermit, replay_permit};
@@ -22,21 +23,22 @@ use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 
 use super::MessageService;
-use crate::missing::no_message;
-use crate::replay::{recorded, without_holds};
-use crate::{blocking, email_extras, held_template};
+use crate::not_found::no_message;
+use crate::replay::{load_history, without_pauses};
+use crate::{blocking, email_extras, provider_template};
 
-/// The field of the request that is at fault.
+/// The request field that errors name.
 pub(super) const FIELD: &str = "message_id";
 
 impl MessageService {
-    /// What the message said; of one that waits, what it would say now if nobody knows what was said when it was last tried.
+    /// Returns the content as it was sent. For a waiting message without a known earlier attempt, returns what would be
+    /// sent now.
     pub(super) async fn content(&self, customer: &CustomerId, send: SendId) -> Result<pb::MessageContent, QueryError> {
         let mut known = self.customers.customer(customer).await?;
         let record = known.sections().ledger.get(send);
         let is_attempted = match &record {
             Some(record) if record.state.is_failure() || was_attempted(&record.state) => true,
-            Some(record) => self.is_attempt_known(customer, record.clone()).await?,
+            Some(record) => self.has_provider_attempt(customer, record.clone()).await?,
             None => false,
         };
         // Inputs are also stored with a permit that is given back unused.
@@ -45,7 +47,7 @@ impl MessageService {
         {
             let kind = inputs.channel_kind;
             let at = inputs.at;
-            return self.written(customer, inputs.into_permit(record), kind, Some(at)).await;
+            return self.render_content(customer, inputs.into_permit(record), kind, Some(at)).await;
         }
         let since = self.clock.now().saturating_sub(self.customers.settings().history_retention);
         let is_recent = record.as_ref().is_some_and(|record| since.is_ok_and(|since| record.decided_at >= since));
@@ -53,15 +55,15 @@ impl MessageService {
         let not_attempted = |state: SendState| {
             invalid(format!("the message is in state {}, and delivery was never attempted", state.name()))
         };
-        match (self.permit_then(&mut known, send).await?, record.map(|record| record.state)) {
+        match (self.replay_permit(&mut known, send).await?, record.map(|record| record.state)) {
             (ReplayedPermit::Given { permitted, documents }, _) => {
                 let kind = channel_kind(&documents, &permitted);
                 let at = permitted.at;
-                self.written(customer, DeliveryPermit { send, ..*permitted }, kind, Some(at)).await
+                self.render_content(customer, DeliveryPermit { send, ..*permitted }, kind, Some(at)).await
             }
             (_, None) => Err(no_message(send)),
             (_, Some(SendState::Deferred { .. } | SendState::Released { .. } | SendState::Attempting { .. })) => {
-                self.outlook(known, send).await
+                self.preview_content(known, send).await
             }
             (ReplayedPermit::Forgotten, Some(state)) if is_recent && !is_attempted => Err(not_attempted(state)),
             (ReplayedPermit::Forgotten, Some(_)) => Err(invalid(
@@ -73,7 +75,7 @@ impl MessageService {
         }
     }
 
-    /// What a sent message said, if that is known without a replay.
+    /// Returns the content of a sent message, if it can be rendered without a replay.
     pub(crate) async fn stored_content(
         &self,
         customer: &CustomerId,
@@ -81,7 +83,7 @@ impl MessageService {
     ) -> Option<pb::MessageContent> {
         let inputs = self.render_inputs(customer, record.id).await.ok()??;
         let kind = inputs.channel_kind;
-        self.written(customer, inputs.into_permit(record), kind, record.counted_at()).await.ok()
+        self.render_content(customer, inputs.into_permit(record), kind, record.counted_at()).await.ok()
     }
 
     pub(super) async fn render_inputs(
@@ -93,12 +95,12 @@ impl MessageService {
         self.customers.read(customer, move |records| render_inputs(records, &id, send)).await
     }
 
-    /// The permit of the attempt that counts.
-    async fn permit_then(&self, customer: &mut Customer, send: SendId) -> Result<ReplayedPermit, QueryError> {
+    /// Replays the customer's history to find the permit that the message was sent with.
+    async fn replay_permit(&self, customer: &mut Customer, send: SendId) -> Result<ReplayedPermit, QueryError> {
         let id = customer.id().clone();
-        let mut recorded = recorded(&self.customers, &id).await?;
+        let mut recorded = load_history(&self.customers, &id).await?;
         let versions = self.definitions.newest();
-        let settings = without_holds(self.customers.settings());
+        let settings = without_pauses(self.customers.settings());
         let cluster = self.customers.cluster;
         let send = recorded.rename_sends(customer, cluster, &settings, send);
         // The message is older than stored render inputs, so its template was never corrected.
@@ -111,9 +113,9 @@ impl MessageService {
         })
     }
 
-    /// What it would say now.
-    async fn outlook(&self, mut customer: Customer, send: SendId) -> Result<pb::MessageContent, QueryError> {
-        let world = self.customers.world();
+    /// Renders a waiting message as it would be sent now.
+    async fn preview_content(&self, mut customer: Customer, send: SendId) -> Result<pb::MessageContent, QueryError> {
+        let world = self.customers.environment_snapshot();
         let look = move || {
             let permitted = customer.preview_permit(send, &world.environment());
             permitted.map(|permitted| (customer.id().clone(), permitted, world.library.current().clone()))
@@ -123,10 +125,10 @@ impl MessageService {
             return Err(no_message(send));
         };
         let kind = channel_kind(&documents, &permitted);
-        self.written(&customer, permitted, kind, None).await
+        self.render_content(&customer, permitted, kind, None).await
     }
 
-    async fn written(
+    async fn render_content(
         &self,
         customer: &CustomerId,
         mut permitted: DeliveryPermit,
@@ -180,7 +182,7 @@ fn channel_kind(documents: &Definitions, permitted: &DeliveryPermit) -> Option<C
     documents.taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind)
 }
 
-/// `from` is the mailbox of a mail. Without `attempted_at` the message waits, and this is what it would say now.
+/// `from` is the sender of an email. `attempted_at` is `None` for the preview of a waiting message.
 fn to_pb(message: RenderedMessage, from: Option<String>, attempted_at: Option<Timestamp>) -> pb::MessageContent {
     let attempt_time = attempted_at.map(instant::to_pb);
     let whole = pb::MessageContent { from: from.unwrap_or_default(), attempt_time, ..Default::default() };
@@ -196,11 +198,11 @@ fn to_pb(message: RenderedMessage, from: Option<String>, attempted_at: Option<Ti
         },
         RenderedMessage::Note(ShortMessage { to, title, body, data, hosted_template: held }) => {
             let subject = title.unwrap_or_default();
-            let held = held.map(held_template::to_pb);
+            let held = held.map(provider_template::to_pb);
             with_data(&data, pb::MessageContent { to, subject, text: body, held, ..whole })
         }
         RenderedMessage::List(_) | RenderedMessage::Feed(_) => whole,
-        // Its headers are for the service alone: there may be a login among them.
+        // The headers are left out, because they may contain credentials.
         RenderedMessage::Request(ServiceRequest { method, url, body, .. }) => {
             with_data(&body, pb::MessageContent { to: format!("{method} {url}"), ..whole })
         }
@@ -219,14 +221,14 @@ mod tests {
 
     use super::*;
 
-    /// Checks what is told of `message`, as JSON.
+    /// Compares the protobuf form of `message` with the expected JSON.
     fn check(message: RenderedMessage, expected: &str) {
         let content = to_pb(message, None, None);
         assert_eq!(from_pb(&content).to_string(), expected);
     }
 
     #[test]
-    fn each_kind_of_message_says_where_it_goes_and_what_it_says() {
+    fn each_kind_of_message_shows_its_recipient_and_content() {
         let data = Fields::from_iter([("cart".to_owned(), Value::from(820_982_911_946_154_508_i64))]);
         let note = ShortMessage {
             to: "+43 1".to_owned(),

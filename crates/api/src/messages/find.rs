@@ -1,5 +1,5 @@
-//! Messages by the ids that their provider gave them: each shard knows its own. An id belongs to one message, so a shard
-//! that cannot be searched matters only for ids that no other shard has.
+//! Finds messages by the ids that their provider gave them. Each shard indexes its own messages. An id belongs to one
+//! message, so an unavailable shard matters only for ids that no other shard has.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 use super::MessageService;
 
-/// A leader without a quorum would never answer. Other nodes are given twice as long.
+/// Bounds a local search, because a leader without a quorum would never respond. Other nodes get twice as long.
 const SEARCH_MAX: Duration = Duration::from_secs(2);
 
 impl MessageService {
@@ -48,7 +48,7 @@ impl MessageService {
         Ok(found)
     }
 
-    /// What the reachable shards have, and whether those are all.
+    /// Returns the matches in the reachable shards, and an error if some shard could not be searched.
     pub(crate) async fn find_reachable(
         &self,
         request: &pb::FindMessagesRequest,

@@ -1,4 +1,4 @@
-//! Lists of sends: those of one customer, the newest first, or those of all, shard by shard.
+//! Lists sends (outgoing messages): those of one customer, newest first, or those of all customers, shard by shard.
 
 use baton_actors::WaitingSendGroup;
 use baton_governance::SendLedger;
@@ -22,12 +22,12 @@ use baton_worker::customers::no_customer;
 use jiff::Timestamp;
 use tonic::Request;
 
-use super::place::MessagePlace;
-use super::{MessageService, merge, place};
-use crate::text;
+use super::cursor::MessageCursor;
+use super::{MessageService, cursor, merge};
+use crate::string_or_empty;
 
-/// A send that a page may show.
-pub(crate) struct Found {
+/// A send, with the ids of the send that it repeats and of its latest retry.
+pub(crate) struct ListedSend {
     pub(crate) send: SendRecord,
     resend_of: Option<SendId>,
     retried_as: Option<SendId>,
@@ -36,7 +36,7 @@ pub(crate) struct Found {
 /// Which sends to list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct MessageFilter {
-    /// Only those of this customer. Without one, every shard is walked.
+    /// Only the sends of this customer. Without one, every shard is scanned.
     pub(crate) customer: Option<CustomerId>,
     /// Only those of this journey.
     pub(crate) journey: Option<JourneyId>,
@@ -45,30 +45,30 @@ pub(crate) struct MessageFilter {
     /// Only those in this state, such as `deferred`, or with this report, such as `bounced`.
     pub(crate) state: Option<String>,
     /// Where the last page ended.
-    after: Option<MessagePlace>,
+    after: Option<MessageCursor>,
     /// The most sends of one page.
     pub(crate) limit: usize,
 }
 
 /// Sends in order, and where the next page begins if there is one.
-type MessagePage = (Vec<SendView>, Option<MessagePlace>);
+type MessagePage = (Vec<SendView>, Option<MessageCursor>);
 
 /// One send with its customer.
 pub(crate) struct SendView {
     shard: ShardId,
     customer: CustomerId,
-    found: Found,
+    listed: ListedSend,
     /// Oldest first.
     pub(crate) attempts: Vec<AttemptSummary>,
 }
 
 impl SendView {
     pub(crate) fn to_pb(&self) -> pb::Message {
-        let Found { send, resend_of, retried_as } = &self.found;
+        let ListedSend { send, resend_of, retried_as } = &self.listed;
         pb::Message {
             shard: Some(self.shard.0),
-            resend_of: text(*resend_of),
-            retried_as: text(*retried_as),
+            resend_of: string_or_empty(*resend_of),
+            retried_as: string_or_empty(*retried_as),
             ..message::attempted_to_pb(&self.customer, send, &self.attempts)
         }
     }
@@ -82,13 +82,18 @@ impl MessageService {
         let read = move |records: &dyn Records| {
             let Some(known) = load_customer(records, &id)? else { return Ok(Vec::new()) };
             let ledger = known.sections().ledger;
-            views(records, shard, &id, ledger.get(send).map(|send| found(ledger, send)).into_iter().collect())
+            load_views(
+                records,
+                shard,
+                &id,
+                ledger.get(send).map(|send| listed_send(ledger, send)).into_iter().collect(),
+            )
         };
         Ok(self.customers.read(customer, read).await?.pop())
     }
 
-    /// A page over all shards: each node gives its own page from the same place on.
-    pub(super) async fn list_of_all(
+    /// Returns a page over all shards, by merging the pages that all nodes read from the same cursor.
+    pub(super) async fn list_across_shards(
         &self,
         request: Request<pb::ListMessagesRequest>,
     ) -> Result<pb::ListMessagesResponse, RpcError> {
@@ -112,24 +117,24 @@ impl MessageService {
         let waiting = self.providers.waiting.all();
         let now = self.clock.now();
         for view in &mut sends {
-            view.attempts.extend(why_waiting(&waiting, &view.found.send, now));
+            view.attempts.extend(why_waiting(&waiting, &view.listed.send, now));
         }
-        let next_page_token = next.map(|next| page::encode_token(&list, &place::text(next))).unwrap_or_default();
+        let next_page_token = next.map(|next| page::encode_token(&list, &cursor::encode(next))).unwrap_or_default();
         Ok(pb::ListMessagesResponse { messages: sends.iter().map(SendView::to_pb).collect(), next_page_token })
     }
 
     async fn stored_messages(&self, filter: MessageFilter) -> Result<MessagePage, QueryError> {
         let Some(customer) = &filter.customer else {
-            return Ok(cut(self.sends_of_all(&filter).await?, filter.limit, place_by_id));
+            return Ok(truncate_to_page(self.scan_led_shards(&filter).await?, filter.limit, cursor_by_id));
         };
         let by_time = match filter.after {
-            Some(MessagePlace::ByTime(..)) => true,
-            Some(MessagePlace::ById(..)) => false,
-            // Else whoever leads the shard by then may not know where the next page begins.
+            Some(MessageCursor::ByTime(..)) => true,
+            Some(MessageCursor::ById(..)) => false,
+            // Below this format, the shard's next leader might not understand a cursor by time.
             None => self.system.topology().format() >= Some(DataFormat::MESSAGES_BY_TIME),
         };
         let sends = self.sends_of(customer, &filter, by_time).await?;
-        Ok(cut(sends, filter.limit, if by_time { place_by_time } else { place_by_id }))
+        Ok(truncate_to_page(sends, filter.limit, if by_time { cursor_by_time } else { cursor_by_id }))
     }
 
     async fn sends_of(
@@ -149,22 +154,22 @@ impl MessageService {
             } else {
                 sends.sort_unstable_by_key(|found| found.send.id);
             }
-            sends.retain(|Found { send, .. }| match &filter.after {
-                Some(MessagePlace::ByTime(at, after)) => (send.decided_at, send.id) < (*at, *after),
-                Some(MessagePlace::ById(_, _, after)) => send.id > *after,
+            sends.retain(|ListedSend { send, .. }| match &filter.after {
+                Some(MessageCursor::ByTime(at, after)) => (send.decided_at, send.id) < (*at, *after),
+                Some(MessageCursor::ById(_, _, after)) => send.id > *after,
                 None => true,
             });
             sends.truncate(filter.limit + 1);
-            views(records, shard, &id, sends).map(Some)
+            load_views(records, shard, &id, sends).map(Some)
         };
         self.customers.read(customer, read).await?.ok_or_else(|| no_customer(customer))
     }
 
-    /// Walks the shards that this node leads until one more than a page is found.
-    async fn sends_of_all(&self, filter: &MessageFilter) -> Result<Vec<SendView>, QueryError> {
+    /// Scans the shards that this node leads until it has one send more than fits on a page.
+    async fn scan_led_shards(&self, filter: &MessageFilter) -> Result<Vec<SendView>, QueryError> {
         let after = match &filter.after {
-            Some(MessagePlace::ById(shard, customer, send)) => Some((*shard, customer.clone(), *send)),
-            Some(MessagePlace::ByTime(..)) | None => None,
+            Some(MessageCursor::ById(shard, customer, send)) => Some((*shard, customer.clone(), *send)),
+            Some(MessageCursor::ByTime(..)) | None => None,
         };
         let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
         let mut sends = Vec::new();
@@ -177,15 +182,15 @@ impl MessageService {
             let filter = filter.clone();
             let after =
                 after.clone().filter(|(after, _, _)| *after == shard).map(|(_, customer, send)| (customer, send));
-            let read = move |records: &dyn Records| views_of_all(records, shard, &filter, after.as_ref(), wanted);
-            sends.extend(served.walk(read).await?);
+            let read = move |records: &dyn Records| scan_shard(records, shard, &filter, after.as_ref(), wanted);
+            sends.extend(served.scan(read).await?);
         }
         Ok(sends)
     }
 }
 
-/// The first `wanted` sends of a shard behind a place.
-fn views_of_all(
+/// Returns the first `wanted` matching sends of a shard after a cursor.
+fn scan_shard(
     records: &dyn Records,
     shard: ShardId,
     filter: &MessageFilter,
@@ -214,13 +219,13 @@ fn views_of_all(
     }
     let mut all = Vec::new();
     for (customer, sends) in found {
-        all.extend(views(records, shard, &customer, sends)?);
+        all.extend(load_views(records, shard, &customer, sends)?);
     }
     Ok(all)
 }
 
-/// The sends of a customer that a list is about.
-pub(crate) fn matching(ledger: &SendLedger, filter: &MessageFilter) -> Vec<Found> {
+/// Returns a customer's sends that match the filter.
+pub(crate) fn matching(ledger: &SendLedger, filter: &MessageFilter) -> Vec<ListedSend> {
     let report = MessageStatus::REPORTED.into_iter().find(|status| filter.state.as_deref() == Some(status.name()));
     let wanted = |send: &SendRecord| {
         let journey = filter.journey.as_ref().is_none_or(|journey| *journey == send.kind.journey);
@@ -228,44 +233,44 @@ pub(crate) fn matching(ledger: &SendLedger, filter: &MessageFilter) -> Vec<Found
         let state = filter.state.as_ref().is_none_or(|state| *state == send.state.name());
         journey && channel && (state || report.is_some_and(|status| send.reached_at(status).is_some()))
     };
-    ledger.sends().iter().filter(wanted).map(|send| found(ledger, send)).collect()
+    ledger.sends().iter().filter(wanted).map(|send| listed_send(ledger, send)).collect()
 }
 
-fn found(ledger: &SendLedger, send: SendRecord) -> Found {
+fn listed_send(ledger: &SendLedger, send: SendRecord) -> ListedSend {
     let resend_of = ledger.detached().get(&send.id).map(|resend| resend.origin).filter(|of| *of != send.id);
-    Found { resend_of, retried_as: ledger.last_retry(send.id).map(|retry| retry.id), send }
+    ListedSend { resend_of, retried_as: ledger.last_retry(send.id).map(|retry| retry.id), send }
 }
 
-/// The sends with the attempts at them.
-pub(crate) fn views(
+/// Loads the delivery attempts of the sends.
+pub(crate) fn load_views(
     records: &dyn Records,
     shard: ShardId,
     customer: &CustomerId,
-    sends: Vec<Found>,
+    sends: Vec<ListedSend>,
 ) -> Result<Vec<SendView>, ReadRowError> {
     let mut attempts = attempts(records, customer, sends.iter().map(|found| &found.send))?;
-    let view = |found: Found| {
+    let view = |found: ListedSend| {
         let attempts = attempts.remove(&found.send.id).unwrap_or_default();
-        SendView { shard, customer: customer.clone(), found, attempts }
+        SendView { shard, customer: customer.clone(), listed: found, attempts }
     };
     Ok(sends.into_iter().map(view).collect())
 }
 
-/// The sends of one page, of which one more than fits may have been found.
-fn cut(mut sends: Vec<SendView>, limit: usize, place: fn(&SendView) -> MessagePlace) -> MessagePage {
-    let fitting = merge::fitting(sends.iter().map(|view| view.attempts.len())).min(limit);
+/// Cuts the sends to one page, and returns a cursor if any were cut off.
+fn truncate_to_page(mut sends: Vec<SendView>, limit: usize, cursor: fn(&SendView) -> MessageCursor) -> MessagePage {
+    let fitting = merge::count_fitting(sends.iter().map(|view| view.attempts.len())).min(limit);
     let more = sends.len() > fitting;
     sends.truncate(fitting);
-    let next = sends.last().filter(|_| more).map(place);
+    let next = sends.last().filter(|_| more).map(cursor);
     (sends, next)
 }
 
-fn place_by_id(view: &SendView) -> MessagePlace {
-    MessagePlace::ById(view.shard, view.customer.clone(), view.found.send.id)
+fn cursor_by_id(view: &SendView) -> MessageCursor {
+    MessageCursor::ById(view.shard, view.customer.clone(), view.listed.send.id)
 }
 
-fn place_by_time(view: &SendView) -> MessagePlace {
-    MessagePlace::ByTime(view.found.send.decided_at, view.found.send.id)
+fn cursor_by_time(view: &SendView) -> MessageCursor {
+    MessageCursor::ByTime(view.listed.send.decided_at, view.listed.send.id)
 }
 
 /// Why a send waits for admission. That is not stored, so it is taken from what the queues here last reported.
@@ -278,7 +283,7 @@ pub(crate) fn why_waiting(waiting: &[WaitingSendGroup], send: &SendRecord, now: 
     Some(AttemptSummary { at: now, provider, outcome: AttemptSummary::NOT_ASKED, response: answer, count: 1 })
 }
 
-/// The list and everything that narrows it: a token is good for nothing else.
+/// Returns the scope of page tokens. It includes the filters, so a token is not valid for another list.
 fn list_name(request: &pb::ListMessagesRequest, slots: &SlotTable) -> String {
     let pb::ListMessagesRequest { customer_id, journey, channel, state, .. } = request;
     let list = format!("messages {customer_id}\0{journey}\0{channel}\0{state}");
@@ -301,7 +306,7 @@ pub(crate) fn parse_filter(request: pb::ListMessagesRequest, list: &str) -> Resu
         channel: parse_optional_id("channel", &channel, ChannelId::new)?,
         state: (!state.is_empty()).then_some(state),
         after: page::decode_token(list, &page_token)?
-            .map(|text| place::parse(&text).ok_or_else(page::invalid_token))
+            .map(|text| cursor::parse(&text).ok_or_else(page::invalid_token))
             .transpose()?,
         limit: page::size(page_size)?,
     })

@@ -1,4 +1,4 @@
-//! One page out of the pages of several nodes.
+//! Merges several nodes' pages of messages into one page.
 
 use baton_model::ids::{SendId, ShardId};
 use baton_model::text_id::CustomerId;
@@ -6,11 +6,11 @@ use baton_rpc::sharded_list::{self, ListCursor};
 use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 
-/// The most attempts that the sends of a page may have together, which keeps answers below 4 MiB. A page with more ends sooner.
+/// The most attempts of all sends on a page, which keeps responses below 4 MiB. A page with more ends sooner.
 const ATTEMPTS_MAX: usize = 2_000;
 
 /// How many sends fit on a page, given how many attempts each has. One always does.
-pub(super) fn fitting(attempts: impl IntoIterator<Item = usize>) -> usize {
+pub(super) fn count_fitting(attempts: impl IntoIterator<Item = usize>) -> usize {
     let sums = attempts.into_iter().scan(0, |sum, attempts| {
         *sum += attempts;
         Some(*sum)
@@ -25,13 +25,13 @@ pub(super) fn pages(
     pages: Vec<pb::ListMessagesResponse>,
 ) -> Result<pb::ListMessagesResponse, RpcError> {
     let pages = pages.into_iter().map(|page| (page.messages, page.next_page_token));
-    let mut page = sharded_list::merge(list, pages, place_of, limit)?;
-    page.truncate(fitting(page.items().map(|message| message.attempts.len())));
+    let mut page = sharded_list::merge(list, pages, cursor_of, limit)?;
+    page.truncate(count_fitting(page.items().map(|message| message.attempts.len())));
     let (messages, next_page_token) = page.into_items_and_token(list);
     Ok(pb::ListMessagesResponse { messages, next_page_token })
 }
 
-fn place_of(message: &pb::Message) -> Option<ListCursor<SendId>> {
+fn cursor_of(message: &pb::Message) -> Option<ListCursor<SendId>> {
     Some((ShardId(message.shard?), CustomerId::new(&message.customer_id).ok()?, message.id.parse().ok()?))
 }
 

@@ -1,4 +1,5 @@
-//! STOP and START for a phone number: in the suppression list, or below format 8 in the system group, whose leader answers.
+//! Records STOP and START for a phone number. They are stored in the suppression list, or below data format 8 in the
+//! system group, whose leader handles the calls.
 
 use std::time::Duration;
 
@@ -27,26 +28,26 @@ use crate::suppressions::statement_id;
 /// How long a write waits for this node's copy to show its result.
 const READ_BACK_MAX: Duration = Duration::from_secs(1);
 
-/// Somebody says stop or start for a number.
+/// A STOP or a START for a phone number.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OptOutRequest {
-    /// Which.
+    /// The phone number and its type of channel.
     pub number: OptOutNumber,
-    /// Stop, or start.
+    /// True for STOP, false for START.
     pub is_stopped: bool,
-    /// When; `None` is now.
+    /// When it was requested. `None` means now.
     pub at: Option<Timestamp>,
-    /// Who.
+    /// Who requested it.
     pub by: Owner,
-    /// The same each time that this is said; `None` for a new statement.
+    /// An id that stays the same when the request is repeated. `None` for a new statement.
     pub id: Option<String>,
 }
 
 impl MessageService {
     pub(super) async fn opt_out_here(&self, request: pb::GetOptOutRequest) -> Result<pb::OptOut, RpcError> {
         let pb::GetOptOutRequest { workspace, channel_type, phone } = request;
-        let said = self.read_opt_out(number(workspace, &channel_type, &self.completed(phone))?).await?;
-        Ok(said.map(to_pb).unwrap_or_default())
+        let stored = self.read_opt_out(parse_number(workspace, &channel_type, &self.with_country_code(phone))?).await?;
+        Ok(stored.map(to_pb).unwrap_or_default())
     }
 
     pub(super) async fn set_opt_out_here(
@@ -55,7 +56,7 @@ impl MessageService {
         by: &AuditActor,
     ) -> Result<pb::SetOptOutResponse, RpcError> {
         let pb::SetOptOutRequest { workspace, channel_type, phone, opt_out, id } = request;
-        let number = number(workspace, &channel_type, &self.completed(phone))?;
+        let number = parse_number(workspace, &channel_type, &self.with_country_code(phone))?;
         let pb::OptOut { stopped, time, .. } = opt_out.unwrap_or_default();
         let request = OptOutRequest {
             number,
@@ -64,24 +65,24 @@ impl MessageService {
             by: by.owner()?,
             id: statement_id(id)?,
         };
-        let (said, changed) = self.write_opt_out(request, by).await?;
-        Ok(pb::SetOptOutResponse { opt_out: Some(to_pb(said)), changed })
+        let (stored, changed) = self.write_opt_out(request, by).await?;
+        Ok(pb::SetOptOutResponse { opt_out: Some(to_pb(stored)), changed })
     }
 
     /// A national number gets the code of the cluster's default country.
-    fn completed(&self, phone: String) -> String {
+    fn with_country_code(&self, phone: String) -> String {
         self.list.destination(ChannelKind::Sms, &phone, &Fields::new()).and_then(|it| it.corrected).unwrap_or(phone)
     }
 
     async fn read_opt_out(&self, number: OptOutNumber) -> Result<Option<NumberOptOut>, ClusterError> {
-        let of_system = self.opt_out_of_system(number.clone()).await?;
+        let of_system = self.read_from_system(number.clone()).await?;
         if !self.list.exists() {
             return Ok(of_system);
         }
         self.list.catch_up().await?;
         let mut record = self.list.record(destination::international(number.kind(), number.digits())).await?;
-        if let Some(said) = of_system {
-            record.apply(&statement_from_opt_out(&number, said), self.clock.now());
+        if let Some(stored) = of_system {
+            record.apply(&statement_from_opt_out(&number, stored), self.clock.now());
         }
         let entry = record.entry(SuppressionCause::Stop, &SuppressionScope::Everything);
         Ok(entry.map(|entry| NumberOptOut { is_stopped: entry.is_active, at: entry.at, by: entry.by.clone() }))
@@ -104,16 +105,17 @@ impl MessageService {
         let stated = NumberOptOut { is_stopped, at: at.unwrap_or_else(|| self.clock.now()), by: by.clone() };
         let statement = SuppressionStatement { address: address.clone(), action, at, id, by, detail: String::new() };
         self.list.audit_lifts(std::slice::from_ref(&statement), Some(actor)).await?;
-        let is_turned = self.list.write_statements(vec![statement]).await?.contains(&true);
+        let has_changed = self.list.write_statements(vec![statement]).await?.contains(&true);
         if !is_stopped {
             self.list.notify_lifted(address, None).await?;
         }
-        // The write is done. If this call failed now, its repetition would report no change, and the keyword would not be confirmed.
-        let said = timeout(READ_BACK_MAX, self.read_opt_out(number)).await.ok().and_then(Result::ok).flatten();
-        Ok((said.unwrap_or(stated), is_turned))
+        // The write is done. If this call failed now, its repetition would report no change, and the keyword would not
+        // be confirmed.
+        let stored = timeout(READ_BACK_MAX, self.read_opt_out(number)).await.ok().and_then(Result::ok).flatten();
+        Ok((stored.unwrap_or(stated), has_changed))
     }
 
-    async fn opt_out_of_system(&self, number: OptOutNumber) -> Result<Option<NumberOptOut>, ClusterError> {
+    async fn read_from_system(&self, number: OptOutNumber) -> Result<Option<NumberOptOut>, ClusterError> {
         self.system.read(move |records| opt_out(records, &number)).await.map_err(ClusterError::unavailable)
     }
 
@@ -125,20 +127,21 @@ impl MessageService {
         {
             return Err(ClusterError::unavailable("the cluster's data format has just changed"));
         }
-        let known = self.opt_out_of_system(number.clone()).await?;
+        let known = self.read_from_system(number.clone()).await?;
         let now = self.clock.wall_now();
-        // Providers tell the time to the second; and what is said now is the newest, whichever node's clock wrote the last.
+        // Providers report times in whole seconds. A request without a time always wins, whichever node's clock dated
+        // the last one.
         if let Some(later) = known.as_ref().filter(|known| at.is_some_and(|at| known.at.as_second() > at.as_second())) {
             return Ok((later.clone(), false));
         }
-        let said = NumberOptOut { is_stopped, at: at.map_or(now, |at| at.min(now)), by: by.to_string() };
+        let stored = NumberOptOut { is_stopped, at: at.map_or(now, |at| at.min(now)), by: by.to_string() };
         let version = writer.version();
-        writer.write(vec![opt_out_write(&number, &said)], version).await.map_err(ClusterError::unavailable)?;
-        Ok((said, known.is_some_and(|known| known.is_stopped) != is_stopped))
+        writer.write(vec![opt_out_write(&number, &stored)], version).await.map_err(ClusterError::unavailable)?;
+        Ok((stored, known.is_some_and(|known| known.is_stopped) != is_stopped))
     }
 }
 
-fn number(workspace: u32, channel_type: &str, phone: &str) -> Result<OptOutNumber, RequestError> {
+fn parse_number(workspace: u32, channel_type: &str, phone: &str) -> Result<OptOutNumber, RequestError> {
     check_workspace(workspace)?;
     let kind = [ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().find(|kind| kind.name() == channel_type);
     let kind = kind.ok_or_else(|| {

@@ -15,7 +15,7 @@ use tonic::Request;
 
 use super::MessageService;
 
-/// As many as each node keeps.
+/// The most errors listed for a provider, which is as many as each node keeps.
 const ERRORS_MAX: usize = 5;
 
 impl MessageService {

@@ -71,7 +71,8 @@ impl MessageService {
         found.await.map_err(QueryError::internal)
     }
 
-    /// Marks an open or click by a machine. If its channel ignores those, it only proves the delivery. `None` if that is already recorded.
+    /// Marks an open or click by a machine. If its channel ignores those, it only proves the delivery. `None` if that
+    /// is already recorded.
     pub(super) async fn with_machine_mark(
         &self,
         mut report: OutcomeReport,
@@ -80,14 +81,15 @@ impl MessageService {
         let at = report.at.unwrap_or_else(|| self.clock.now());
         let mut is_machine =
             report.origin.looks_automatic(at.duration_since(send.counted_at().unwrap_or(send.decided_at)));
-        // A provider reports clicks later and in batches, with their times. Only Baton's own links arrive as they are followed.
+        // A provider reports clicks later and in batches, with their times. Only Baton's own links arrive as they are
+        // followed.
         if !is_machine
             && report.status == MessageStatus::Clicked
             && report.at.is_none()
             && report.origin.user_agent.is_some()
         {
             report.at = Some(at);
-            is_machine = self.clicks.includes(send.id, &report.detail).await;
+            is_machine = self.clicks.is_in_burst(send.id, &report.detail).await;
         }
         let mark = MACHINE_MARKS.into_iter().find(|(status, _)| is_machine && *status == report.status);
         let Some((_, mark)) = mark else { return Ok(Some(report)) };

@@ -1,4 +1,4 @@
-//! Reports of what became of a message after it was sent.
+//! Records delivery reports: what happened to a message after it was sent.
 
 use baton_customer::{CustomerCommand, was_attempted};
 use baton_delivery::reputation::Stream;
@@ -15,41 +15,41 @@ use baton_wire::message;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 
-use super::{MessageService, send_id};
-use crate::missing::no_message;
+use super::{MessageService, parse_send_id};
+use crate::not_found::no_message;
 
-/// How much is kept of what a provider said.
+/// The provider's description is cut to this length.
 const DETAIL_CHARS_MAX: usize = 200;
 
-/// More than any email has.
+/// The most recipients in a report, which is more than any email has.
 const RECIPIENTS_MAX: usize = 50;
 
-/// What somebody says became of a send.
+/// A report about a sent message, such as a delivery, a bounce or a click.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutcomeReport {
-    /// Whose send.
+    /// The customer that the message belongs to.
     pub customer: CustomerId,
-    /// Which.
+    /// The id of the message.
     pub send: SendId,
-    /// What became of it.
+    /// What happened to the message.
     pub status: MessageStatus,
     /// When it happened; `None` is now.
     pub at: Option<Timestamp>,
-    /// What the provider said, for reading.
+    /// The provider's description, for display.
     pub detail: String,
     /// Who caused it.
     pub origin: ReportOrigin,
 }
 
 impl OutcomeReport {
-    /// Something that has just happened, without details.
+    /// Creates a report of something that has just happened, without details.
     pub fn new(customer: CustomerId, send: SendId, status: MessageStatus) -> Self {
         Self { customer, send, status, at: None, detail: String::new(), origin: ReportOrigin::default() }
     }
 }
 
 impl MessageService {
-    /// Takes a report about a send that was attempted. The same report twice changes nothing.
+    /// Records a report about a send that was attempted. Repeating a report changes nothing.
     pub(super) async fn report(&self, report: OutcomeReport) -> Result<(), QueryError> {
         if matches!(report.status, MessageStatus::Undelivered | MessageStatus::Unsubscribed) {
             self.system.check_format(DataFormat::PROVIDER_OUTCOMES)?;
@@ -68,7 +68,8 @@ impl MessageService {
         if status == MessageStatus::Accepted && matches!(record.state, SendState::Accepted { .. }) {
             return Ok(());
         }
-        // A mail is opened, and its link to unsubscribe is followed, any number of times, and each report would be kept.
+        // Skip repeats: an email can be opened, and its unsubscribe link followed, any number of times, and each report
+        // would be stored.
         let is_known = record.reached_at(status).is_some_and(|first| at.is_none_or(|at| first <= at));
         let aliases = known.sections().identity.aliases.iter().map(|alias| &alias.secondary);
         let link = link_name(&detail, &aliases.chain([known.id()]).collect::<Vec<_>>())
@@ -91,13 +92,13 @@ impl MessageService {
             of_journey.filter(|_| !record.kind.is_to_customer()).unwrap_or(record.kind.category),
         );
         let sent_at = record.counted_at().filter(|_| record.reached_at(status).is_none());
-        let attempted = was_attempted(&record.state) || self.is_attempt_known(&customer, record.clone()).await?;
+        let attempted = was_attempted(&record.state) || self.has_provider_attempt(&customer, record.clone()).await?;
         if attempted {
             let profile = Profile::clone(known.sections().profile);
             self.suppress_reported(&profile, &record, &report).await?;
         }
         let at = at.unwrap_or_else(|| self.clock.now());
-        self.customers.done(customer, CustomerCommand::Report { send, status, at, detail, attempted }).await?;
+        self.customers.execute(customer, CustomerCommand::Report { send, status, at, detail, attempted }).await?;
         if let Some(sent_at) = sent_at {
             self.providers.reputation.reported(&stream, self.system.topology().lineage(shard), sent_at, reported);
         }
@@ -112,7 +113,7 @@ pub(super) fn parse(request: pb::ReportOutcomeRequest, customer: CustomerId) -> 
     }
     Ok(OutcomeReport {
         customer,
-        send: send_id(&message_id)?,
+        send: parse_send_id(&message_id)?,
         status: parse_outcome(outcome)?,
         at: request::parse_optional_timestamp("time", time)?,
         detail: one_line(&detail, DETAIL_CHARS_MAX),

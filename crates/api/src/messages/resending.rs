@@ -12,15 +12,15 @@ use baton_rpc::request::{invalid_field, validate_reason};
 use baton_rpc::status::RpcError;
 use baton_storage::records::inputs;
 use baton_wire::pb::v1 as pb;
-use baton_worker::customers::World;
+use baton_worker::customers::EnvironmentSnapshot;
 
 use super::content::FIELD;
-use super::{MessageService, send_id};
+use super::{MessageService, parse_send_id};
 use crate::blocking;
-use crate::missing::no_message;
-use crate::replay::{recorded, without_holds};
+use crate::not_found::no_message;
+use crate::replay::{load_history, without_pauses};
 
-/// The most bytes of the text by which a wish for a message is known. A longer one is refused.
+/// The most bytes of the id that deduplicates a resend request. A longer id is rejected.
 const REQUEST_ID_BYTES_MAX: usize = 256;
 
 impl MessageService {
@@ -49,7 +49,7 @@ impl MessageService {
             return Err(QueryError::Invalid { field: "message_id", message });
         }
         self.customers
-            .done(customer, CustomerCommand::Redeliver { send, retry, by })
+            .execute(customer, CustomerCommand::Redeliver { send, retry, by })
             .await
             .map(|()| pb::RetryMessageResponse::default())
     }
@@ -77,7 +77,7 @@ impl MessageService {
             )
             .into());
         }
-        let send = send_id(&message_id)?;
+        let send = parse_send_id(&message_id)?;
         let by = by.owner()?;
         let reason = validate_reason(reason)?;
         let again = send.for_resend(&request_id);
@@ -88,18 +88,20 @@ impl MessageService {
             return Err(no_message(send).into());
         };
         if ledger.get(again).is_none() {
-            // The customer says no to all others.
+            // The customer's actor refuses to resend a message in any other state.
             let carried = match record.state {
-                SendState::Accepted { .. } | SendState::Unknown { .. } => self.carried_of(known, record).await?,
+                SendState::Accepted { .. } | SendState::Unknown { .. } => self.enrolment_data_of(known, record).await?,
                 _ => None,
             };
-            self.customers.done(customer.clone(), CustomerCommand::Resend { send, again, carried, by, reason }).await?;
+            self.customers
+                .execute(customer.clone(), CustomerCommand::Resend { send, again, carried, by, reason })
+                .await?;
         }
         Ok(pb::ResendMessageResponse { message: Some(self.new_send(&customer, again).await?) })
     }
 
-    /// Returns the retry of a failed message, and whether it existed already. A further retry is made only if the last one is known not
-    /// to have been sent. Its id is derived from that one's, so concurrent calls make the same retry.
+    /// Returns the retry of a failed message, and whether it existed already. A further retry is made only if the last
+    /// one is known not to have been sent. Its id is derived from that one's, so concurrent calls make the same retry.
     async fn retry_failed(
         &self,
         known: Customer,
@@ -117,9 +119,9 @@ impl MessageService {
         }
         let send = last.id;
         let again = last.id.retry();
-        let carried = self.carried_of(known, last).await?;
+        let carried = self.enrolment_data_of(known, last).await?;
         self.customers
-            .done(customer.clone(), CustomerCommand::Resend { send, again, carried, by, reason: String::new() })
+            .execute(customer.clone(), CustomerCommand::Resend { send, again, carried, by, reason: String::new() })
             .await?;
         Ok(pb::RetryMessageResponse { message: Some(self.new_send(&customer, again).await?), already_retried: false })
     }
@@ -130,8 +132,13 @@ impl MessageService {
         view.map(|view| view.to_pb()).ok_or_else(|| QueryError::internal(format!("message {send} was not created")))
     }
 
-    /// What the enrolment carried when the message was rendered, for a resend or a retry; `None` if that is no longer known.
-    async fn carried_of(&self, customer: Customer, send: SendRecord) -> Result<Option<EnrolmentData>, QueryError> {
+    /// Returns the enrolment's data from when the message was rendered, for a resend or a retry. `None` if it is no
+    /// longer known.
+    async fn enrolment_data_of(
+        &self,
+        customer: Customer,
+        send: SendRecord,
+    ) -> Result<Option<EnrolmentData>, QueryError> {
         let id = customer.id().clone();
         let sections = customer.sections();
         let is_retry = !matches!(send.state, SendState::Accepted { .. } | SendState::Unknown { .. });
@@ -150,7 +157,9 @@ impl MessageService {
                 break;
             }
         }
-        let Some((rendered, number, stored)) = found else { return self.carried_by_replay(customer, send).await };
+        let Some((rendered, number, stored)) = found else {
+            return self.enrolment_data_by_replay(customer, send).await;
+        };
         // A retry uses the current template, which may read other fields of the event than those that were stored.
         let row = self.customers.read(customer.id(), move |records| inputs(records, &id, number.0 + 1, 1)).await?.pop();
         let in_history = row.and_then(|row| match row.input {
@@ -175,16 +184,16 @@ impl MessageService {
         Ok(stored.carried(whole))
     }
 
-    /// The same for a message that was sent below format 8.
-    async fn carried_by_replay(
+    /// Finds the enrolment's data by a replay, for a message that was sent below data format 8.
+    async fn enrolment_data_by_replay(
         &self,
         customer: Customer,
         send: SendRecord,
     ) -> Result<Option<EnrolmentData>, QueryError> {
-        let recorded = recorded(&self.customers, customer.id()).await?;
-        let World { library, settings, cluster, .. } = self.customers.world();
+        let recorded = load_history(&self.customers, customer.id()).await?;
+        let EnvironmentSnapshot { library, settings, cluster, .. } = self.customers.environment_snapshot();
         let found = blocking(move || {
-            recover_enrolment_data(&customer, &send, recorded, library, cluster, &without_holds(settings))
+            recover_enrolment_data(&customer, &send, recorded, library, cluster, &without_pauses(settings))
         });
         // An error means that the history is too long to replay.
         Ok(found.await?.unwrap_or_default())

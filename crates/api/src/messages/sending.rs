@@ -1,11 +1,12 @@
-//! One call that sends a transactional message. It starts the template's journey with an ordinary event, and then reads the result.
+//! One call that sends a transactional message. It starts the template's journey with an ordinary event, and then reads
+//! the result.
 //!
 //! The idempotency key is part of that event's message id, and is the enrolment's correlation key.
 
 use std::sync::Arc;
 
 use baton_customer::CustomerSections;
-use baton_jobs::unknown;
+use baton_jobs::unknown_id_error;
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::{EntryTrigger, JOURNEY_PROPERTY, JOURNEY_STARTED, Journey};
 use baton_journey::step::StepKind;
@@ -38,7 +39,7 @@ const ENTRY_KEY: &str = "event.properties.idempotency_key";
 const KEY_BYTES_MAX: usize = 100;
 
 /// One start of a journey.
-struct Start {
+struct JourneyStart {
     customer: CustomerId,
     journey: Arc<Journey>,
     key: CorrelationKey,
@@ -53,15 +54,15 @@ impl MessageService {
     ) -> Result<pb::SendMessageResponse, RpcError> {
         let journey = journey_of(self.definitions.newest().current(), &request.template)?;
         let (key, event) = parse(request, &journey)?;
-        let start = Start { customer: customer.clone(), journey, key, event: event.message_id.clone() };
+        let start = JourneyStart { customer: customer.clone(), journey, key, event: event.message_id.clone() };
         let duplicate = self.events.ingest_one(&customer, event, ParkedEventPolicy::Retry).await?;
         let result = self.customers.read(&customer, move |records| start.result(records)).await?;
         Ok(pb::SendMessageResponse { duplicate, ..result })
     }
 }
 
-impl Start {
-    /// What has become of it.
+impl JourneyStart {
+    /// Reads the outcome of this start from the customer's rows.
     fn result(&self, records: &dyn Records) -> Result<pb::SendMessageResponse, ReadRowError> {
         let without_message = |state: &str, reason: &str| {
             Ok(pb::SendMessageResponse { state: state.to_owned(), reason: reason.to_owned(), ..Default::default() })
@@ -119,7 +120,7 @@ fn journey_of(definitions: &Definitions, template: &str) -> Result<Arc<Journey>,
     let template = TemplateId::new(template).map_err(|error| invalid(error.to_string()))?;
     if !definitions.templates.contains_key(&template) {
         let known: Vec<_> = definitions.templates.keys().map(TemplateId::as_str).collect();
-        return Err(unknown("template", template.as_str(), &known));
+        return Err(unknown_id_error("template", template.as_str(), &known));
     }
     let mut allowing = definitions.journeys.values().filter(|journey| {
         let first = journey.step(Journey::FIRST_STEP).map(|step| &step.kind);

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use baton_jobs::models::{Fitted, Model};
-use baton_jobs::unknown;
+use baton_jobs::models::{FitOutcome, LearnedModel};
+use baton_jobs::unknown_id_error;
 use baton_journey::classifier::{ClassifierDefinition, LABELS_MAX, check_label};
 use baton_learning::classifier::embedding::{self, ExampleSums, Similarity};
 use baton_learning::classifier::{Example, Labelling, is_clearly_better, train};
@@ -28,8 +28,8 @@ impl ModelService {
     pub(super) async fn train_here(&self, request: pb::TrainRequest) -> Result<pb::FitModelResponse, RpcError> {
         let library = self.store().newest();
         let classifier = self.classifier(&request.id)?;
-        let model = Model::named(library.current(), &request.id)?;
-        let examples = examples(request.examples, &classifier.labelling)?;
+        let model = LearnedModel::find(library.current(), &request.id)?;
+        let examples = parse_examples(request.examples, &classifier.labelling)?;
         let mut fit = Box::new(Fit { observations: examples.len() as u64, ..model.next_fit() });
         let by_embeddings = self.fit_embeddings(&examples, &classifier).await?;
         let is_required =
@@ -48,9 +48,9 @@ impl ModelService {
                     fit.embedding_model = Some(examples.model.name.clone());
                     (Table::Embeddings { examples, fallback: words.ok().map(|(words, _)| words) }, quality)
                 }
-                (words, None) => return Fitted::TooLittleData(words.err().unwrap_or_default()),
+                (words, None) => return FitOutcome::TooLittleData(words.err().unwrap_or_default()),
             };
-            Fitted::WithTable { fit, table: table.encode() }
+            FitOutcome::WithTable { fit, table: table.encode() }
         };
         let fitted = blocking(learn).await?;
         self.models.submit(&model, fitted).await
@@ -89,14 +89,14 @@ impl ModelService {
 
     pub(super) async fn classify_here(&self, request: &pb::ClassifyRequest) -> Result<pb::ClassifyResponse, RpcError> {
         let classifier = self.classifier(&request.id)?;
-        let labeller = Labeller::of(self.store(), &request.id, &classifier.labelling).await?;
+        let labeller = Labeller::load(self.store(), &request.id, &classifier.labelling).await?;
         let result = labeller
             .label(&[strip_quotations(&request.text)], Some(&self.embeddings), Instant::now())
             .await
             .pop()
             .unwrap_or_default();
         let labels =
-            result.given.into_iter().map(|given| pb::GivenLabel {
+            result.labels.into_iter().map(|given| pb::GivenLabel {
                 name: given.label,
                 words: given.words,
                 similarity: given.similarity.map(|Similarity { value, runner_up, runner_up_value }| {
@@ -107,7 +107,7 @@ impl ModelService {
             fit: result.fit,
             labels: labels.collect(),
             embedding_model: result.model.unwrap_or_default(),
-            fallback_reason: crate::text(result.fallback),
+            fallback_reason: crate::string_or_empty(result.fallback),
         })
     }
 
@@ -115,12 +115,12 @@ impl ModelService {
         let library = self.store().newest();
         let all = &library.current().classifiers;
         let known: Vec<_> = all.keys().map(baton_model::text_id::ClassifierId::as_str).collect();
-        Ok(all.get(id).cloned().ok_or_else(|| unknown("classifier", id, &known))?)
+        Ok(all.get(id).cloned().ok_or_else(|| unknown_id_error("classifier", id, &known))?)
     }
 }
 
 /// The examples, or what is wrong with the first bad one.
-fn examples(uploaded: Vec<pb::Example>, labelling: &Labelling) -> Result<Vec<Example>, RequestError> {
+fn parse_examples(uploaded: Vec<pb::Example>, labelling: &Labelling) -> Result<Vec<Example>, RequestError> {
     let mut examples = Vec::new();
     let mut names = BTreeSet::new();
     for (pb::Example { text, labels, line }, position) in uploaded.into_iter().zip(1..) {

@@ -20,8 +20,8 @@ const TEXT_BYTES_MAX: usize = 128 * 1024;
 const JOURNEYS_MAX: usize = 8;
 
 impl ProposalService {
-    /// Stores the proposal to publish `files`. A note has none.
-    pub(super) async fn file(
+    /// Stores the proposal to publish `files`. A proposal that is only a note has no files.
+    pub(super) async fn complete_and_store(
         &self,
         deadline: CallDeadline,
         mut proposal: pb::Proposal,
@@ -47,7 +47,7 @@ impl ProposalService {
             let request =
                 pb::PreviewRequest { files: self.store().files_for_changes(&details.changes).await?, sample_size: 0 };
             details.preview =
-                self.insights.0.preview_of_all(deadline.at_most(deadline.remaining() / 2), &request).await.ok();
+                self.insights.0.preview_across_shards(deadline.at_most(deadline.remaining() / 2), &request).await.ok();
             if let Some(preview) = &mut details.preview {
                 let is_changed = |id: &str| proposal.documents.contains(&format!("Journey/{id}"));
                 preview.journeys.retain(|it| is_changed(&it.journey) || it.r#move + it.exit + it.enter + it.send > 0);
@@ -74,7 +74,8 @@ impl ProposalService {
         for id in journeys.into_iter().take(JOURNEYS_MAX) {
             let request =
                 pb::StatsRequest { journey: id.to_owned(), days, limit_experiments: true, ..Default::default() };
-            let pb::StatsResponse { rows, experiments, .. } = self.insights.0.stats_of_all(deadline, &request).await?;
+            let pb::StatsResponse { rows, experiments, .. } =
+                self.insights.0.stats_across_shards(deadline, &request).await?;
             insights.extend(rows.first().map(|row| journey_insight(row, &experiments, pb::Attribution::LastTouch)));
             all.extend(
                 experiments

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use baton_control::definitions::requests::DocumentView;
-use baton_jobs::results::activity::Activity;
+use baton_jobs::results::activity::JourneyActivity;
 use baton_jobs::results::earnings::journey_insight;
-use baton_jobs::review::{Backend, Evidence, JourneyResults, RECENT_DAYS, UNUSED_DAYS};
+use baton_jobs::review::{JourneyResults, RECENT_DAYS, ReviewBackend, ReviewEvidence, UNUSED_DAYS};
 use baton_journey::document::DocumentKind;
 use baton_journey::journey::Journey;
 use baton_model::send::Category;
@@ -17,8 +17,8 @@ use futures::future::BoxFuture;
 use super::ProposalService;
 use crate::insights::conflicts::held_back;
 
-impl Backend for ProposalService {
-    fn evidence(&self, deadline: CallDeadline) -> BoxFuture<'_, Result<Evidence, RpcError>> {
+impl ReviewBackend for ProposalService {
+    fn evidence(&self, deadline: CallDeadline) -> BoxFuture<'_, Result<ReviewEvidence, RpcError>> {
         Box::pin(self.collect(deadline))
     }
 
@@ -28,15 +28,15 @@ impl Backend for ProposalService {
         proposal: pb::Proposal,
         files: Vec<pb::DocumentFile>,
     ) -> BoxFuture<'_, Result<pb::Proposal, RpcError>> {
-        Box::pin(self.file(deadline, proposal, files))
+        Box::pin(self.complete_and_store(deadline, proposal, files))
     }
 }
 
 impl ProposalService {
-    async fn collect(&self, deadline: CallDeadline) -> Result<Evidence, RpcError> {
+    async fn collect(&self, deadline: CallDeadline) -> Result<ReviewEvidence, RpcError> {
         let rows = async |days| {
             let request = pb::StatsRequest { days, ..Default::default() };
-            self.insights.0.stats_of_all(deadline, &request).await.map(|stats| stats.rows)
+            self.insights.0.stats_across_shards(deadline, &request).await.map(|stats| stats.rows)
         };
         let library = self.store().newest();
         let calendar = self.insights.0.customers.calendar();
@@ -64,7 +64,7 @@ impl ProposalService {
                 ..self.observe(deadline, journey, document, ever).await?
             });
         }
-        Ok(Evidence { journeys, held_back: held_back(&month, library.current()) })
+        Ok(ReviewEvidence { journeys, held_back: held_back(&month, library.current()) })
     }
 
     async fn observe(
@@ -77,7 +77,7 @@ impl ProposalService {
         let stats = async |by: pb::Dimension, days| {
             let request =
                 pb::StatsRequest { journey: document.id.clone(), by: vec![by.into()], days, ..Default::default() };
-            self.insights.0.stats_of_all(deadline, &request).await
+            self.insights.0.stats_across_shards(deadline, &request).await
         };
         let has_experiments = ever.entered > 0 && !journey.experiments().is_empty();
         let experiments =
@@ -90,8 +90,8 @@ impl ProposalService {
             insight: journey_insight(&ever, &experiments, pb::Attribution::LastTouch),
             document,
             experiments,
-            activity: Activity::of(days.iter(), self.insights.0.customers.calendar().now),
-            ever,
+            activity: JourneyActivity::from_rows(days.iter(), self.insights.0.customers.calendar().now),
+            all_time: ever,
             quarter: pb::Figures::default(),
             month: pb::Figures::default(),
             budget: None,

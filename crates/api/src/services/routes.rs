@@ -27,7 +27,7 @@ use baton_wire::pb::v1::source_service_server::{self, SourceServiceServer};
 use baton_wire::pb::v1::suppression_service_server::{self, SuppressionServiceServer};
 use baton_wire::pb::v1::sync_service_server::{self, SyncServiceServer};
 
-use super::Api;
+use super::NodeApi;
 use crate::broadcasts::BroadcastService;
 use crate::contacts::ContactService;
 use crate::conversations::ConversationService;
@@ -38,7 +38,7 @@ use crate::inboxes;
 use crate::insights::InsightService;
 use crate::syncs::SyncService;
 
-impl Api {
+impl NodeApi {
     /// Adds the services in the table of roles to the routes of a port.
     pub fn add_to(&self, routes: &mut PortRoutes) {
         let port = routes.port();
@@ -86,7 +86,7 @@ impl Api {
                         FeedService {
                             feed: self.feed(),
                             leader: self.list_leader(port),
-                            ending: routes.shutting_down()
+                            shutdown: routes.shutting_down()
                         }
                     );
                 }

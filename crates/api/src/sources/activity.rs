@@ -1,4 +1,5 @@
-//! What a node has seen of sources since it started. How far partitions are read is in the rows of their shards.
+//! The in-memory state of event sources since this node started. The durable offsets of partitions are in the rows of
+//! their shards.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -9,10 +10,12 @@ use baton_source::SignatureError;
 use baton_storage::records::scrubs::{ScrubId, ScrubSchedule};
 use jiff::{SignedDuration, Timestamp};
 
-/// A source is failing after this many requests with a bad signature and no valid one between them. Anyone can send one such request.
+/// A source is failing after this many requests with a bad signature and no valid one between them. Anyone can send one
+/// such request.
 const BAD_SIGNATURES_MAX: u64 = 5;
 
-/// The same for refused requests of any kind. Scanners do not sign, but neither does a sender whose scheme is not the source's.
+/// The same for refused requests of any kind. Scanners do not sign, but neither does a sender whose scheme is not the
+/// source's.
 const REFUSALS_MAX: u64 = 20;
 
 /// How long after its last refusal a source is reported as failing. A node that gets no further request recovers then.
@@ -23,31 +26,31 @@ const FORGOTTEN_AFTER: SignedDuration = SignedDuration::from_hours(24);
 
 /// What this node has seen of each source.
 #[derive(Default)]
-pub struct SourceActivity(Mutex<BTreeMap<SourceId, SeenOfSource>>);
+pub struct SourceActivity(Mutex<BTreeMap<SourceId, LocalSourceState>>);
 
 /// What this node has seen of one source.
 #[derive(Clone, Default)]
-pub struct SeenOfSource {
-    /// Of requests.
+pub struct LocalSourceState {
+    /// The counts of the source's webhook requests.
     pub counts: SourceCounts,
     /// The latest items that did not become events.
-    pub leftovers: Vec<SkippedItem>,
-    /// The last scrub that had started when they arrived.
+    pub skipped_items: Vec<SkippedItem>,
+    /// The last scrub (removal of erased data) that had started when the skipped items arrived.
     pub scrub: Option<ScrubId>,
     /// How long the latest events took to be stored.
     pub latency: std::time::Duration,
     pub(crate) refused: u64,
     pub(crate) last_refusal: Option<String>,
-    refusals: Option<Refusals>,
-    /// Why nothing is known of its topic.
+    refusals: Option<RefusalStreak>,
+    /// Why the broker's topic cannot be described.
     pub problem: Option<String>,
-    /// Those that are read here.
-    pub partitions: BTreeMap<u32, SeenOfPartition>,
+    /// The partitions that this node reads.
+    pub partitions: BTreeMap<u32, LocalPartitionState>,
 }
 
 /// The requests that were refused since the last valid signature.
 #[derive(Clone, Copy, Default)]
-struct Refusals {
+struct RefusalStreak {
     all: u64,
     signed: u64,
     last_at: Timestamp,
@@ -55,57 +58,59 @@ struct Refusals {
 
 /// The state of a partition that this node reads.
 #[derive(Clone, Default)]
-pub struct SeenOfPartition {
+pub struct LocalPartitionState {
     /// The next offset to read.
     pub next: Option<u64>,
     /// The offset after the last record.
     pub end: Option<u64>,
     /// Records that the broker deleted before they were read.
     pub loss: Option<RecordLoss>,
-    /// Why it is not read on.
+    /// Why reading has stopped.
     pub problem: Option<String>,
 }
 
 impl SourceActivity {
-    /// Looks at a source, or notes something of it.
-    pub fn with<T>(&self, source: &SourceId, look: impl FnOnce(&mut SeenOfSource) -> T) -> T {
-        look(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(source.clone()).or_default())
+    /// Calls `access` with the state of a source, which is created if it is missing.
+    pub fn with<T>(&self, source: &SourceId, access: impl FnOnce(&mut LocalSourceState) -> T) -> T {
+        access(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(source.clone()).or_default())
     }
 }
 
-impl SeenOfSource {
+impl LocalSourceState {
     /// Deletes the excerpts from before the newest scrub, which may be an erased customer's.
     pub fn follow_scrubs(&mut self, scrubs: &ScrubSchedule) {
         let newest = scrubs.last.as_ref().map(|scrub| scrub.id);
         if std::mem::replace(&mut self.scrub, newest) != newest {
-            self.leftovers.clear();
+            self.skipped_items.clear();
         }
     }
 
     /// Records the result of checking a request's signature.
-    pub fn note_signature(&mut self, checked: &Result<(), SignatureError>, now: Timestamp) {
+    pub fn record_signature_check(&mut self, checked: &Result<(), SignatureError>, now: Timestamp) {
         let earlier = self.refusals.take().filter(|run| now.duration_since(run.last_at) < FORGOTTEN_AFTER);
         let Err(error) = checked else { return };
-        let Refusals { all, signed, .. } = earlier.unwrap_or_default();
+        let RefusalStreak { all, signed, .. } = earlier.unwrap_or_default();
         let signed = signed + u64::from(!matches!(error, SignatureError::Missing(_)));
-        self.refusals = Some(Refusals { all: all + 1, signed, last_at: now });
+        self.refusals = Some(RefusalStreak { all: all + 1, signed, last_at: now });
         self.refused += 1;
         self.last_refusal = Some(error.to_string());
     }
 
     /// Describes the problem if all recent signatures have failed.
     pub fn signature_problem(&self, now: Timestamp) -> Option<String> {
-        let Refusals { all, signed, last_at } = self.refusals?;
+        let RefusalStreak { all, signed, last_at } = self.refusals?;
         let is_failing =
             (signed >= BAD_SIGNATURES_MAX || all >= REFUSALS_MAX) && now.duration_since(last_at) < REPORTED_FOR;
         let last = self.last_refusal.as_ref().filter(|_| is_failing)?;
         Some(format!("the last {all} requests all failed the signature check: {last}"))
     }
 
-    /// What keeps its topic from being read. Where nothing is known of the topic, that is why no partition is read.
+    /// Returns the problems that keep the source's topic from being read. A problem with the topic itself replaces
+    /// those of its partitions.
     pub fn problems(&self) -> Vec<String> {
-        let of_partition =
-            |(number, seen): (&u32, &SeenOfPartition)| Some(format!("partition {number}: {}", seen.problem.as_ref()?));
+        let of_partition = |(number, seen): (&u32, &LocalPartitionState)| {
+            Some(format!("partition {number}: {}", seen.problem.as_ref()?))
+        };
         self.problem
             .clone()
             .map_or_else(|| self.partitions.iter().filter_map(of_partition).collect(), |problem| vec![problem])
@@ -130,13 +135,13 @@ mod tests {
             (&"u".repeat(19), false),
             (&"u".repeat(20), true),
         ] {
-            let mut seen = SeenOfSource::default();
+            let mut seen = LocalSourceState::default();
             let mut now = Timestamp::UNIX_EPOCH;
             for request in requests.chars() {
                 match request {
-                    'w' => seen.note_signature(&Err(SignatureError::Wrong(String::new())), now),
-                    'u' => seen.note_signature(&Err(SignatureError::Missing(String::new())), now),
-                    '+' => seen.note_signature(&Ok(()), now),
+                    'w' => seen.record_signature_check(&Err(SignatureError::Wrong(String::new())), now),
+                    'u' => seen.record_signature_check(&Err(SignatureError::Missing(String::new())), now),
+                    '+' => seen.record_signature_check(&Ok(()), now),
                     _ => now += SignedDuration::from_hours(if request == 'h' { 1 } else { 24 }),
                 }
             }

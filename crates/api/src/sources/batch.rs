@@ -1,4 +1,5 @@
-//! Some payloads of one source on their way: mapped, given their customers, and sent.
+//! Processes a batch of one source's payloads: maps them to draft events, resolves their customers, and tracks the
+//! results of ingesting them.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -22,41 +23,41 @@ use tokio::time::{Instant, sleep};
 
 use crate::customers::CustomerService;
 use crate::events::warnings::EventWarnings;
-use crate::own_calls::OwnCalls;
+use crate::internal_client::InternalClient;
 
-/// A batch ends with the payload that brings it to so many events, items that are none, or bytes.
+/// A batch ends with the payload that brings it to this many events and skipped items, or to this many bytes.
 const EVENTS_MAX: usize = 2_000;
-const WEIGHT_MAX: usize = 4 << 20;
+const BYTES_MAX: usize = 4 << 20;
 
-/// For how long customers are looked up again: it outlives an election.
+/// How long a lookup of customers is retried. This outlasts an election.
 const LOOK_UP_MAX: Duration = Duration::from_secs(3);
 const LOOK_UP_EVERY: Duration = Duration::from_millis(100);
 
-/// So much of a payload or an item is kept with a leftover, and so much of the reason.
+/// How much of its payload, and of the reason, is kept with a skipped item.
 const EXCERPT_BYTES_MAX: usize = 2_000;
 const REASON_CHARS_MAX: usize = 400;
 
-/// Payloads, and what has become of them so far. Everything else knows its payload by its place.
-pub struct Batch {
+/// Payloads and their progress. The other fields refer to a payload by its index in `payloads`.
+pub struct SourceBatch {
     /// The source of the payloads.
     pub source: Arc<Source>,
     payloads: Vec<SourcePayload>,
-    /// Each with its place among those of its payload.
+    /// Events without a customer yet, each with the index of its payload and its number within that payload.
     drafts: Vec<(usize, u32, Draft)>,
-    /// Not answered for good yet.
-    pub(crate) events: Vec<Addressed>,
-    pub(crate) left: Vec<(usize, Left)>,
+    /// The events that have no final result yet.
+    pub(crate) events: Vec<ResolvedEvent>,
+    pub(crate) skipped: Vec<(usize, Left)>,
     /// The payloads that name an erased customer. No excerpt of them is kept.
     erased: BTreeSet<usize>,
     /// Why the last payload cannot be read at all, if it cannot.
     pub unreadable: Option<String>,
     /// The bytes of the events, roughly.
-    pub weight: usize,
+    pub bytes: usize,
     durable: u64,
 }
 
 /// An event with its customer.
-pub(crate) struct Addressed {
+pub(crate) struct ResolvedEvent {
     payload: usize,
     origin: String,
     place: ItemPlace,
@@ -65,30 +66,30 @@ pub(crate) struct Addressed {
     pub(crate) event: IngestEvent,
 }
 
-impl Batch {
-    /// Maps as many of the first payloads as make a batch, and none from the offset `until` on.
+impl SourceBatch {
+    /// Takes payloads from the front of `waiting` and maps them, until the batch is full or reaches the offset `until`.
     pub fn map(source: &Arc<Source>, waiting: &mut VecDeque<SourcePayload>, until: u64, format: DataFormat) -> Self {
         let mut batch = Self {
             source: Arc::clone(source),
             payloads: Vec::new(),
             drafts: Vec::new(),
             events: Vec::new(),
-            left: Vec::new(),
+            skipped: Vec::new(),
             erased: BTreeSet::new(),
             unreadable: None,
-            weight: 0,
+            bytes: 0,
             durable: 0,
         };
-        while batch.drafts.len() + batch.left.len() < EVENTS_MAX
-            && batch.weight < WEIGHT_MAX
+        while batch.drafts.len() + batch.skipped.len() < EVENTS_MAX
+            && batch.bytes < BYTES_MAX
             && let Some(payload) = waiting.pop_front_if(|payload| payload.offset < until)
         {
             let place = batch.payloads.len();
             match source.map(&payload, format) {
                 Ok(mapped) => {
                     batch.drafts.extend((0..).zip(mapped.drafts).map(|(number, draft)| (place, number, draft)));
-                    batch.left.extend(mapped.left.into_iter().map(|left| (place, left)));
-                    batch.weight += mapped.weight;
+                    batch.skipped.extend(mapped.left.into_iter().map(|left| (place, left)));
+                    batch.bytes += mapped.weight;
                 }
                 Err(Unreadable(reason)) => {
                     batch.unreadable = Some(reason.clone());
@@ -100,45 +101,51 @@ impl Batch {
         batch
     }
 
-    /// The offset behind its last payload.
+    /// Returns the offset after the last payload.
     pub fn end(&self) -> u64 {
         self.payloads.last().map_or(0, |last| last.offset + 1)
     }
 
-    /// The mark of a partition after these records.
+    /// Returns the partition's watermark after these records.
     pub fn mark(&self, earlier: Option<PartitionWatermark>) -> Option<PartitionWatermark> {
         self.payloads.iter().fold(earlier, |mark, record| Some(PartitionWatermark::after(mark, record.stamp())))
     }
 
-    /// Gives each draft its customer. Whom `found` has is not looked up again, and who is looked up is added to it.
-    pub async fn address(&mut self, calls: &OwnCalls, found: &mut ResolvedCustomers) -> Result<(), String> {
-        self.address_with(&calls.customers, found).await
+    /// Resolves the customer of each draft. Customers in `resolved` are not looked up again, and new results are added
+    /// to it.
+    pub async fn resolve_customers(
+        &mut self,
+        calls: &InternalClient,
+        resolved: &mut ResolvedCustomers,
+    ) -> Result<(), String> {
+        self.resolve_customers_with(&calls.customers, resolved).await
     }
 
-    pub(super) async fn address_with(
+    pub(super) async fn resolve_customers_with(
         &mut self,
         finder: &CustomerService,
-        found: &mut ResolvedCustomers,
+        resolved: &mut ResolvedCustomers,
     ) -> Result<(), String> {
         let is_new = |(payload, number, _): &&(usize, u32, Draft)| {
-            !found.contains_key(&(self.payloads[*payload].offset, *number))
+            !resolved.contains_key(&(self.payloads[*payload].offset, *number))
         };
-        let asked: BTreeSet<&LookupAddress> =
+        let wanted: BTreeSet<&LookupAddress> =
             self.drafts.iter().filter(is_new).flat_map(|(.., draft)| draft.addresses()).collect();
-        let mut customers = look_up(finder, asked.into_iter().cloned().collect()).await?;
+        let mut customers = look_up(finder, wanted.into_iter().cloned().collect()).await?;
         for (payload, number, draft) in std::mem::take(&mut self.drafts) {
             let key = (self.payloads[payload].offset, number);
-            // `found` holds one customer, so these are looked up again after a crash. Those who have the event find it a duplicate.
-            if let Some(holders) = customers.sharing_opt_out(&draft).filter(|_| !found.contains_key(&key)) {
+            // `resolved` stores one customer per event, so these are looked up again after a crash. A customer who
+            // already has the event treats it as a duplicate.
+            if let Some(holders) = customers.sharing_opt_out(&draft).filter(|_| !resolved.contains_key(&key)) {
                 for holder in holders {
                     let mut copy = draft.clone();
-                    // They may describe only one of the holders.
+                    // The traits may describe only one of the customers who share the address.
                     copy.event.traits = Fields::new();
                     self.add(payload, holder.clone(), copy);
                 }
                 continue;
             }
-            let whose = match found.get(&key) {
+            let whose = match resolved.get(&key) {
                 Some(Some(customer)) => Ok(customer.clone()),
                 Some(None) => Err(format!(
                     "{}.customer: the address did not match exactly one customer when the record was first read",
@@ -147,7 +154,7 @@ impl Batch {
                 None => customers.whose(&draft),
             };
             if draft.addresses().next().is_some() {
-                found.insert(key, whose.as_ref().ok().cloned());
+                resolved.insert(key, whose.as_ref().ok().cloned());
             }
             match whose {
                 Ok(customer) => {
@@ -163,59 +170,62 @@ impl Batch {
     /// Makes sure that opt-outs without an id are applied, even if an equal request came before.
     pub fn renew_opt_outs(&mut self) {
         let nonce = generate(&SystemRandom::new()).expect("the system has random numbers once it runs").expose();
-        let events =
-            self.events.iter_mut().map(|Addressed { event, has_id, .. }| (&event.customer, &mut event.event, *has_id));
+        let events = self
+            .events
+            .iter_mut()
+            .map(|ResolvedEvent { event, has_id, .. }| (&event.customer, &mut event.event, *has_id));
         renew_opt_outs(events, u64::from_be_bytes(nonce));
     }
 
-    /// The events that have no final answer yet.
+    /// Returns the events that have no final result yet.
     pub fn unsent(&self) -> Vec<&IngestEvent> {
-        self.events.iter().map(|addressed| &addressed.event).collect()
+        self.events.iter().map(|item| &item.event).collect()
     }
 
-    /// Takes the answers to [`Self::unsent`]. The error says what the remaining events wait for.
-    pub fn settle(&mut self, answers: Vec<EventOutcome>, warnings: &EventWarnings) -> Result<(), String> {
+    /// Applies the results of ingesting [`Self::unsent`]. The error says what the remaining events wait for.
+    pub fn apply_results(&mut self, results: Vec<EventOutcome>, warnings: &EventWarnings) -> Result<(), String> {
         let mut waits_for = None;
-        for (addressed, answer) in std::mem::take(&mut self.events).into_iter().zip(answers) {
+        for (item, answer) in std::mem::take(&mut self.events).into_iter().zip(results) {
             match answer {
                 EventOutcome::Accepted(_) | EventOutcome::Duplicate => {
                     self.durable += 1;
-                    self.warn(warnings, &addressed);
+                    self.warn(warnings, &item);
                 }
                 EventOutcome::Rejected { reason, field } => {
-                    self.erased.extend((reason.code == ReasonCode::Erased).then_some(addressed.payload));
+                    self.erased.extend((reason.code == ReasonCode::Erased).then_some(item.payload));
                     let field = field.map(|field| format!(".{field}")).unwrap_or_default();
-                    let reason = format!("{}{field}: {}", addressed.origin, reason.detail);
-                    self.set_aside(addressed.payload, addressed.place, reason);
+                    let reason = format!("{}{field}: {}", item.origin, reason.detail);
+                    self.set_aside(item.payload, item.place, reason);
                 }
                 EventOutcome::Retry { reason, .. } => {
                     waits_for.get_or_insert(reason.as_str());
-                    self.events.push(addressed);
+                    self.events.push(item);
                 }
                 EventOutcome::Unknown => {
                     waits_for.get_or_insert("unknown");
-                    self.events.push(addressed);
+                    self.events.push(item);
                 }
             }
         }
         waits_for.map_or(Ok(()), |reason| Err(format!("not all events have been accepted yet ({reason})")))
     }
 
-    /// What has become of the payloads.
+    /// Counts the outcomes of the payloads.
     pub fn counts(&self) -> SourceCounts {
-        let count = |kind| self.left.iter().filter(|(_, left)| left.kind == kind).count() as u64;
+        let count = |kind| self.skipped.iter().filter(|(_, left)| left.kind == kind).count() as u64;
         let unmatched = count(SkippedItemKind::Unmatched);
         let set_aside = count(SkippedItemKind::SetAside);
         SourceCounts { payloads: self.payloads.len() as u64, events: self.durable, unmatched, set_aside }
     }
 
-    /// The last few of each kind of what is no event.
-    pub fn leftovers(&self, at: Timestamp, are_records: bool) -> Vec<SkippedItem> {
+    /// Returns the last few items of each kind that did not become events. With `are_records`, they include their
+    /// broker offsets.
+    pub fn skipped_items(&self, at: Timestamp, are_records: bool) -> Vec<SkippedItem> {
         let mut last = Vec::new();
         for kind in [SkippedItemKind::Unmatched, SkippedItemKind::SetAside] {
-            let mut alike: Vec<_> = self.left.iter().filter(|(_, left)| left.kind == kind).collect();
-            alike.sort_by_key(|(payload, _)| *payload);
-            last.extend(alike.split_off(alike.len().saturating_sub(SkippedItem::SAMPLES_MAX)));
+            let mut of_kind: Vec<_> = self.skipped.iter().filter(|(_, left)| left.kind == kind).collect();
+            of_kind.sort_by_key(|(payload, _)| *payload);
+            last.extend(of_kind.split_off(of_kind.len().saturating_sub(SkippedItem::SAMPLES_MAX)));
         }
         let leftover = |(payload, Left { kind, place, reason }): &(usize, Left)| {
             let is_erased = self.erased.contains(payload);
@@ -232,18 +242,25 @@ impl Batch {
     }
 
     fn add(&mut self, payload: usize, customer: CustomerId, Draft { origin, place, event, has_id, gaps, .. }: Draft) {
-        self.events.push(Addressed { payload, origin, place, has_id, gaps, event: IngestEvent { customer, event } });
+        self.events.push(ResolvedEvent {
+            payload,
+            origin,
+            place,
+            has_id,
+            gaps,
+            event: IngestEvent { customer, event },
+        });
     }
 
     fn set_aside(&mut self, payload: usize, place: ItemPlace, reason: String) {
-        self.left.push((payload, Left { kind: SkippedItemKind::SetAside, place, reason }));
+        self.skipped.push((payload, Left { kind: SkippedItemKind::SetAside, place, reason }));
     }
 
-    /// Tells operators of fields that an event has lost.
-    fn warn(&self, warnings: &EventWarnings, addressed: &Addressed) {
-        for Gap { field, reason, .. } in addressed.gaps.iter().filter(|gap| gap.is_unfit) {
+    /// Warns operators about fields that were dropped from an event.
+    fn warn(&self, warnings: &EventWarnings, item: &ResolvedEvent) {
+        for Gap { field, reason, .. } in item.gaps.iter().filter(|gap| gap.is_unfit) {
             let message = format!("source `{}` omitted this field: {reason}", self.source.id);
-            warnings.note(&EventWarning::new("unfit", field, message), Some(&addressed.event.customer));
+            warnings.record(&EventWarning::new("unfit", field, message), Some(&item.event.customer));
         }
     }
 }

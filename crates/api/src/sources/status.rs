@@ -1,4 +1,4 @@
-//! How sources do on this node, and the sum over all nodes.
+//! Reports the status of event sources on this node, and merges the reports of all nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,32 +14,32 @@ use baton_storage::records;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 
-use super::{SourceService, named};
+use super::{SourceService, find_source};
 
-/// The rows of a partition.
-type Kept = (PartitionProgress, Vec<SkippedItem>);
+/// The stored progress of a partition, and its latest items that did not become events.
+type StoredPartition = (PartitionProgress, Vec<SkippedItem>);
 
 impl SourceService {
-    /// What this node knows of the published sources; of one that is named, with its leftovers.
+    /// Returns this node's status of all published sources, or of the source `only` together with its skipped items.
     pub(super) async fn list_here(&self, only: Option<SourceId>) -> Result<pb::ListSourcesResponse, QueryError> {
         let definitions = Arc::clone(self.definitions.newest().current());
         let sources = match &only {
-            Some(id) => vec![named(&definitions, id)?],
+            Some(id) => vec![find_source(&definitions, id)?],
             None => definitions.event_sources.values().collect(),
         };
-        let mut kept = BTreeMap::<SourceId, Vec<Kept>>::new();
+        let mut stored = BTreeMap::<SourceId, Vec<StoredPartition>>::new();
         for served in self.customers.led().into_iter().filter(|_| !sources.is_empty()) {
             let only = only.clone();
-            for rows in served.read_applied(move |rows| partitions(rows, only.as_ref())).await? {
-                kept.entry(rows.0.partition.source.clone()).or_default().push(rows);
+            for rows in served.read_applied(move |rows| read_partitions(rows, only.as_ref())).await? {
+                stored.entry(rows.0.partition.source.clone()).or_default().push(rows);
             }
         }
         let status =
-            |source: &Arc<Source>| self.status(source, kept.remove(&source.id).unwrap_or_default(), only.is_some());
+            |source: &Arc<Source>| self.status(source, stored.remove(&source.id).unwrap_or_default(), only.is_some());
         Ok(pb::ListSourcesResponse { sources: sources.into_iter().map(status).collect(), missing_nodes: Vec::new() })
     }
 
-    fn status(&self, source: &Source, kept: Vec<Kept>, with_leftovers: bool) -> pb::SourceStatus {
+    fn status(&self, source: &Source, stored: Vec<StoredPartition>, with_leftovers: bool) -> pb::SourceStatus {
         let node = self.forwarder.routing.local_node().node;
         let seen = self.activity.with(&source.id, |seen| {
             seen.follow_scrubs(&self.customers.system.topology().scrubs);
@@ -56,7 +56,12 @@ impl SourceService {
             latency_ms: seen.latency.as_secs_f64() * 1_000.0,
             problems: here.into_iter().chain(seen.problems()).collect(),
             last_refusal: seen.last_refusal.unwrap_or_default(),
-            leftovers: seen.leftovers.into_iter().filter(|_| with_leftovers).map(|it| leftover(None, it)).collect(),
+            leftovers: seen
+                .skipped_items
+                .into_iter()
+                .filter(|_| with_leftovers)
+                .map(|it| skipped_item_to_pb(None, it))
+                .collect(),
             ..Default::default()
         };
         let mut counts = seen.counts;
@@ -64,7 +69,7 @@ impl SourceService {
             let path = topic.path();
             status.origin = format!("{} {path}", topic.kind.name());
             counts = SourceCounts::default();
-            for (progress, leftovers) in kept.into_iter().filter(|(progress, _)| progress.partition.topic == path) {
+            for (progress, leftovers) in stored.into_iter().filter(|(progress, _)| progress.partition.topic == path) {
                 let partition = progress.partition.number;
                 let next_offset = progress.next;
                 counts += progress.counts;
@@ -80,7 +85,7 @@ impl SourceService {
                     loss_time: progress.loss.map(|loss| instant::to_pb(loss.at)),
                     lost_records: progress.loss.map_or(0, |loss| loss.records),
                 });
-                status.leftovers.extend(leftovers.into_iter().map(|it| leftover(Some(partition), it)));
+                status.leftovers.extend(leftovers.into_iter().map(|it| skipped_item_to_pb(Some(partition), it)));
             }
         }
         let SourceCounts { payloads, events, unmatched, set_aside } = counts;
@@ -88,14 +93,17 @@ impl SourceService {
     }
 }
 
-fn leftover(partition: Option<u32>, SkippedItem { kind, at, offset, reason, excerpt }: SkippedItem) -> pb::Leftover {
+fn skipped_item_to_pb(
+    partition: Option<u32>,
+    SkippedItem { kind, at, offset, reason, excerpt }: SkippedItem,
+) -> pb::Leftover {
     let set_aside = kind == SkippedItemKind::SetAside;
     let time = Some(instant::to_pb(at));
     pb::Leftover { set_aside, reason, time, partition, offset, excerpt }
 }
 
-/// Those of a shard; of one source with their leftovers.
-fn partitions(rows: &dyn Records, only: Option<&SourceId>) -> Result<Vec<Kept>, records::ReadRowError> {
+/// Reads a shard's partitions: all of them, or those of the source `only` together with their skipped items.
+fn read_partitions(rows: &dyn Records, only: Option<&SourceId>) -> Result<Vec<StoredPartition>, records::ReadRowError> {
     let mut all = records::all_progress(rows)?;
     all.retain(|progress| only.is_none_or(|only| *only == progress.partition.source));
     let with_leftovers = |progress: PartitionProgress| {
@@ -105,7 +113,7 @@ fn partitions(rows: &dyn Records, only: Option<&SourceId>) -> Result<Vec<Kept>, 
     all.into_iter().map(with_leftovers).collect()
 }
 
-/// The sums over all nodes. The first part is that of the node that was asked.
+/// Adds up the responses of all nodes. The first is that of the node that received the call.
 pub(super) fn merge(parts: Vec<NodeResponse<pb::ListSourcesResponse>>) -> Result<pb::ListSourcesResponse, RpcError> {
     let mut sources = BTreeMap::<String, pb::SourceStatus>::new();
     let mut missing_nodes = Vec::new();
@@ -123,7 +131,7 @@ pub(super) fn merge(parts: Vec<NodeResponse<pb::ListSourcesResponse>>) -> Result
             Err(_) => missing_nodes.push(node.node.0),
         }
     }
-    Ok(pb::ListSourcesResponse { sources: sources.into_values().map(in_order).collect(), missing_nodes })
+    Ok(pb::ListSourcesResponse { sources: sources.into_values().map(normalise).collect(), missing_nodes })
 }
 
 fn add(known: &mut pb::SourceStatus, more: pb::SourceStatus) {
@@ -141,8 +149,8 @@ fn add(known: &mut pb::SourceStatus, more: pb::SourceStatus) {
     known.leftovers.extend(more.leftovers);
 }
 
-/// With each problem once, and the newest leftovers of each kind.
-fn in_order(mut status: pb::SourceStatus) -> pb::SourceStatus {
+/// Deduplicates the problems, and keeps the newest skipped items of each kind.
+fn normalise(mut status: pb::SourceStatus) -> pb::SourceStatus {
     status.problems.sort();
     status.problems.dedup();
     status.partitions.sort_by_key(|partition| partition.partition);

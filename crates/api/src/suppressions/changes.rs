@@ -14,9 +14,9 @@ use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
 use jiff::Timestamp;
 
-use super::{SuppressionService, WrittenAddress};
+use super::{RawAddress, SuppressionService};
 
-/// The newest entries of the audit log among which an import is recognised as one that is recorded already.
+/// How many of the newest audit entries are searched to see whether an import is already recorded.
 const AUDIT_RECENT: usize = 50;
 
 /// The digits of a phone number with its country code (ITU-T E.164).
@@ -25,25 +25,22 @@ const DIGITS: std::ops::RangeInclusive<usize> = 5..=15;
 /// An entry to add.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct NewSuppression {
-    /// Whose.
-    pub(super) address: WrittenAddress,
-    /// Why.
+    pub(super) address: RawAddress,
     pub(super) cause: SuppressionCause,
-    /// Which messages.
+    /// Which messages the entry suppresses.
     pub(super) scope: SuppressionScope,
-    /// When; `None` is now.
+    /// When the cause occurred. `None` means now.
     pub(super) at: Option<Timestamp>,
     /// Identifies the statement; `None` for a new one.
     pub(super) id: Option<String>,
-    /// For people.
+    /// A description, for display.
     pub(super) detail: String,
 }
 
 /// Which entries to lift.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct LiftRequest {
-    /// Whose.
-    pub(super) address: WrittenAddress,
+    pub(super) address: RawAddress,
     /// Only those with this cause.
     pub(super) cause: Option<SuppressionCause>,
     /// Only those with this scope.
@@ -52,9 +49,8 @@ pub(super) struct LiftRequest {
     pub(super) customer: Option<CustomerId>,
     /// Identifies the request; `None` for a new one.
     pub(super) id: Option<String>,
-    /// Who asks.
+    /// The caller, for the audit log.
     pub(super) by: AuditActor,
-    /// Why.
     pub(super) reason: String,
 }
 
@@ -64,11 +60,11 @@ impl SuppressionService {
         self.check_list()?;
         let statements =
             self.statements(entry, &new_statement_id(), by).map_err(|message| invalid_field("address", message))?;
-        self.audit_list("add", by, self.audited(&statements).await?).await?;
+        self.audit_list("add", by, self.audit_changes(&statements).await?).await?;
         Ok(self.list.write_statements(statements).await.map_err(ClusterError::from)?.contains(&true))
     }
 
-    /// Lifts entries, and tells whether any was active.
+    /// Lifts entries, and returns whether any was active.
     pub(super) async fn lift_entries(&self, request: LiftRequest) -> Result<bool, ClusterError> {
         let LiftRequest { address, cause, scope, customer, id, by, reason } = request;
         self.check_list()?;
@@ -76,7 +72,8 @@ impl SuppressionService {
         let destinations = self.destinations(&address);
         let id = id.unwrap_or_else(new_statement_id);
         let mut addresses: Vec<_> = destinations.iter().map(|destination| destination.address.clone()).collect();
-        // A number may also be listed by the digits that were written. Others with the same national digits are other people's.
+        // A number may also be listed by the digits that were written. Others with the same national digits are other
+        // people's.
         let own = destinations.into_iter().map(|one| DestinationAddress { national_digits: Vec::new(), ..one });
         let found = self
             .list
@@ -97,7 +94,7 @@ impl SuppressionService {
             detail: reason.clone(),
         };
         let statements: Vec<SuppressionStatement> = addresses.iter().cloned().map(statement).collect();
-        self.audit_list("lift", &by, self.audited(&statements).await?).await?;
+        self.audit_list("lift", &by, self.audit_changes(&statements).await?).await?;
         let is_turned = self.list.write_statements(statements).await?.contains(&true);
         for address in addresses {
             self.list.notify_lifted(address, customer.clone()).await?;
@@ -105,7 +102,7 @@ impl SuppressionService {
         Ok(is_turned)
     }
 
-    /// The statements of a new entry. The error is why its address would match nobody.
+    /// Builds the statements for a new entry. An error explains why its address could match no recipient.
     pub(super) fn statements(
         &self,
         entry: NewSuppression,
@@ -139,15 +136,16 @@ impl SuppressionService {
         Ok(destinations.into_iter().map(statement).collect())
     }
 
-    async fn audited(&self, statements: &[SuppressionStatement]) -> Result<Vec<AuditChange>, ClusterError> {
+    async fn audit_changes(&self, statements: &[SuppressionStatement]) -> Result<Vec<AuditChange>, ClusterError> {
         let mut changes = Vec::new();
         for statement in statements {
-            changes.push(audited(statement, &self.list.reference(&statement.address).await?));
+            changes.push(audit_change(statement, &self.list.reference(&statement.address).await?));
         }
         Ok(changes)
     }
 
-    /// An import of millions has thousands of parts, which would push everything else out of the audit log.
+    /// Audits an import once instead of per request. A large import has thousands of requests, which would push
+    /// everything else out of the audit log.
     pub(super) async fn audit_import(&self, name: &str, by: &AuditActor) -> Result<(), ClusterError> {
         let recent = self.system.audit_entries(None, AUDIT_RECENT).await.map_err(ClusterError::unavailable)?;
         let verb = format!("import {name}");
@@ -160,7 +158,8 @@ impl SuppressionService {
     }
 }
 
-/// A lifted unsubscribe from one topic counts as a subscription to it, which would override an unsubscribe from all topics that stays listed.
+/// A lifted unsubscribe from one topic counts as a subscription to it, which would override an unsubscribe from all
+/// topics that stays listed.
 fn check_narrow_lift(
     records: &[SuppressionRecord],
     cause: Option<SuppressionCause>,
@@ -185,7 +184,7 @@ fn check_narrow_lift(
     })
 }
 
-fn audited(
+fn audit_change(
     SuppressionStatement { address, action, detail, .. }: &SuppressionStatement,
     reference: &str,
 ) -> AuditChange {

@@ -13,15 +13,15 @@ use baton_storage::records::suppression_list::{self as rows, ListKey};
 use baton_wire::pb::v1 as pb;
 use baton_wire::suppression::to_pb;
 
-use super::{SuppressionService, WrittenAddress, parse_cause, parse_kind, written};
+use super::{RawAddress, SuppressionService, parse_address, parse_cause, parse_kind};
 
-/// The most records that one page looks at, and the entries at which it ends: a response stays small and quick.
+/// The most records that one page scans, and the most entries that it returns. These keep a response quick and small.
 const SCANNED_MAX: usize = 20_000;
 const ENTRIES_MAX: usize = 2_000;
 
 /// Which entries to list.
 #[derive(Clone, Copy)]
-struct Filter {
+struct EntryFilter {
     kind: Option<ChannelKind>,
     cause: Option<SuppressionCause>,
     includes_lifted: bool,
@@ -47,9 +47,12 @@ impl SuppressionService {
         let list = format!("suppressions {channel_type}\0{cause}\0{include_lifted}");
         let after =
             page::decode_token(&list, &page_token)?.map(|place| place.parse().map_err(|_| page::invalid_token()));
-        let address = (!address.is_empty()).then(|| written(address, "")).transpose()?;
-        let filter =
-            Filter { kind: parse_kind(&channel_type)?, cause: parse_cause(&cause)?, includes_lifted: include_lifted };
+        let address = (!address.is_empty()).then(|| parse_address(address, "")).transpose()?;
+        let filter = EntryFilter {
+            kind: parse_kind(&channel_type)?,
+            cause: parse_cause(&cause)?,
+            includes_lifted: include_lifted,
+        };
         let after = after.transpose()?;
         let limit = page::size(page_size)?;
         self.check_list()?;
@@ -57,11 +60,11 @@ impl SuppressionService {
             self.audit_list("export", by, Vec::new()).await?;
         }
         self.list.catch_up().await.map_err(ClusterError::from)?;
-        let destinations = address.map(|address| self.destinations(&WrittenAddress { kind: filter.kind, ..address }));
+        let destinations = address.map(|address| self.destinations(&RawAddress { kind: filter.kind, ..address }));
         let read = self.list.read(move |records, hasher| {
             let Some(destinations) = destinations else { return scan(records, filter, after, limit) };
             // The destinations are of that type. The record of an erased customer does not say which it has.
-            let filter = Filter { kind: None, ..filter };
+            let filter = EntryFilter { kind: None, ..filter };
             let found = destinations.iter().map(|one| hasher.records(records, one)).collect::<Result<Vec<_>, _>>()?;
             Ok((found.into_iter().flatten().filter_map(|record| matching(record, filter)).collect(), None))
         });
@@ -76,7 +79,7 @@ impl SuppressionService {
 /// The next matching records, and the key after which to continue if there may be more.
 fn scan(
     records: &dyn Records,
-    filter: Filter,
+    filter: EntryFilter,
     after: Option<u128>,
     limit: usize,
 ) -> Result<(Vec<SuppressionRecord>, Option<u128>), ReadRowError> {
@@ -95,7 +98,7 @@ fn scan(
 }
 
 /// The record with only the entries that match; `None` if none does.
-fn matching(mut record: SuppressionRecord, filter: Filter) -> Option<SuppressionRecord> {
+fn matching(mut record: SuppressionRecord, filter: EntryFilter) -> Option<SuppressionRecord> {
     record.entries.retain(|entry| {
         (entry.is_active || filter.includes_lifted) && filter.cause.is_none_or(|cause| cause == entry.cause)
     });

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use baton_client::{Client, ClientConfig};
-use baton_config::{ChannelConfig, Config, DeliveryConfig, ProviderConfig, ProviderKind, TelemetryConfig};
+use baton_config::{ChannelConfig, Config, DeliveryConfig, ProviderKind, ProviderSection, TelemetryConfig};
 use baton_local_cluster::Answer;
 use baton_providers::Secret;
 use futures::future::join_all;
@@ -172,7 +172,7 @@ fn customers_bytes(metrics: &str) -> u64 {
 
 fn config(sink: SocketAddr) -> Config {
     let kind = ProviderKind::Webhook { url: format!("http://{sink}/"), secret: Secret::new(WEBHOOK_SECRET) };
-    let provider = ProviderConfig { in_flight_max: 64, per_second: Some(SENDS_PER_SECOND), timeout_seconds: 10, kind };
+    let provider = ProviderSection { in_flight_max: 64, per_second: Some(SENDS_PER_SECOND), timeout_seconds: 10, kind };
     let channel = ChannelConfig { providers: vec![CHANNEL.to_owned()] };
     Config {
         delivery: DeliveryConfig {

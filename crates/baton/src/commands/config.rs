@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use baton_config::LoadedConfig;
 use baton_ctl::{Answer, Exit, Failure, table};
-use baton_node::Node;
+use baton_node::RunningNode;
 use baton_telemetry::log;
 use serde_json::json;
 
@@ -45,7 +45,7 @@ impl ConfigVerb {
 fn check(loaded: &LoadedConfig) -> Result<Answer, Failure> {
     log::check(&super::logs(&loaded.config.telemetry)).map_err(|error| refused(&error))?;
     super::start_traces(&loaded.config)?;
-    Node::check(&loaded.config).map_err(|error| refused(&error))?;
+    RunningNode::check(&loaded.config).map_err(|error| refused(&error))?;
     let warnings = loaded.warnings();
     let lines = ["the configuration is valid".to_owned()].into_iter();
     let lines = lines.chain(warnings.iter().map(|warning| format!("warning: {warning}")));

@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 
 use baton_config::{
-    ChannelConfig, ClusterConfig, Config, DeliveryConfig, LoadedConfig, NodeConfig, ProviderConfig, ProviderKind,
+    ChannelConfig, ClusterConfig, Config, DeliveryConfig, LoadedConfig, NodeConfig, ProviderKind, ProviderSection,
     SmtpSecurity, TelemetryConfig, listen_address,
 };
 use baton_ctl::documents::Sources;
@@ -127,7 +127,7 @@ impl Dev {
 
     /// What this command has from the start, then what the environment says, then its flags.
     fn config(&self, messages: PathBuf) -> Result<Config, Failure> {
-        let provider = ProviderConfig {
+        let provider = ProviderSection {
             in_flight_max: 64,
             per_second: Some(10_000.0),
             timeout_seconds: 10,
@@ -156,7 +156,7 @@ impl Dev {
                 from: "baton@localhost".to_owned(),
                 hello_name: None,
             };
-            own.delivery.providers.insert("smtp".to_owned(), ProviderConfig { kind, in_flight_max: 4, ..provider });
+            own.delivery.providers.insert("smtp".to_owned(), ProviderSection { kind, in_flight_max: 4, ..provider });
             own.delivery.channels.insert("email".to_owned(), ChannelConfig { providers: vec!["smtp".to_owned()] });
         }
         let flags = [
@@ -168,7 +168,7 @@ impl Dev {
         ];
         let flags: Vec<(&str, Value)> = flags.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
         let is_own = |key: &str| OWN.iter().any(|own| key == *own || key.starts_with(&format!("{own}.")));
-        let loaded = LoadedConfig::for_trial(&own, |key| !is_own(key), &flags);
+        let loaded = LoadedConfig::with_defaults(&own, |key| !is_own(key), &flags);
         let mut config = loaded.map_err(|error| super::config::refused(&error))?.config;
         let public = &mut config.public;
         public.listen = free_port(config.node.grpc == own.node.grpc);

@@ -7,7 +7,7 @@ use baton_config::LoadedConfig;
 use baton_control::membership::bootstrap::BootstrapError;
 use baton_ctl::{Exit, Failure};
 use baton_delivery::providers::ProviderError;
-use baton_node::{Birth, Node, StartError};
+use baton_node::{BootstrapMode, RunningNode, StartError};
 use serde_json::{Value, json};
 
 use super::config::MEND;
@@ -36,9 +36,9 @@ impl Serve {
         let _exporter = super::start_traces(&loaded.config)?;
         loaded.log_warnings();
         super::outlive_file_limits()?;
-        let birth = if self.init { Birth::Alone } else { Birth::AsConfigured };
+        let birth = if self.init { BootstrapMode::SingleNode } else { BootstrapMode::AsConfigured };
         let started = tokio::select! {
-            started = Node::start(loaded.config, birth) => started,
+            started = RunningNode::start(loaded.config, birth) => started,
             // It may wait for a cluster to be founded, or to be taken into one.
             asked = super::until_asked_to_stop() => return asked.map(|()| Exit::Done),
         };
@@ -66,10 +66,10 @@ fn advice(error: &StartError) -> &'static str {
         StartError::Rpc(_) | StartError::Http(_) | StartError::Port { .. } => {
             "stop the program that uses the port, or change `node.grpc`, `node.peer`, `node.http` or `public.listen`"
         }
-        StartError::Folder { source, .. } if source.kind() == ErrorKind::WouldBlock => {
+        StartError::Directory { source, .. } if source.kind() == ErrorKind::WouldBlock => {
             "stop the other node, or give each node on this machine its own `storage.dir`"
         }
-        StartError::Folder { .. } => "check the path and the permissions of `storage.dir`",
+        StartError::Directory { .. } => "check the path and the permissions of `storage.dir`",
         _ => "",
     }
 }

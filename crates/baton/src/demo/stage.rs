@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use baton_config::{
-    ChannelConfig, ClockConfig, ClusterConfig, Config, DeliveryConfig, NodeConfig, ProviderConfig, ProviderKind,
+    ChannelConfig, ClockConfig, ClusterConfig, Config, DeliveryConfig, NodeConfig, ProviderKind, ProviderSection,
     SmtpSecurity, TelemetryConfig,
 };
 use baton_ctl::{Connection, Endpoints};
@@ -203,7 +203,7 @@ impl Stage {
 }
 
 fn delivery(app: &HttpSink, secret: Secret, mail: &MailSink) -> DeliveryConfig {
-    let provider = |kind| ProviderConfig { in_flight_max: 64, per_second: Some(10_000.0), timeout_seconds: 10, kind };
+    let provider = |kind| ProviderSection { in_flight_max: 64, per_second: Some(10_000.0), timeout_seconds: 10, kind };
     let webhook = provider(ProviderKind::Webhook { url: app.url(), secret });
     let relay = provider(ProviderKind::Smtp {
         host: mail.address().ip().to_string(),

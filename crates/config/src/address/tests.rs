@@ -1,9 +1,9 @@
-//! Addresses as people write them, beside what is made of them or said about them.
+//! Tests the parsing of listen addresses, and its errors.
 
 use super::*;
 
 #[test]
-fn an_address_is_understood_or_says_what_to_write() {
+fn addresses_parse_or_report_the_expected_form() {
     let table = [
         ("127.0.0.1:7400", "127.0.0.1:7400"),
         (" 0.0.0.0:0 ", "0.0.0.0:0"),

@@ -1,4 +1,4 @@
-//! One value out of range, and what is said about it.
+//! Tests the range checks and their errors, on small TOML files.
 
 use std::io::Write;
 
@@ -13,7 +13,7 @@ fn load(toml: &str) -> Result<Config, String> {
 const SMTP: &str = "[delivery.providers.relay]\ntype = \"smtp\"\nhost = \"h\"\nfrom = \"a@b.c\"\n";
 
 #[test]
-fn what_is_out_of_range_is_refused_by_name_with_what_to_write() {
+fn range_errors_name_the_key_and_the_expected_value() {
     let table = [
         ("[cluster]\nshard_count = 0", "cluster.shard_count is 0: expected a value from 1 to 4096"),
         ("[cluster]\nfallback_zone = \"Mars/Base\"", "expected an IANA time zone"),
@@ -83,7 +83,7 @@ fn what_is_out_of_range_is_refused_by_name_with_what_to_write() {
 }
 
 #[test]
-fn defaults_and_the_ends_of_ranges_are_fine() {
+fn defaults_and_range_bounds_are_accepted() {
     let table = [
         "",
         "[clock]\ntime_scale = 1000000",
@@ -100,7 +100,7 @@ fn defaults_and_the_ends_of_ranges_are_fine() {
 }
 
 #[test]
-fn what_the_configuration_says_reaches_the_actors() {
+fn configured_limits_reach_the_actors() {
     let config =
         load("[delivery]\nretry_wait_ms = 7\nretry_wait_max_ms = 70\nattempts_max = 3\n[clock]\ntime_scale = 60");
     let actors = config.unwrap().actors();

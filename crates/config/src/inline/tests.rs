@@ -1,22 +1,22 @@
-//! Values in one line, beside what they mean.
+//! Tests the parsing of one-line strings, lists and tables.
 
 use super::*;
 
-fn shown(data: &Data) -> String {
+fn format_data(data: &RawData) -> String {
     match data {
-        Data::Text(text) => format!("<{text}>"),
-        Data::List(items) => {
-            format!("{:?}", items.iter().map(|item| shown(&item.data)).collect::<Vec<_>>()).replace('"', "")
+        RawData::Text(text) => format!("<{text}>"),
+        RawData::List(items) => {
+            format!("{:?}", items.iter().map(|item| format_data(&item.data)).collect::<Vec<_>>()).replace('"', "")
         }
-        Data::Table(fields) => {
-            let fields = fields.iter().map(|(name, value)| format!("{name}={}", shown(&value.data)));
+        RawData::Table(fields) => {
+            let fields = fields.iter().map(|(name, value)| format!("{name}={}", format_data(&value.data)));
             format!("{{{}}}", fields.collect::<Vec<_>>().join(", "))
         }
     }
 }
 
 #[test]
-fn a_text_loses_the_spaces_and_double_quotes_around_it_and_nothing_else() {
+fn only_surrounding_spaces_and_double_quotes_are_stripped() {
     let table = [
         (" a b ", "a b"),
         ("0123", "0123"),
@@ -34,7 +34,7 @@ fn a_text_loses_the_spaces_and_double_quotes_around_it_and_nothing_else() {
         ("", ""),
     ];
     for (raw, expected) in table {
-        assert_eq!(text(raw), expected, "{raw}");
+        assert_eq!(unquote(raw), expected, "{raw}");
     }
 }
 
@@ -55,7 +55,8 @@ fn lists_and_tables_are_read_with_or_without_quotes() {
         ("[[[[[[[[[[a]]]]]]]]]]", "none"),
     ];
     for (text, expected) in table {
-        let found = list(text, &Place::Flag).map_or("none".to_owned(), |items| shown(&Data::List(items)));
+        let found =
+            parse_list(text, &ValueOrigin::Flag).map_or("none".to_owned(), |items| format_data(&RawData::List(items)));
         assert_eq!(found, expected, "{text}");
     }
 }

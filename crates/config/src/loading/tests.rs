@@ -1,4 +1,4 @@
-//! Configurations as text, beside what is said about them.
+//! Tests loading from TOML, environment variables and flags: precedence, errors, warnings and the masking of secrets.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -53,20 +53,20 @@ fn secrets_are_never_shown() {
     assert!(rows.iter().any(|row| row.value == "\"https://(hidden)@a.example/b@c\""), "{rows:?}");
 }
 
-/// As it is with these variables in the environment.
-fn with(toml: &str, variables: &[(&str, &str)]) -> Result<LoadedConfig, String> {
+/// Loads `toml` with these environment variables.
+fn load_with_environment(toml: &str, variables: &[(&str, &str)]) -> Result<LoadedConfig, String> {
     let mut file = tempfile::NamedTempFile::new().unwrap();
     file.write_all(toml.as_bytes()).unwrap();
     let variables = variables.iter().map(|(name, value)| (OsString::from(name), OsString::from(value)));
     let written = file::read(file.path()).map_err(|error| error.to_string())?;
-    LoadedConfig::over(written, environment::read(variables, |_| true), &[]).map_err(|error| error.to_string())
+    LoadedConfig::from_layers(written, environment::read(variables, |_| true), &[]).map_err(|error| error.to_string())
 }
 
 const RELAY: &str =
     "[delivery.providers.relay]\ntype = 'smtp'\nhost = 'localhost'\nport = 25\nfrom = 'a@b.example'\nuser = 'shop'\n";
 
 #[test]
-fn the_type_of_a_key_says_what_its_characters_mean() {
+fn values_are_parsed_by_the_type_of_their_key() {
     let variables = [
         ("BATON__NODE__ZONE", "1"),
         ("baton__node__capacity", "2"),
@@ -80,7 +80,7 @@ fn the_type_of_a_key_says_what_its_characters_mean() {
         ("BATON__DELIVERY__CHANNELS__EMAIL", "{providers=[relay]}"),
         ("BATON_SERVICE_PORT", "of somebody else"),
     ];
-    let loaded = with(RELAY, &variables).unwrap();
+    let loaded = load_with_environment(RELAY, &variables).unwrap();
     let Config { node, cluster, telemetry, storage, delivery, .. } = &loaded.config;
     assert_eq!((node.zone.as_str(), node.capacity, node.grpc.to_string().as_str()), ("1", 2, "127.0.0.1:7500"));
     assert_eq!((cluster.seeds.len(), telemetry.json, telemetry.filter.as_str()), (2, true, "0"));
@@ -115,12 +115,12 @@ fn both_names_of_a_key_work_in_every_layer_and_the_dump_shows_the_old_one() {
         for in_file in [old, standard] {
             // A time zone is also a valid path.
             let toml = format!("{toml}{in_file} = 'Europe/Berlin'\n");
-            let from_file = row(with(&toml, &[]));
+            let from_file = row(load_with_environment(&toml, &[]));
             assert_eq!(from_file.value, "\"Europe/Berlin\"");
             assert!(from_file.source.starts_with(std::path::MAIN_SEPARATOR), "{from_file:?}");
             for in_environment in [old, standard] {
                 let variable = format!("BATON__{table}__{in_environment}").replace('.', "__").to_uppercase();
-                let overridden = row(with(&toml, &[(&variable, "Asia/Tokyo")]));
+                let overridden = row(load_with_environment(&toml, &[(&variable, "Asia/Tokyo")]));
                 assert_eq!((overridden.value.as_str(), overridden.source.as_str()), ("\"Asia/Tokyo\"", "environment"));
             }
         }
@@ -131,10 +131,10 @@ fn both_names_of_a_key_work_in_every_layer_and_the_dump_shows_the_old_one() {
 fn both_names_of_a_key_in_one_layer_are_refused() {
     for (toml, table, old, standard) in ALIASED {
         let expected = format!("{table}.{old} is an alias of `{standard}`, which is also set (");
-        let in_file = with(&format!("{toml}{old} = 'UTC'\n{standard} = 'UTC'\n"), &[]).unwrap_err();
+        let in_file = load_with_environment(&format!("{toml}{old} = 'UTC'\n{standard} = 'UTC'\n"), &[]).unwrap_err();
         assert!(in_file.contains(&expected), "{in_file}");
         let [old, standard] = [old, standard].map(|name| format!("BATON__{table}__{name}").replace('.', "__"));
-        let in_environment = with(toml, &[(&old, "UTC"), (&standard, "UTC")]).unwrap_err();
+        let in_environment = load_with_environment(toml, &[(&old, "UTC"), (&standard, "UTC")]).unwrap_err();
         assert_eq!(in_environment, format!("{old}: {expected}{standard}): remove one"));
     }
 }
@@ -146,20 +146,20 @@ fn errors_use_the_standard_name_of_a_key() {
         ("[cluster]\nfallback_timezone = 'UTC'\n", "expected `fallback_time_zone`"),
         ("[tls]\ncertificate = 'node.pem'\nkey = 'node.key'\n", "tls.ca is missing"),
     ] {
-        let error = with(toml, &[]).unwrap_err();
+        let error = load_with_environment(toml, &[]).unwrap_err();
         assert!(error.contains(expected), "{toml}: {error}");
     }
 }
 
 #[test]
-fn a_variable_means_a_name_of_the_file_that_no_variable_can_have() {
+fn variables_match_names_regardless_of_case_and_hyphens() {
     let toml = RELAY.replace("relay", "CRM-mail");
-    let loaded = with(&toml, &[("BATON__DELIVERY__PROVIDERS__CRM_MAIL__PORT", "26")]).unwrap();
+    let loaded = load_with_environment(&toml, &[("BATON__DELIVERY__PROVIDERS__CRM_MAIL__PORT", "26")]).unwrap();
     let provider = serde_json::to_value(&loaded.config.delivery.providers["CRM-mail"]).unwrap();
     assert_eq!(provider["port"], 26);
 }
 
-/// Every key whose value is masked, with a configuration that has all but this one.
+/// Returns every key whose value is masked, with a configuration that lacks only that key.
 fn secret_keys() -> BTreeSet<(String, String)> {
     let hook = "[delivery.providers.hook]\ntype = 'webhook'\nurl = 'http://127.0.0.1:1/'\nsecret = 'whsec_c2VjcmV0'\n";
     let asked = "[delivery.providers.asked]\ntype = 'call'\nhosts = []\nauthorization = 'x'\n";
@@ -189,20 +189,22 @@ fn every_secret_may_come_from_a_file_and_is_not_shown() {
     for (key, others) in secret_keys() {
         let name = key.rsplit('.').next().unwrap();
         let variable = format!("BATON__{}_FILE", key.to_uppercase().replace('.', "__"));
-        for loaded in [load(&format!("{others}{name}_file = '{path}'\n")), with(&others, &[(&variable, path)])] {
+        for loaded in
+            [load(&format!("{others}{name}_file = '{path}'\n")), load_with_environment(&others, &[(&variable, path)])]
+        {
             let loaded = loaded.unwrap();
             let row = loaded.rows().into_iter().find(|row| row.key == key).unwrap();
             assert_eq!((row.value.as_str(), row.source.as_str()), ("\"(hidden)\"", path));
             let shown = format!("{loaded:?} {:?} {:?}", loaded.rows(), loaded.warnings());
             assert!(!shown.contains("48151623") && !shown.contains("no such key"), "{shown}");
         }
-        let both = with(&format!("{others}{name} = 'x'\n"), &[(&variable, path)]).unwrap_err();
+        let both = load_with_environment(&format!("{others}{name} = 'x'\n"), &[(&variable, path)]).unwrap_err();
         assert!(both.starts_with(&format!("{variable}: {key}_file conflicts with `{name}`")), "{both}");
     }
 }
 
 #[test]
-fn no_secret_is_ever_shown_whatever_it_looks_like() {
+fn secrets_of_any_form_are_never_shown() {
     let keys = secret_keys();
     assert_eq!(keys.len(), 4, "{keys:?}");
     let values = [
@@ -223,9 +225,9 @@ fn no_secret_is_ever_shown_whatever_it_looks_like() {
             let misspelt = format!("{variable}X");
             let wrong_place = format!("{variable}__VALUE");
             let said = [
-                with(others, &[(&variable, value)]),
-                with(others, &[(&misspelt, value)]),
-                with(others, &[(&wrong_place, value)]),
+                load_with_environment(others, &[(&variable, value)]),
+                load_with_environment(others, &[(&misspelt, value)]),
+                load_with_environment(others, &[(&wrong_place, value)]),
                 load(&format!("{others}{name} = {value}\n")),
                 load(&format!("{others}{name} = '{value}\n")),
                 load(&format!("{others}{name} = [{value}, '{value}']\n")),
@@ -243,7 +245,7 @@ fn no_secret_is_ever_shown_whatever_it_looks_like() {
 }
 
 #[test]
-fn an_error_says_where_and_of_which_key_and_what_to_write() {
+fn errors_name_the_origin_the_key_and_the_expected_value() {
     let table = [
         ("", "BATON__NODE__ZON", "1", "BATON__NODE__ZON: node.zon is not a known configuration key: expected `zone`"),
         (
@@ -280,13 +282,13 @@ fn an_error_says_where_and_of_which_key_and_what_to_write() {
         ("[delivery.providers]\na = 'x'\n", "", "", "delivery.providers.a is not a table"),
     ];
     for (toml, variable, value, expected) in table {
-        let error = with(toml, &[(variable, value)]).unwrap_err();
+        let error = load_with_environment(toml, &[(variable, value)]).unwrap_err();
         assert!(error.contains(expected), "{toml}{variable}: {error}");
     }
 }
 
 #[test]
-fn what_has_no_effect_is_a_warning_with_what_was_meant() {
+fn ineffective_settings_warn_with_a_suggestion() {
     let table = [
         (
             format!("{RELAY}pasword = 'x'\n"),
@@ -324,13 +326,13 @@ fn what_has_no_effect_is_a_warning_with_what_was_meant() {
 }
 
 #[test]
-fn a_node_for_trials_has_its_own_defaults_and_hears_only_some_keys() {
+fn custom_defaults_apply_and_the_environment_is_filtered() {
     let own = Config {
         telemetry: super::super::TelemetryConfig { filter: "warn".to_owned(), ..Default::default() },
         ..Config::default()
     };
     let flags = [("node.zone", "b".into())];
-    let loaded = LoadedConfig::for_trial(&own, |_| false, &flags).unwrap();
+    let loaded = LoadedConfig::with_defaults(&own, |_| false, &flags).unwrap();
     assert_eq!((loaded.config.telemetry.filter.as_str(), loaded.config.node.zone.as_str()), ("warn", "b"));
     let variables = [("BATON__NODE__ZONE", "c"), ("BATON__STORAGE__DIR", "elsewhere")];
     let variables = variables.map(|(name, value)| (OsString::from(name), OsString::from(value)));
@@ -341,7 +343,7 @@ fn a_node_for_trials_has_its_own_defaults_and_hears_only_some_keys() {
 }
 
 #[test]
-fn the_documented_files_of_three_nodes_are_taken_as_they_are_and_with_the_way_in() {
+fn the_documented_three_node_files_load_with_and_without_join_settings() {
     for number in 1..=3 {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../cluster/config/three-nodes/node-");
         let text = fs::read_to_string(format!("{file}{number}.toml")).unwrap();

@@ -1,21 +1,21 @@
-//! Files as people save them, beside the secret that they hold.
+//! Tests reading secrets from files.
 
 use serde_json::json;
 
 use super::*;
 
-/// The join token, or the error, if `path` is named and the credential `token` has these bytes.
+/// Reads the join token from `path`, with a credentials directory whose file `token` contains `bytes`.
 fn token(path: &str, bytes: &[u8]) -> Result<String, String> {
     let credentials = tempfile::tempdir().unwrap();
     std::fs::write(credentials.path().join("token"), bytes).unwrap();
-    let mut all = Written::from_json(&json!({"cluster": {"join_token_file": path}}), &Place::Default);
+    let mut all = RawValue::from_json(&json!({"cluster": {"join_token_file": path}}), &ValueOrigin::Default);
     read(&mut all, Some(credentials.path())).map_err(|error| error.to_string())?;
-    let Data::Text(token) = &all.find("cluster.join_token").unwrap().data else { panic!("no text") };
+    let RawData::Text(token) = &all.find("cluster.join_token").unwrap().data else { panic!("no text") };
     Ok(token.clone())
 }
 
 #[test]
-fn what_editors_add_is_no_part_of_a_secret() {
+fn byte_order_marks_and_trailing_newlines_are_stripped() {
     for (saved, secret) in [
         ("0123", "0123"),
         ("s3cret\n", "s3cret"),
@@ -28,7 +28,7 @@ fn what_editors_add_is_no_part_of_a_secret() {
 }
 
 #[test]
-fn an_absolute_path_is_no_credential() {
+fn absolute_paths_ignore_the_credentials_directory() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), "elsewhere").unwrap();
     assert_eq!(token(file.path().to_str().unwrap(), b"s3cret").unwrap(), "elsewhere");

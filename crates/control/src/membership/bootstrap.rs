@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_config::address::{Addresses, host_and_port};
+use baton_config::address::{AdvertisedAddresses, host_and_port};
 use baton_config::{ClusterConfig, Config};
 use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, NodeId};
-use baton_net::{Certificates, PeerTls};
+use baton_net::{NodeCertificates, PeerTls};
 use baton_rpc::peer::channels::{PeerChannels, PeerIdentity};
 use baton_rpc::peer::join::{ANY_CLUSTER, JoinError, JoinRequest, JoinResponse, JoinToken, join as ask_to_join};
 use baton_rpc::server::bootstrap::{BootstrapRequest, BootstrapResponse};
@@ -92,7 +92,7 @@ fn initialise_with_token(
         NodeIdentity::new(cluster, FIRST_NODE, FIRST_REPLICA, config.cluster.shard_count, Some(init_settings));
     identity.closed = config.tls.is_on();
     identity.write(&config.storage.dir)?;
-    Ok((identity, BootstrapResponse { cluster, token, seed: Addresses::of(config).peer }))
+    Ok((identity, BootstrapResponse { cluster, token, seed: AdvertisedAddresses::from_config(config).peer }))
 }
 
 /// What a node with an empty disk needs to join a cluster.
@@ -135,11 +135,14 @@ pub fn advice(config: &ClusterConfig) -> &'static str {
 }
 
 /// Joins the configured cluster. With `cluster.bootstrap`, the first seed initialises it instead if it does not exist.
-pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> Result<NodeIdentity, BootstrapError> {
+pub async fn join(
+    config: &Config,
+    certificates: Option<&Arc<NodeCertificates>>,
+) -> Result<NodeIdentity, BootstrapError> {
     let JoinSettings { cluster, token, seeds } = JoinSettings::from_config(&config.cluster)?;
     let cluster_config = &config.cluster;
     let directory = &config.storage.dir;
-    let addresses = Addresses::of(config);
+    let addresses = AdvertisedAddresses::from_config(config);
     let nonce = load_or_create_nonce(directory)
         .map_err(|source| BootstrapError::Directory { folder: directory.clone(), source })?;
     let listener = TcpListener::bind(config.node.peer).await.map_err(|error| BootstrapError::InvalidConfig {
@@ -156,7 +159,7 @@ pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> 
         format: DataFormat(cluster_config.format_max),
     };
     // The token is sent in plain text only if the node listens on loopback alone, or explicitly allows plain text.
-    let is_required = Arc::new(config.node.exposed().is_some().into());
+    let is_required = Arc::new(config.node.exposed_plaintext_listener().is_some().into());
     let tls = certificates.cloned().map(|certificates| PeerTls { certificates, is_required });
     let peers = PeerChannels::new(PeerIdentity { cluster, node: NodeId(0) }, config.node.dial.clone(), tls);
     let joined = tokio::select! {

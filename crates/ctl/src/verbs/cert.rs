@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use baton_net::{Authority, CertificateFiles, Certificates, IssueError, Issued};
+use baton_net::{CertificateAuthority, CertificateFiles, IssueError, IssuedCertificate, NodeCertificates};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
@@ -73,7 +73,7 @@ impl NewAuthority {
                 "use it with `baton cert node HOST`, or choose another directory with `--dir`",
             ));
         }
-        write(&Authority::create(now, self.lifetime)?, &certificate, &key)?;
+        write(&CertificateAuthority::create(now, self.lifetime)?, &certificate, &key)?;
         let [certificate, key] = [certificate, key].map(|file| file.display().to_string());
         let text = format!(
             "Copy {certificate} to every node and client. \
@@ -89,7 +89,7 @@ impl NodeCertificate {
         let advice = "create a CA with `baton cert ca`, or pass its directory with `--dir`";
         let signer = std::fs::read_to_string(&signer)
             .map_err(|error| Failure { advice: advice.to_owned(), ..Failure::file(&signer, &error) })?;
-        let issued = Authority::of(&signer)?.issue(&self.hosts, now, self.lifetime)?;
+        let issued = CertificateAuthority::from_key(&signer)?.issue(&self.hosts, now, self.lifetime)?;
         let name = self.hosts[0].replace('*', "any");
         if name.eq_ignore_ascii_case(AUTHORITY) {
             return Err(Failure::usage(
@@ -101,7 +101,7 @@ impl NodeCertificate {
         let trial = tempfile::tempdir_in(&self.dir).map_err(|error| Failure::file(&self.dir, &error))?;
         let [certificate, key] = files(trial.path(), &name);
         write(&issued, &certificate, &key)?;
-        let tried = Certificates::load(CertificateFiles { certificate, key, authority: authority.clone(), host: None });
+        let tried = NodeCertificates::load(CertificateFiles { certificate, key, ca: authority.clone(), host: None });
         tried.map_err(|error| Failure::new(Exit::Refused, error.to_string(), advice))?;
 
         let [certificate, key] = files(&self.dir, &name);
@@ -116,7 +116,7 @@ fn files(folder: &Path, name: &str) -> [PathBuf; 2] {
     ["pem", "key"].map(|ending| folder.join(format!("{name}.{ending}")))
 }
 
-fn write(issued: &Issued, certificate: &Path, key: &Path) -> Result<(), Failure> {
+fn write(issued: &IssuedCertificate, certificate: &Path, key: &Path) -> Result<(), Failure> {
     private_file::write(key, &issued.key, SECRET)?;
     private_file::write(certificate, &issued.certificate, PUBLIC)
 }

@@ -1,33 +1,36 @@
-//! What a form sends: names and their values, in the two ways in which browsers and mail providers write them.
+//! Parses the URL-encoded and multipart forms that browsers and email providers submit.
 
 use std::collections::BTreeMap;
 
 use baton_model::text_id::TopicId;
 use baton_ports::preferences::PreferenceChange;
 
-/// The field that says what a button asks for.
-pub(super) const WISH: &str = "wish";
-/// What it says: no more of the link's topic.
+/// The field that names the action of the pressed button.
+pub(super) const ACTION: &str = "wish";
+/// The action that unsubscribes from the link's topic.
 pub(super) const THIS: &str = "this";
-/// No more of any topic.
+/// The action that unsubscribes from all topics.
 pub(super) const ALL: &str = "all";
-/// What is ticked.
+/// The action that saves the checkboxes.
 pub(super) const TICKED: &str = "ticked";
 /// The field of a topic that is ticked.
 pub(super) const TOPIC: &str = "topic";
-/// The field of every topic that was shown without a tick: one that was published since has no tick and is not refused.
+/// The field of every topic that was shown without a tick. A topic that was published since is not among them, so its
+/// missing tick is not an opt-out.
 pub(super) const SHOWN: &str = "shown";
-/// The field of every topic that was shown with a tick. Leaving the tick says nothing, so an old tab cannot undo a later opt-out.
+/// The field of every topic that was shown with a tick. Leaving the tick changes nothing, so an old tab cannot undo a
+/// later opt-out.
 pub(super) const SHOWN_TICKED: &str = "shown_ticked";
 
-/// The name and the value with which a mail provider unsubscribes (RFC 8058).
+/// The field and value of a one-click unsubscribe by an email provider (RFC 8058).
 const ONE_CLICK: (&str, &str) = ("List-Unsubscribe", "One-Click");
 
 /// The names and values of a form.
-type Fields = Vec<(String, String)>;
+type FormFields = Vec<(String, String)>;
 
-/// What a customer wants, who sent this; `None` if no page and no mail provider sends it.
-pub(super) fn wish(content_type: &str, body: &[u8]) -> Option<PreferenceChange> {
+/// Parses the requested change of preferences. Returns `None` for a form that neither the page nor an email provider
+/// would send.
+pub(super) fn parse_change(content_type: &str, body: &[u8]) -> Option<PreferenceChange> {
     let fields = fields(content_type, body);
     let values = |name: &str| -> Vec<&str> {
         fields.iter().filter(|(known, _)| known == name).map(|(_, value)| value.as_str()).collect()
@@ -35,7 +38,7 @@ pub(super) fn wish(content_type: &str, body: &[u8]) -> Option<PreferenceChange> 
     if values(ONE_CLICK.0).contains(&ONE_CLICK.1) {
         return Some(PreferenceChange::OneClick);
     }
-    match values(WISH)[..] {
+    match values(ACTION)[..] {
         [THIS] => Some(PreferenceChange::Unsubscribe),
         [ALL] => Some(PreferenceChange::UnsubscribeFromAll),
         [TICKED] => {
@@ -51,7 +54,7 @@ pub(super) fn wish(content_type: &str, body: &[u8]) -> Option<PreferenceChange> 
     }
 }
 
-pub(super) fn fields(content_type: &str, body: &[u8]) -> Fields {
+pub(super) fn fields(content_type: &str, body: &[u8]) -> FormFields {
     let (kind, parameters) = content_type.split_once(';').unwrap_or((content_type, ""));
     if !kind.trim().eq_ignore_ascii_case("multipart/form-data") {
         let pairs = form_urlencoded::parse(body);
@@ -60,9 +63,8 @@ pub(super) fn fields(content_type: &str, body: &[u8]) -> Fields {
     parameter(parameters, "boundary").map_or_else(Vec::new, |boundary| parts(boundary, &String::from_utf8_lossy(body)))
 }
 
-/// The parts of a body of type `multipart/form-data` (RFC 7578). What comes before the first boundary is no part, and neither is what
-/// comes behind the last.
-fn parts(boundary: &str, body: &str) -> Fields {
+/// Parses a `multipart/form-data` body (RFC 7578). Text before the first boundary and after the last is ignored.
+fn parts(boundary: &str, body: &str) -> FormFields {
     let body = body.replace("\r\n", "\n");
     let boundary = format!("--{boundary}");
     let parts = body.split(&boundary).skip(1);
@@ -90,12 +92,12 @@ fn parameter<'a>(header: &'a str, name: &str) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
-    //! Bodies as they come.
+    //! Tests the parsing of form bodies.
 
     use super::*;
 
     #[test]
-    fn mail_providers_and_pages_are_understood_and_nothing_else() {
+    fn only_one_click_requests_and_page_forms_are_accepted() {
         let urlencoded = "application/x-www-form-urlencoded";
         let part = |name: &str, value: &str| {
             format!("--b\r\nContent-Disposition: form-data; name={name}\r\n\r\n{value}\r\n--b--\r\n")
@@ -138,7 +140,7 @@ mod tests {
             (urlencoded, String::new(), None),
         ];
         for (content_type, body, expected) in table {
-            assert_eq!(wish(content_type, body.as_bytes()), expected, "{content_type}: {body}");
+            assert_eq!(parse_change(content_type, body.as_bytes()), expected, "{content_type}: {body}");
         }
     }
 }

@@ -7,10 +7,10 @@ use axum::http::StatusCode;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 
-use super::Pages;
+use super::PagesState;
 
-pub(super) async fn serve(State(pages): State<Arc<Pages>>, Path(id): Path<String>) -> Response {
-    let _place = pages.image_places.acquire().await;
+pub(super) async fn serve(State(pages): State<Arc<PagesState>>, Path(id): Path<String>) -> Response {
+    let _permit = pages.image_permits.acquire().await;
     let media_type = format!("image/{}", id.rsplit('.').next().unwrap_or_default());
     match pages.preferences.image(id).await {
         Ok(Some(content)) => {

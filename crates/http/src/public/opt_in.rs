@@ -13,30 +13,31 @@ use baton_ports::surveys::SubmissionOutcome;
 use maud::html;
 use sha2::{Digest, Sha256};
 
-use super::Pages;
-use super::page::Page;
+use super::PagesState;
+use super::page::RecipientPage;
 
-/// The field of the button. Its value is a hash of the wording, so that the proof never has another wording than the customer saw.
+/// The field of the button. Its value is a hash of the wording, so that the proof of consent always has the wording
+/// that the customer saw.
 const AGREED: &str = "agreed";
 
 /// Shows the form, or records the consent if the request is that form.
 pub(super) async fn serve(
-    State(pages): State<Arc<Pages>>,
+    State(pages): State<Arc<PagesState>>,
     Path(link): Path<String>,
-    page: Page,
+    page: RecipientPage,
     method: Method,
     body: Bytes,
 ) -> Response {
-    let Ok(_place) = pages.places.try_acquire() else { return page.busy() };
+    let Ok(_permit) = pages.permits.try_acquire() else { return page.busy() };
     if link == TEST_TOKEN {
-        return page.of_a_test();
+        return page.test_message_notice();
     }
     let opt_in = match pages.preferences.opt_in(link.clone()).await {
         Ok(Some(opt_in)) => opt_in,
         Ok(None) => return expired(&page),
-        Err(error) => return page.refused(&error),
+        Err(error) => return page.error_response(&error),
     };
-    let page = page.of(&opt_in.recipient);
+    let page = page.for_recipient(&opt_in.recipient);
     let (name, description) = opt_in.topic.as_ref().map(|topic| page.topic(topic)).unwrap_or_default();
     let lines = [page.brand.name.as_deref().unwrap_or_default(), name, description, page.text(Text::ConfirmStatement)];
     let wording = lines.into_iter().filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n");
@@ -46,7 +47,7 @@ pub(super) async fn serve(
             Ok(SubmissionOutcome::Recorded) => page.thanks(Text::Confirmed),
             Ok(SubmissionOutcome::AlreadyRecorded) => page.thanks(Text::ConfirmedBefore),
             Ok(SubmissionOutcome::TooLate) => expired(&page),
-            Err(error) => page.refused(&error),
+            Err(error) => page.error_response(&error),
         };
     }
     let form = html! {
@@ -59,6 +60,6 @@ pub(super) async fn serve(
     page.show(page.text(Text::ConfirmHeading), &form)
 }
 
-fn expired(page: &Page) -> Response {
+fn expired(page: &RecipientPage) -> Response {
     page.notice(StatusCode::GONE, Text::Expired, Text::SignUpAgain)
 }

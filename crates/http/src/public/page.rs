@@ -1,4 +1,5 @@
-//! The frame of every page that recipients see, in the company's look and the recipient's language. There are no scripts.
+//! The frame of every page that recipients see, in the company's look and the recipient's language. There are no
+//! scripts.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -15,49 +16,49 @@ use baton_ports::preferences::{LinkRecipient, PreferencesError, TopicChoice};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
 
-use super::{BUSY_FOR, POLICY, Pages};
+use super::{BUSY_RETRY_AFTER, POLICY, PagesState};
 
 /// The languages of a browser that are considered. It lists them in order of preference.
-const ACCEPTED_MAX: usize = 16;
+const ACCEPTED_LANGUAGES_MAX: usize = 16;
 
-/// A page that is being written.
-pub(super) struct Page {
+/// Renders a page in the brand's look and the recipient's language.
+pub(super) struct RecipientPage {
     pub(super) brand: Arc<Brand>,
     language: Language,
     /// The URL names the language.
-    is_chosen: bool,
+    is_language_explicit: bool,
     /// Other sites may show it in a frame.
     pub(super) is_embeddable: bool,
     masked_address: Option<String>,
 }
 
-impl FromRequestParts<Arc<Pages>> for Page {
+impl FromRequestParts<Arc<PagesState>> for RecipientPage {
     type Rejection = Infallible;
 
-    async fn from_request_parts(request: &mut Parts, pages: &Arc<Pages>) -> Result<Self, Infallible> {
+    async fn from_request_parts(request: &mut Parts, pages: &Arc<PagesState>) -> Result<Self, Infallible> {
         let brand = pages.preferences.brand();
         let spoken = |tag: &str| Language::from_locale(tag).filter(|language| brand.supports_language(language));
         let mut query = request.uri.query().unwrap_or_default().split('&');
         let chosen = query.find_map(|pair| spoken(pair.strip_prefix("lang=")?));
         let accepted = request.headers.get(ACCEPT_LANGUAGE).and_then(|list| list.to_str().ok()).unwrap_or_default();
-        let accepted = accepted.split(',').take(ACCEPTED_MAX).find_map(spoken);
+        let accepted = accepted.split(',').take(ACCEPTED_LANGUAGES_MAX).find_map(spoken);
         let is_chosen = chosen.is_some();
         let language = chosen.or(accepted).or(brand.language.clone()).or(spoken(LANGUAGES[0]));
         Ok(Self {
             language: language.expect("English is built in"),
             brand,
             is_embeddable: false,
-            is_chosen,
+            is_language_explicit: is_chosen,
             masked_address: None,
         })
     }
 }
 
-impl Page {
+impl RecipientPage {
     /// The page for a known recipient, whose language comes before their browser's.
-    pub(super) fn of(self, recipient: &LinkRecipient) -> Self {
+    pub(super) fn for_recipient(self, recipient: &LinkRecipient) -> Self {
         let LinkRecipient { masked_address, language } = recipient.clone();
-        let language = language.filter(|language| !self.is_chosen && self.brand.supports_language(language));
+        let language = language.filter(|language| !self.is_language_explicit && self.brand.supports_language(language));
         Self { language: language.unwrap_or(self.language), masked_address, ..self }
     }
 
@@ -65,7 +66,7 @@ impl Page {
         self.brand.text(text, &self.language)
     }
 
-    /// A text with its value.
+    /// Returns a translated string with its placeholder replaced by `value`.
     pub(super) fn filled(&self, text: Text, value: &str) -> String {
         self.text(text).replace("{}", value)
     }
@@ -97,11 +98,11 @@ impl Page {
         (status, self.show(self.text(heading), &html! { p { (self.text(text)) } })).into_response()
     }
 
-    pub(super) fn of_a_test(&self) -> Response {
+    pub(super) fn test_message_notice(&self) -> Response {
         self.notice(StatusCode::OK, Text::TestHeading, Text::TestExplained)
     }
 
-    pub(super) fn refused(&self, error: &PreferencesError) -> Response {
+    pub(super) fn error_response(&self, error: &PreferencesError) -> Response {
         match error {
             PreferencesError::InvalidLink => self.notice(StatusCode::NOT_FOUND, Text::Broken, Text::OpenAgain),
             PreferencesError::Unavailable { reason, after } => {
@@ -111,10 +112,10 @@ impl Page {
         }
     }
 
-    /// Email providers try again when they get this status.
+    /// Responds with 503, after which email providers retry.
     pub(super) fn busy(&self) -> Response {
         let notice = self.notice(StatusCode::SERVICE_UNAVAILABLE, Text::Busy, Text::SafeToRepeat);
-        ([(RETRY_AFTER, BUSY_FOR.as_secs())], notice).into_response()
+        ([(RETRY_AFTER, BUSY_RETRY_AFTER.as_secs())], notice).into_response()
     }
 
     fn frame(&self, is_done: bool, heading: &str, body: &Markup) -> Response {

@@ -14,44 +14,47 @@ use baton_ports::preferences::{PreferenceChange, TopicChoice, TopicPreferences};
 use baton_ports::public_paths::TEST_TOKEN;
 use maud::{Markup, html};
 
-use super::Pages;
-use super::form::{self, ALL, SHOWN, SHOWN_TICKED, THIS, TICKED, TOPIC, WISH};
-use super::page::Page;
+use super::PagesState;
+use super::form::{self, ACTION, ALL, SHOWN, SHOWN_TICKED, THIS, TICKED, TOPIC};
+use super::page::RecipientPage;
 
-pub(super) async fn show(State(pages): State<Arc<Pages>>, Path(link): Path<String>, page: Page) -> Response {
-    let Ok(_place) = pages.places.try_acquire() else { return page.busy() };
+pub(super) async fn show(
+    State(pages): State<Arc<PagesState>>,
+    Path(link): Path<String>,
+    page: RecipientPage,
+) -> Response {
+    let Ok(_permit) = pages.permits.try_acquire() else { return page.busy() };
     if link == TEST_TOKEN {
-        return page.of_a_test();
+        return page.test_message_notice();
     }
     let choices = match pages.preferences.read(link).await {
         Ok(choices) => choices,
-        Err(error) => return page.refused(&error),
+        Err(error) => return page.error_response(&error),
     };
-    let page = page.of(&choices.recipient);
-    let body =
-        html! { (this_topic(&page, &choices)) (topics(&page, Text::Topics, &choices.topics)) (everything(&page)) };
+    let page = page.for_recipient(&choices.recipient);
+    let body = html! { (this_topic(&page, &choices)) (topics(&page, Text::Topics, &choices.topics)) (unsubscribe_all_form(&page)) };
     page.show(page.text(Text::Heading), &body)
 }
 
 pub(super) async fn change(
-    State(pages): State<Arc<Pages>>,
+    State(pages): State<Arc<PagesState>>,
     Path(link): Path<String>,
-    page: Page,
+    page: RecipientPage,
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
-    let Ok(_place) = pages.places.try_acquire() else { return page.busy() };
+    let Ok(_permit) = pages.permits.try_acquire() else { return page.busy() };
     let content_type = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let Some(wish) = form::wish(content_type, &body) else {
+    let Some(requested) = form::parse_change(content_type, &body) else {
         return page.notice(StatusCode::BAD_REQUEST, Text::NotUnderstood, Text::OpenAgain);
     };
-    let choices = match pages.preferences.change(link, wish.clone()).await {
+    let choices = match pages.preferences.change(link, requested.clone()).await {
         Ok(choices) => choices,
-        Err(error) => return page.refused(&error),
+        Err(error) => return page.error_response(&error),
     };
-    let page = page.of(&choices.recipient);
-    let others = html! { (topics(&page, Text::Topics, &choices.topics)) (everything(&page)) };
-    match wish {
+    let page = page.for_recipient(&choices.recipient);
+    let others = html! { (topics(&page, Text::Topics, &choices.topics)) (unsubscribe_all_form(&page)) };
+    match requested {
         // An email provider's program reads this.
         PreferenceChange::OneClick => format!("Unsubscribed from {}.\n", choices.topic.name).into_response(),
         PreferenceChange::Unsubscribe => {
@@ -65,8 +68,8 @@ pub(super) async fn change(
     }
 }
 
-/// Why the link's message was sent, and the button that ends its topic.
-fn this_topic(page: &Page, TopicPreferences { topic, why, .. }: &TopicPreferences) -> Markup {
+/// Renders why the link's message was sent, and the button that unsubscribes from its topic.
+fn this_topic(page: &RecipientPage, TopicPreferences { topic, why, .. }: &TopicPreferences) -> Markup {
     let name = page.topic(topic).0;
     let since = topic.since.map(|time| {
         let fill = |date: String, (part, format)| date.replace(part, &time.strftime(format).to_string());
@@ -81,7 +84,7 @@ fn this_topic(page: &Page, TopicPreferences { topic, why, .. }: &TopicPreference
                 @if let Some(date) = since { " " (page.filled(Text::SubscribedOn, &date)) }
             }
             @if topic.subscribed {
-                button.first name=(WISH) value=(THIS) { (page.filled(Text::Unsubscribe, name)) }
+                button.first name=(ACTION) value=(THIS) { (page.filled(Text::Unsubscribe, name)) }
             } @else {
                 p { (page.filled(Text::NotSubscribed, name)) }
             }
@@ -89,18 +92,18 @@ fn this_topic(page: &Page, TopicPreferences { topic, why, .. }: &TopicPreference
     }
 }
 
-fn topics(page: &Page, heading: Text, topics: &[TopicChoice]) -> Markup {
+fn topics(page: &RecipientPage, heading: Text, topics: &[TopicChoice]) -> Markup {
     html! {
         @if !topics.is_empty() {
             form method="post" autocomplete="off" {
                 fieldset { legend { (page.text(heading)) } @for topic in topics { (row(page, topic)) } }
-                button name=(WISH) value=(TICKED) { (page.text(Text::Save)) }
+                button name=(ACTION) value=(TICKED) { (page.text(Text::Save)) }
             }
         }
     }
 }
 
-fn row(page: &Page, topic: &TopicChoice) -> Markup {
+fn row(page: &RecipientPage, topic: &TopicChoice) -> Markup {
     let (name, description) = page.topic(topic);
     let checkbox = |id: &TopicId, is_on: bool| {
         let shown = if is_on { SHOWN_TICKED } else { SHOWN };
@@ -121,17 +124,17 @@ fn row(page: &Page, topic: &TopicChoice) -> Markup {
 }
 
 /// It is offered even if no listed topic is subscribed, because it also covers hidden and future ones.
-fn everything(page: &Page) -> Markup {
+fn unsubscribe_all_form(page: &RecipientPage) -> Markup {
     html! {
         form method="post" {
             h2 { (page.text(Text::AllHeading)) }
             (scope(page))
-            button name=(WISH) value=(ALL) { (page.text(Text::UnsubscribeAll)) }
+            button name=(ACTION) value=(ALL) { (page.text(Text::UnsubscribeAll)) }
         }
     }
 }
 
-fn scope(page: &Page) -> Markup {
+fn scope(page: &RecipientPage) -> Markup {
     html! { p.soft { (page.text(Text::AllExplained)) " " (page.text(Text::Essential)) } }
 }
 

@@ -1,4 +1,4 @@
-//! The sign-up form of a topic. It takes only an address, and responds alike to every valid one.
+//! The sign-up form of a topic. It takes only an address, and gives the same response for every valid one.
 
 use std::sync::Arc;
 
@@ -11,16 +11,16 @@ use baton_model::address::is_email;
 use baton_model::brand::Text;
 use maud::html;
 
-use super::page::Page;
-use super::{Pages, form};
+use super::page::RecipientPage;
+use super::{PagesState, form};
 
 /// A hidden input, which only programs fill in.
 const HONEYPOT: &str = "leave_empty";
 
 pub(super) async fn serve(
-    State(pages): State<Arc<Pages>>,
+    State(pages): State<Arc<PagesState>>,
     Path(topic): Path<String>,
-    mut page: Page,
+    mut page: RecipientPage,
     method: Method,
     headers: HeaderMap,
     body: Bytes,
@@ -34,11 +34,11 @@ pub(super) async fn serve(
     let field = |name: &str| fields.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value.trim());
     let is_submitted = method == Method::POST;
     if is_submitted && is_email(field("email")) {
-        let Ok(_place) = pages.sign_up_places.try_acquire() else { return page.busy() };
+        let Ok(_permit) = pages.sign_up_permits.try_acquire() else { return page.busy() };
         if field(HONEYPOT).is_empty()
             && let Err(error) = pages.preferences.sign_up(topic.id, field("email").to_owned()).await
         {
-            return page.refused(&error);
+            return page.error_response(&error);
         }
         return page.thanks(Text::CheckInbox);
     }

@@ -1,4 +1,5 @@
-//! The page behind an answer to a survey. Programs that scan mail follow every link, so only its form records the answer.
+//! The page behind a survey's answer link. Email scanners follow every link, so only the page's form records the
+//! answer.
 
 use std::sync::Arc;
 
@@ -12,17 +13,21 @@ use baton_ports::public_paths::TEST_TOKEN;
 use baton_ports::surveys::SubmissionOutcome;
 use maud::html;
 
-use super::Pages;
-use super::page::Page;
+use super::PagesState;
+use super::page::RecipientPage;
 
 /// The field of the form.
 const COMMENT: &str = "comment";
 
-pub(super) async fn show(State(pages): State<Arc<Pages>>, Path(link): Path<String>, page: Page) -> Response {
+pub(super) async fn show(
+    State(pages): State<Arc<PagesState>>,
+    Path(link): Path<String>,
+    page: RecipientPage,
+) -> Response {
     if link == TEST_TOKEN {
-        return page.of_a_test();
+        return page.test_message_notice();
     }
-    let Some(answer) = pages.surveys.read(&link) else { return page.refused(&PreferencesError::InvalidLink) };
+    let Some(answer) = pages.surveys.read(&link) else { return page.error_response(&PreferencesError::InvalidLink) };
     let body = html! {
         form method="post" {
             label for=(COMMENT) { (page.text(Text::Comment)) }
@@ -35,18 +40,18 @@ pub(super) async fn show(State(pages): State<Arc<Pages>>, Path(link): Path<Strin
 }
 
 pub(super) async fn answer(
-    State(pages): State<Arc<Pages>>,
+    State(pages): State<Arc<PagesState>>,
     Path(link): Path<String>,
-    page: Page,
+    page: RecipientPage,
     body: Bytes,
 ) -> Response {
-    let Ok(_place) = pages.places.try_acquire() else { return page.busy() };
+    let Ok(_permit) = pages.permits.try_acquire() else { return page.busy() };
     let comment =
         form_urlencoded::parse(&body).find(|(name, _)| name == COMMENT).map(|(_, comment)| comment.into_owned());
     match pages.surveys.answer(link, comment.unwrap_or_default()).await {
         Ok(SubmissionOutcome::Recorded) => page.thanks(Text::Answered),
         Ok(SubmissionOutcome::AlreadyRecorded) => page.thanks(Text::AnsweredBefore),
         Ok(SubmissionOutcome::TooLate) => page.notice(StatusCode::GONE, Text::Expired, Text::SurveyEnded),
-        Err(error) => page.refused(&error),
+        Err(error) => page.error_response(&error),
     }
 }

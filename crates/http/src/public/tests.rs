@@ -1,4 +1,4 @@
-//! The pages over plain TCP, before somebody who answers as told.
+//! Tests the recipient pages over plain TCP, with [`FakeHandlers`] in place of a node.
 
 use std::net::SocketAddr;
 use std::sync::Mutex;
@@ -22,18 +22,18 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::*;
-use crate::{HttpServer, Public};
+use crate::{HttpServer, PublicHandlers};
 
-/// Knows the link `good`, and notes what is asked for.
+/// Accepts the link `good`, and records the requested preference changes.
 #[derive(Default)]
-struct Told {
-    wishes: Mutex<Vec<PreferenceChange>>,
-    is_away: Mutex<bool>,
+struct FakeHandlers {
+    changes: Mutex<Vec<PreferenceChange>>,
+    is_unavailable: Mutex<bool>,
 }
 
-impl Told {
-    fn answer(&self, link: &str) -> Result<TopicPreferences, PreferencesError> {
-        if *self.is_away.lock().unwrap() {
+impl FakeHandlers {
+    fn choices_for(&self, link: &str) -> Result<TopicPreferences, PreferencesError> {
+        if *self.is_unavailable.lock().unwrap() {
             let after = Duration::from_secs(7);
             return Err(PreferencesError::Unavailable { reason: "no leader".to_owned(), after });
         }
@@ -46,7 +46,7 @@ impl Told {
             languages: [].into(),
             channels: Vec::new(),
         };
-        let wished = !self.wishes.lock().unwrap().is_empty();
+        let wished = !self.changes.lock().unwrap().is_empty();
         let topics = vec![topic("a\"b", "Tea & <b>cake</b>", !wished), topic("news", "News", false)];
         if link == "good" {
             Ok(TopicPreferences { topic: topics[0].clone(), topics, recipient: LinkRecipient::default(), why: None })
@@ -56,7 +56,7 @@ impl Told {
     }
 }
 
-impl PreferenceService for Told {
+impl PreferenceService for FakeHandlers {
     fn sign_up_form(&self, _: &str) -> Option<TopicChoice> {
         None
     }
@@ -70,16 +70,16 @@ impl PreferenceService for Told {
     }
 
     fn read(&self, link: String) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>> {
-        async move { self.answer(&link) }.boxed()
+        async move { self.choices_for(&link) }.boxed()
     }
 
     fn change(
         &self,
         link: String,
-        wish: PreferenceChange,
+        change: PreferenceChange,
     ) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>> {
-        self.answer(&link).is_ok().then(|| self.wishes.lock().unwrap().push(wish));
-        async move { self.answer(&link) }.boxed()
+        self.choices_for(&link).is_ok().then(|| self.changes.lock().unwrap().push(change));
+        async move { self.choices_for(&link) }.boxed()
     }
 
     fn opt_in(&self, _: String) -> BoxFuture<'_, Result<Option<PendingOptIn>, PreferencesError>> {
@@ -95,7 +95,7 @@ impl PreferenceService for Told {
     }
 }
 
-impl SurveyService for Told {
+impl SurveyService for FakeHandlers {
     fn read(&self, _: &str) -> Option<u8> {
         unreachable!("there is no survey here")
     }
@@ -105,19 +105,19 @@ impl SurveyService for Told {
     }
 }
 
-impl TrackingService for Told {
+impl TrackingService for FakeHandlers {
     fn follow(&self, _: &str, _: bool, _: &str) -> Option<TrackedTarget> {
         None
     }
 }
 
-impl InboxCalls for Told {
+impl InboxCalls for FakeHandlers {
     fn inbox(&self, _: String, _: InboxChange) -> BoxFuture<'_, Result<String, InboxError>> {
         unreachable!("nobody has an inbox here")
     }
 }
 
-impl AnalyticsIntake for Told {
+impl AnalyticsIntake for FakeHandlers {
     fn ingest(&self, _: Arc<ApiKey>, _: Vec<Result<PostedEvent, InvalidCall>>) -> BoxFuture<'_, Vec<EventOutcome>> {
         unreachable!("nobody has a key here")
     }
@@ -125,7 +125,7 @@ impl AnalyticsIntake for Told {
     fn report_unknown_path(&self, _: &str) {}
 }
 
-impl SourceWebhooks for Told {
+impl SourceWebhooks for FakeHandlers {
     fn required_auth(&self, _: &str) -> Result<WebhookAuth, WebhookError> {
         Err(WebhookError::NoSource)
     }
@@ -135,7 +135,7 @@ impl SourceWebhooks for Told {
     }
 }
 
-impl CallbackReceiver for Told {
+impl CallbackReceiver for FakeHandlers {
     fn serves(&self, _: &str) -> bool {
         false
     }
@@ -145,31 +145,31 @@ impl CallbackReceiver for Told {
     }
 }
 
-fn start() -> (SocketAddr, Arc<Told>) {
-    let told = Arc::new(Told::default());
-    let preferences = Arc::clone(&told) as _;
-    let intake = Arc::clone(&told) as _;
-    let webhooks = Arc::clone(&told) as _;
-    let public = Public {
+fn start() -> (SocketAddr, Arc<FakeHandlers>) {
+    let handlers = Arc::new(FakeHandlers::default());
+    let preferences = Arc::clone(&handlers) as _;
+    let intake = Arc::clone(&handlers) as _;
+    let webhooks = Arc::clone(&handlers) as _;
+    let public = PublicHandlers {
         url: None,
         path: "/mail".to_owned(),
         request_max: Duration::MAX,
         preferences,
-        surveys: Arc::clone(&told) as _,
-        tracker: Arc::clone(&told) as _,
-        inboxes: Arc::clone(&told) as _,
+        surveys: Arc::clone(&handlers) as _,
+        tracker: Arc::clone(&handlers) as _,
+        inboxes: Arc::clone(&handlers) as _,
         intake,
         webhooks,
-        callbacks: Arc::clone(&told) as _,
+        callbacks: Arc::clone(&handlers) as _,
     };
-    let server = HttpServer::bind_public(([127, 0, 0, 1], 0).into(), crate::guard::tests::open(), public).unwrap();
+    let server = HttpServer::bind_public(([127, 0, 0, 1], 0).into(), crate::guard::tests::allow_all(), public).unwrap();
     let address = server.address();
     tokio::spawn(server.run(std::future::pending().boxed()));
-    (address, told)
+    (address, handlers)
 }
 
-/// The head and the body of an answer. A request with a form is a POST.
-async fn ask(address: SocketAddr, path: &str, form: Option<&str>) -> (String, String) {
+/// Returns the head and the body of the response. A request with a form is a POST.
+async fn send_request(address: SocketAddr, path: &str, form: Option<&str>) -> (String, String) {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let (method, form) = form.map_or(("GET", ""), |form| ("POST", form));
     let head = format!("{method} {path} HTTP/1.1\r\nHost: shop\r\nConnection: close\r\nContent-Length: {}", form.len());
@@ -182,29 +182,29 @@ async fn ask(address: SocketAddr, path: &str, form: Option<&str>) -> (String, St
 }
 
 #[tokio::test]
-async fn looking_changes_nothing_and_asking_does() {
-    let (at, told) = start();
+async fn only_a_post_changes_preferences() {
+    let (at, handlers) = start();
     for path in ["/unsubscribe/good", "/mail/unsubscribe/good"] {
-        let (head, page) = ask(at, path, None).await;
+        let (head, page) = send_request(at, path, None).await;
         assert!(head.starts_with("http/1.1 200"), "{head}");
         assert!(page.contains("Unsubscribe from “Tea &amp; &lt;b&gt;cake&lt;/b&gt;”</button>"), "{page}");
         assert!(page.contains("value=\"a&quot;b\" checked>") && page.contains("value=\"news\">"), "{page}");
         assert!(!page.contains("<script") && !page.contains("<b>"), "what somebody wrote stays text: {page}");
     }
-    assert_eq!(*told.wishes.lock().unwrap(), []);
+    assert_eq!(*handlers.changes.lock().unwrap(), []);
 
-    let (head, text) = ask(at, "/unsubscribe/good", Some("List-Unsubscribe=One-Click")).await;
+    let (head, text) = send_request(at, "/unsubscribe/good", Some("List-Unsubscribe=One-Click")).await;
     assert!(head.starts_with("http/1.1 200") && head.contains("content-type: text/plain"), "{head}");
     assert_eq!(text, "Unsubscribed from Tea & <b>cake</b>.\n");
-    let (_, page) = ask(at, "/unsubscribe/good", Some("shown=news&topic=news&wish=ticked")).await;
+    let (_, page) = send_request(at, "/unsubscribe/good", Some("shown=news&topic=news&wish=ticked")).await;
     assert!(page.contains("Your preferences have been saved</h1>"), "{page}");
     let chosen = PreferenceChange::Choose([(TopicId::new("news").unwrap(), true)].into());
-    assert_eq!(*told.wishes.lock().unwrap(), [PreferenceChange::OneClick, chosen]);
+    assert_eq!(*handlers.changes.lock().unwrap(), [PreferenceChange::OneClick, chosen]);
 }
 
 #[tokio::test]
-async fn whoever_cannot_be_answered_is_told_what_to_do() {
-    let (at, told) = start();
+async fn error_pages_say_what_to_do() {
+    let (at, handlers) = start();
     let one_click = Some("List-Unsubscribe=One-Click");
     let large = format!("wish={}", "x".repeat(FORM_BYTES_MAX));
     let table = [
@@ -216,26 +216,26 @@ async fn whoever_cannot_be_answered_is_told_what_to_do() {
         ("/unsubscribe/good", Some(&*large), "413", ""),
     ];
     for (path, form, status, said) in table {
-        let (head, body) = ask(at, path, form).await;
+        let (head, body) = send_request(at, path, form).await;
         assert!(
             head.starts_with(&format!("http/1.1 {status}")) && body.contains(said),
             "{path} {form:?}: {head} {body}"
         );
     }
-    *told.is_away.lock().unwrap() = true;
+    *handlers.is_unavailable.lock().unwrap() = true;
     for form in [None, one_click] {
-        let (head, body) = ask(at, "/unsubscribe/good", form).await;
+        let (head, body) = send_request(at, "/unsubscribe/good", form).await;
         assert!(head.starts_with("http/1.1 503") && head.contains("retry-after: 7"), "{head}");
         assert!(body.contains("try again"), "{body}");
     }
-    assert_eq!(*told.wishes.lock().unwrap(), []);
+    assert_eq!(*handlers.changes.lock().unwrap(), []);
 }
 
 #[tokio::test]
-async fn no_answer_can_be_kept_framed_or_found() {
+async fn responses_forbid_caching_framing_and_indexing() {
     let (at, _) = start();
     for path in ["/unsubscribe/good", "/unsubscribe/bad"] {
-        let (head, page) = ask(at, path, None).await;
+        let (head, page) = send_request(at, path, None).await;
         let wanted = [
             "default-src 'none'",
             "frame-ancestors 'none'",

@@ -1,5 +1,6 @@
-//! The paths of the Segment API as libraries write them: with a trailing slash, or with doubled ones after a host that ends in a slash.
-//! Libraries drop their events silently after a 404, so a path that does not exist is reported to operators.
+//! The paths of the Segment API as libraries write them: with a trailing slash, or with doubled ones after a host that
+//! ends in a slash. Libraries drop their events silently after a 404, so a path that does not exist is reported to
+//! operators.
 
 use std::sync::Arc;
 
@@ -11,22 +12,22 @@ use axum::response::Response;
 use baton_ports::gatekeeper::Gatekeeper;
 use baton_ports::intake::AnalyticsIntake;
 
-use crate::answer::Refused;
+use crate::response::IngressError;
 
 /// The paths of the API begin with one of these.
 const ROOTS: [&str; 2] = ["/v1/", "/api/s/"];
 
-/// What stands before the routes of the public listener.
-pub(crate) struct Paths {
+/// Middleware that normalises paths before the public listener routes them.
+pub(crate) struct PathNormaliser {
     pub(crate) gatekeeper: Arc<dyn Gatekeeper>,
     pub(crate) intake: Arc<dyn AnalyticsIntake>,
     /// The path of the public URL.
     pub(crate) prefix: String,
 }
 
-impl Paths {
-    /// A layer of `routes` itself would run after a route is chosen.
-    pub(crate) fn before(self, routes: Router) -> Router {
+impl PathNormaliser {
+    /// Wraps `routes` in an outer router, because a layer on `routes` itself would run after a route is chosen.
+    pub(crate) fn wrap(self, routes: Router) -> Router {
         Router::new().fallback_service(routes).layer(from_fn_with_state(Arc::new(self), serve))
     }
 
@@ -39,7 +40,7 @@ impl Paths {
     }
 }
 
-async fn serve(State(paths): State<Arc<Paths>>, mut request: Request, next: Next) -> Response {
+async fn serve(State(paths): State<Arc<PathNormaliser>>, mut request: Request, next: Next) -> Response {
     let Some(path) = paths.normalised(request.uri().path()) else { return next.run(request).await };
     // No route of the API reads the query.
     if let Ok(uri) = path.parse() {
@@ -51,5 +52,5 @@ async fn serve(State(paths): State<Arc<Paths>>, mut request: Request, next: Next
     }
     paths.gatekeeper.count_refusal("no_call");
     paths.intake.report_unknown_path(&path);
-    Refused::NoCall.tell(&*paths.gatekeeper).await
+    IngressError::UnknownEndpoint.count_and_respond(&*paths.gatekeeper).await
 }

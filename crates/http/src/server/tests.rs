@@ -1,4 +1,4 @@
-//! The server on loopback, asked over plain TCP.
+//! Tests the operators' HTTP server on loopback, over plain TCP.
 
 use std::net::Ipv4Addr;
 use std::sync::Mutex;
@@ -9,20 +9,20 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::guard::tests::open;
+use crate::guard::tests::allow_all;
 
 #[derive(Default)]
-struct Told(Mutex<Vec<ReadinessBlocker>>);
+struct FakeReadiness(Mutex<Vec<ReadinessBlocker>>);
 
-impl Readiness for Told {
+impl Readiness for FakeReadiness {
     fn blockers(&self) -> Vec<ReadinessBlocker> {
         self.0.lock().unwrap().clone()
     }
 }
 
-struct Running {
+struct TestServer {
     address: SocketAddr,
-    told: Arc<Told>,
+    readiness: Arc<FakeReadiness>,
     metrics: Arc<Metrics>,
     stop: oneshot::Sender<()>,
     server: JoinHandle<io::Result<()>>,
@@ -30,26 +30,27 @@ struct Running {
 
 const LOOPBACK: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
-fn start() -> Running {
+fn start() -> TestServer {
     start_with(DRAIN_MAX)
 }
 
-fn start_with(drain_max: Duration) -> Running {
-    let told = Arc::new(Told::default());
+fn start_with(drain_max: Duration) -> TestServer {
+    let told = Arc::new(FakeReadiness::default());
     let metrics = Arc::new(Metrics::new());
     let readiness = Arc::clone(&told);
-    let mut server = HttpServer::bind(LOOPBACK, open(), readiness, Arc::clone(&metrics), &Console::default()).unwrap();
+    let mut server =
+        HttpServer::bind(LOOPBACK, allow_all(), readiness, Arc::clone(&metrics), &Console::default()).unwrap();
     server.drain_max = drain_max;
     let address = server.address();
     let (stop, stopped) = oneshot::channel();
     let server = tokio::spawn(server.run(Box::pin(async {
         let _ = stopped.await;
     })));
-    Running { address, told, metrics, stop, server }
+    TestServer { address, readiness: told, metrics, stop, server }
 }
 
-/// The head and the body of the answer to one request. The method may have headers behind it.
-async fn ask(address: SocketAddr, method: &str, path: &str) -> (String, String) {
+/// Returns the head and the body of the response. `method` may be followed by headers.
+async fn send_request(address: SocketAddr, method: &str, path: &str) -> (String, String) {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let (method, headers) = method.split_once(' ').unwrap_or((method, "Accept: */*"));
     let request = format!("{method} {path} HTTP/1.1\r\nHost: node\r\nConnection: close\r\n{headers}\r\n\r\n");
@@ -61,14 +62,14 @@ async fn ask(address: SocketAddr, method: &str, path: &str) -> (String, String) 
 }
 
 async fn check(address: SocketAddr, request: (&str, &str), status: &str, content_type: &str, body: &str) {
-    let (head, got) = ask(address, request.0, request.1).await;
+    let (head, got) = send_request(address, request.0, request.1).await;
     assert!(head.starts_with(&format!("HTTP/1.1 {status}")), "{request:?}: {head}");
     assert!(head.contains(&format!("content-type: {content_type}")) || content_type.is_empty(), "{request:?}: {head}");
     assert!(got.contains(body), "{request:?}: {got}");
 }
 
 #[tokio::test]
-async fn each_path_answers() {
+async fn each_route_responds() {
     let node = start();
     let at = node.address;
     check(at, ("GET", "/livez"), "200 OK", "text/plain", "alive\n").await;
@@ -87,19 +88,19 @@ async fn each_path_answers() {
 const METRICS: &str = baton_telemetry::METRICS_CONTENT_TYPE;
 
 #[tokio::test]
-async fn a_node_that_is_not_ready_says_everything_that_stands_in_the_way() {
+async fn readyz_lists_every_obstacle() {
     let node = start();
     let obstacle = |reason, detail: &str| ReadinessBlocker { reason, detail: detail.to_owned() };
-    *node.told.0.lock().unwrap() = vec![obstacle("no_leader", "shards 3, 4"), obstacle("disk", "12 \"MiB\" left")];
+    *node.readiness.0.lock().unwrap() = vec![obstacle("no_leader", "shards 3, 4"), obstacle("disk", "12 \"MiB\" left")];
     let body = r#"{"ready":false,"reasons":[{"detail":"shards 3, 4","reason":"no_leader"},{"detail":"12 \"MiB\" left","reason":"disk"}]}"#;
     check(node.address, ("GET", "/readyz"), "503 Service Unavailable", "application/json", body).await;
     check(node.address, ("GET", "/livez"), "200 OK", "text/plain", "alive\n").await;
-    node.told.0.lock().unwrap().clear();
+    node.readiness.0.lock().unwrap().clear();
     check(node.address, ("GET", "/readyz"), "200 OK", "application/json", "true").await;
 }
 
 #[tokio::test]
-async fn a_stop_frees_the_port_and_waits_for_nobody_idle() {
+async fn shutdown_frees_the_port_without_waiting_for_idle_connections() {
     let node = start();
     let _idle = TcpStream::connect(node.address).await.unwrap();
     check(node.address, ("GET", "/livez"), "200", "", "alive").await;
@@ -119,10 +120,12 @@ async fn a_request_that_never_ends_is_cut_off() {
 }
 
 #[tokio::test]
-async fn a_taken_port_is_named() {
+async fn a_bind_error_names_the_address() {
     let node = start();
-    let error =
-        HttpServer::bind(node.address, open(), node.told, node.metrics, &Console::default()).err().unwrap().to_string();
+    let error = HttpServer::bind(node.address, allow_all(), node.readiness, node.metrics, &Console::default())
+        .err()
+        .unwrap()
+        .to_string();
     assert_eq!(
         error,
         format!(

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use baton_api::customers::addresses::Holders;
+use baton_api::customers::addresses::AddressHolders;
+use baton_api::internal_client::{InternalCallError, SentMessage};
 use baton_api::messages::opt_outs::OptOutRequest;
 use baton_api::messages::reports::OutcomeReport;
-use baton_api::own_calls::{OwnCallError, SentMessage};
 use baton_delivery::providers::{RecipeAccount, standalone_delivery};
 use baton_governance::destination;
 use baton_model::address::{AddressKind, LookupAddress};
@@ -38,11 +38,11 @@ impl ProviderCallbacks {
         provider: &str,
         known: &RecipeAccount,
         replies: &[Reply],
-    ) -> Result<(), OwnCallError> {
+    ) -> Result<(), InternalCallError> {
         let kind = known.account.recipe.channel;
         for reply in replies {
             if let Some((number, keyword @ (Keyword::Stop | Keyword::Start))) = keyword(reply, kind) {
-                let by = provider.parse().map_err(|error| OwnCallError { reason: format!("{error}") })?;
+                let by = provider.parse().map_err(|error| InternalCallError { reason: format!("{error}") })?;
                 let request = OptOutRequest {
                     number,
                     is_stopped: keyword == Keyword::Stop,
@@ -59,7 +59,7 @@ impl ProviderCallbacks {
             let keyword = keyword(reply, kind).map(|(_, keyword)| keyword);
             let customers = holders(&self.list, &self.calls, &sender(reply, kind)).await?;
             // An address that so many share is nobody's.
-            let customers = if customers.len() < Holders::MAX { customers } else { Vec::new() };
+            let customers = if customers.len() < AddressHolders::MAX { customers } else { Vec::new() };
             let mut is_new = customers.is_empty();
             let mut writers = Vec::new();
             for customer in customers {
@@ -90,7 +90,7 @@ impl ProviderCallbacks {
         reply: &Reply,
         kind: ChannelKind,
         event: &Event,
-    ) -> Result<Option<CustomerId>, OwnCallError> {
+    ) -> Result<Option<CustomerId>, InternalCallError> {
         let spellings = destination::spellings(&sender(reply, kind));
         let mut latest = None;
         for (last, customer) in holders {
@@ -112,7 +112,7 @@ impl ProviderCallbacks {
         &self,
         customer: &CustomerId,
         kind: ChannelKind,
-    ) -> Result<Option<SentMessage>, OwnCallError> {
+    ) -> Result<Option<SentMessage>, InternalCallError> {
         let library = self.definitions.newest();
         let channels = library.current().taxonomy.channels.values().filter(|channel| channel.kind == kind);
         let channels: Vec<ChannelId> = channels.map(|channel| channel.id.clone()).collect();
@@ -133,7 +133,7 @@ impl ProviderCallbacks {
         mut event: Event,
         kind: ChannelKind,
         last: Option<SentMessage>,
-    ) -> Result<bool, OwnCallError> {
+    ) -> Result<bool, InternalCallError> {
         if let Some(last) = last.as_ref().filter(|_| kind != ChannelKind::Email)
             && surveys::take_reply((&self.definitions, &self.calls), &customer, last, &event).await?
         {
@@ -143,7 +143,7 @@ impl ProviderCallbacks {
         match persist(&self.calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
             Some(EventOutcome::Accepted(_)) => {}
             Some(EventOutcome::Duplicate | EventOutcome::Rejected { .. }) => return Ok(false),
-            _ => return Err(OwnCallError { reason: "a reply has not been accepted yet".to_owned() }),
+            _ => return Err(InternalCallError { reason: "a reply has not been accepted yet".to_owned() }),
         }
         if let Some(last) = last {
             let report = OutcomeReport { at, ..OutcomeReport::new(customer, last.id, MessageStatus::Replied) };

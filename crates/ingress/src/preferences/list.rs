@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_api::own_calls::KnownCustomer;
+use baton_api::internal_client::CustomerContactState;
 use baton_control::suppression::{BY_PAGE, new_statement_id};
 use baton_delivery::links::Named;
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
@@ -19,7 +19,7 @@ use super::{CustomerPreferences, Statements, source, unavailable};
 
 impl CustomerPreferences {
     /// The address that had the link. An older link does not say, and most are in mails.
-    pub(super) fn address(&self, named: &Named, known: &KnownCustomer) -> Option<CanonicalAddress> {
+    pub(super) fn address(&self, named: &Named, known: &CustomerContactState) -> Option<CanonicalAddress> {
         let email =
             known.traits.get("email").and_then(Value::as_str).filter(|_| named.send.is_none() && self.list.exists());
         named
@@ -29,7 +29,11 @@ impl CustomerPreferences {
     }
 
     /// The statement that applies to each topic, whether the customer made it or anybody else who has the address.
-    pub(super) async fn in_effect(&self, named: &Named, known: &KnownCustomer) -> Result<Statements, PreferencesError> {
+    pub(super) async fn in_effect(
+        &self,
+        named: &Named,
+        known: &CustomerContactState,
+    ) -> Result<Statements, PreferencesError> {
         let library = self.definitions.newest();
         let taxonomy = &library.current().taxonomy;
         // Choices about one type of channel have checkboxes of their own.
@@ -110,7 +114,7 @@ impl CustomerPreferences {
     pub(super) async fn tell_list_of_channels(
         &self,
         named: &Named,
-        known: &KnownCustomer,
+        known: &CustomerContactState,
         differing: &[(TopicId, Subscription)],
     ) -> Result<(), PreferencesError> {
         let library = self.definitions.newest();
@@ -123,7 +127,7 @@ impl CustomerPreferences {
     }
 
     /// The address that had the link, and the customer's email address and phone number.
-    fn addresses(&self, named: &Named, known: &KnownCustomer) -> BTreeSet<CanonicalAddress> {
+    fn addresses(&self, named: &Named, known: &CustomerContactState) -> BTreeSet<CanonicalAddress> {
         let traits = [(ChannelKind::Email, "email"), (ChannelKind::Sms, "phone"), (ChannelKind::Whatsapp, "phone")];
         let own = traits.into_iter().filter_map(|(kind, name)| {
             Some(self.list.destination(kind, &text_or_number(known.traits.get(name)?)?, &known.traits)?.address)

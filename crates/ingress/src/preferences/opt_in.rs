@@ -1,6 +1,6 @@
 //! Double opt-in. A confirmation becomes a `Consent Changed` event whose properties are the proof, and whose id names the message.
 
-use baton_api::own_calls::{KnownCustomer, SentMessage};
+use baton_api::internal_client::{CustomerContactState, SentMessage};
 use baton_journey::definitions::Definitions;
 use baton_model::confirmation::{CONFIRMATION_ID_PREFIX, Confirmation, proven_trait};
 use baton_model::suppression::CanonicalAddress;
@@ -47,7 +47,7 @@ impl CustomerPreferences {
             return Err(unavailable("the customer is parked, so their address may be out of date"));
         }
         // An event under a visitor's id could not undo an earlier opt-out.
-        let KnownCustomer { id: Some(customer), traits, subscriptions, .. } = known else { return Ok(None) };
+        let CustomerContactState { id: Some(customer), traits, subscriptions, .. } = known else { return Ok(None) };
         let current = proven_trait(address.kind).and_then(|name| traits.get(name)).and_then(|value| {
             let written = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             Some(self.list.destination(address.kind, &written, &traits)?.address)

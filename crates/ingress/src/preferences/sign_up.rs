@@ -4,8 +4,8 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use baton_api::customers::addresses::Holders;
-use baton_api::own_calls::OwnCallError;
+use baton_api::customers::addresses::AddressHolders;
+use baton_api::internal_client::InternalCallError;
 use baton_journey::journey::{JOURNEY_PROPERTY, JOURNEY_STARTED};
 use baton_journey::step::StepKind;
 use baton_model::address::{AddressKind, LookupAddress};
@@ -94,12 +94,13 @@ impl CustomerPreferences {
     /// that id is taken or erased.
     pub(super) async fn subscriber(&self, email: &str, message: SendId) -> Result<CustomerId, PreferencesError> {
         let address = Vec::from_iter(LookupAddress::new(AddressKind::Email, email));
-        let holders = retry(async || self.calls.find(address.clone()).await.map_err(|reason| OwnCallError { reason }))
-            .await
-            .map_err(unavailable)?;
+        let holders =
+            retry(async || self.calls.find(address.clone()).await.map_err(|reason| InternalCallError { reason }))
+                .await
+                .map_err(unavailable)?;
         // Of several, one who has subscriptions is preferred, so that the address does not get each message twice.
         let mut ranked = Vec::new();
-        for holder in holders.iter().flat_map(Holders::identified) {
+        for holder in holders.iter().flat_map(AddressHolders::identified) {
             let known = retry(|| self.calls.customer(holder, CALL_MAX)).await.map_err(unavailable)?;
             ranked.push((known.subscriptions.values().all(|stated| stated.value != Subscription::Subscribed), holder));
         }

@@ -10,8 +10,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_api::sources::activity::SeenOfPartition;
-use baton_api::sources::batch::Batch;
+use baton_api::sources::activity::LocalPartitionState;
+use baton_api::sources::batch::SourceBatch;
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch};
 use baton_model::source::{
@@ -195,9 +195,9 @@ impl Reader {
         let until = pin.as_ref().map_or(u64::MAX, |pin| pin.until);
         let format = self.sources().customers.system.format();
         let (mut batch, waiting) =
-            sources.aside(move || (Batch::map(&source, &mut waiting, until, format), waiting)).await?;
+            sources.aside(move || (SourceBatch::map(&source, &mut waiting, until, format), waiting)).await?;
         let mut pin = pin.unwrap_or(ReplayPin { until: batch.end(), version, found: ResolvedCustomers::new() });
-        batch.address(&sources.calls, &mut pin.found).await?;
+        batch.resolve_customers(&sources.calls, &mut pin.found).await?;
         open.rows.progress.pin = Some(pin);
         open.rows.progress.mark = batch.mark(open.rows.progress.mark).filter(|_| self.writes_marks());
         self.store(open).await?;
@@ -208,7 +208,7 @@ impl Reader {
         open.rows.progress.counts += batch.counts();
         SkippedItem::add_samples(
             &mut open.rows.leftovers,
-            batch.leftovers(self.sources().customers.clock.wall_now(), true),
+            batch.skipped_items(self.sources().customers.clock.wall_now(), true),
         );
         self.sources().metrics.sources.count(&self.id.source, batch.counts(), 0);
         Ok(waiting)
@@ -279,7 +279,7 @@ impl Reader {
         });
     }
 
-    fn seen(&self, note: impl FnOnce(&mut SeenOfPartition)) {
+    fn seen(&self, note: impl FnOnce(&mut LocalPartitionState)) {
         self.sources().activity.with(&self.id.source, |seen| seen.partitions.get_mut(&self.id.number).map(note));
     }
 

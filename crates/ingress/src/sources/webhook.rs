@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use baton_api::sources::batch::Batch;
+use baton_api::sources::batch::SourceBatch;
 use baton_model::source::{ResolvedCustomers, SkippedItem, SkippedItemKind, SourceCounts, SourcePayload};
 use baton_ports::webhooks::{SourceWebhooks, WebhookAuth, WebhookError, WebhookReceipt, WebhookRequest};
 use baton_source::{Origin, Scheme, Signature, Signed, Source};
@@ -29,12 +29,15 @@ impl SourceWebhooks for Sources {
                 SourcePayload { name, headers: request.headers, body: request.body, ..SourcePayload::default() };
             let mapped = Arc::clone(&source);
             let format = self.customers.system.format();
-            let map = self.aside(move || Batch::map(&mapped, &mut VecDeque::from([payload]), u64::MAX, format));
+            let map = self.aside(move || SourceBatch::map(&mapped, &mut VecDeque::from([payload]), u64::MAX, format));
             let mut batch = map.await.map_err(WebhookError::Unavailable)?;
-            let large = u32::try_from(batch.weight.saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
+            let large = u32::try_from(batch.bytes.saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
             let no_room = |_| WebhookError::Unavailable("this node is handling too many large requests".to_owned());
             let _held = self.held_bytes.try_acquire_many(large).map_err(no_room)?;
-            batch.address(&self.calls, &mut ResolvedCustomers::new()).await.map_err(WebhookError::Unavailable)?;
+            batch
+                .resolve_customers(&self.calls, &mut ResolvedCustomers::new())
+                .await
+                .map_err(WebhookError::Unavailable)?;
             if !has_id {
                 batch.renew_opt_outs();
             }
@@ -65,7 +68,7 @@ impl Sources {
         // A sender may sign before it packs, or after.
         let as_packed = |error| request.compressed_body.as_deref().and_then(|packed| verify(packed).ok()).ok_or(error);
         let checked = verify(&request.body).or_else(as_packed);
-        self.activity.with(&source.id, |seen| seen.note_signature(&checked, now));
+        self.activity.with(&source.id, |seen| seen.record_signature_check(&checked, now));
         checked.map_err(|error| {
             self.metrics.sources.count(&source.id, SourceCounts::default(), 1);
             WebhookError::Unauthenticated(error.to_string())
@@ -73,16 +76,16 @@ impl Sources {
         Ok(Scheme::name_of(Some(&signature.scheme), signed))
     }
 
-    fn note(&self, source: &Source, batch: &Batch) -> WebhookReceipt {
+    fn note(&self, source: &Source, batch: &SourceBatch) -> WebhookReceipt {
         let counts = batch.counts();
-        let leftovers = batch.leftovers(self.customers.clock.wall_now(), false);
+        let leftovers = batch.skipped_items(self.customers.clock.wall_now(), false);
         let set_aside = leftovers.iter().filter(|leftover| leftover.kind == SkippedItemKind::SetAside);
         let set_aside = set_aside.map(|leftover| leftover.reason.clone()).collect();
         self.metrics.sources.count(&source.id, counts, 0);
         self.activity.with(&source.id, |seen| {
             seen.counts += counts;
             seen.follow_scrubs(&self.customers.system.topology().scrubs);
-            SkippedItem::add_samples(&mut seen.leftovers, leftovers);
+            SkippedItem::add_samples(&mut seen.skipped_items, leftovers);
         });
         WebhookReceipt { counts, set_aside }
     }

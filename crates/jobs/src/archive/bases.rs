@@ -1,4 +1,5 @@
-//! What each node does between rounds: it keeps the entries that the archive lacks, and writes the bases that it needs.
+//! Each node's work between archive rounds: it retains the log entries that the archive lacks, and writes the bases
+//! (full snapshots of a group) that the archive needs.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
@@ -14,7 +15,7 @@ use baton_ports::errors::ClusterError;
 use baton_storage::chunk::RowChunk;
 use baton_storage::priority::at_low_priority;
 use baton_storage::records::archive::archived_rows;
-use baton_worker::job_runner::{Job, JobRunner, Scope};
+use baton_worker::job_runner::{Job, JobRunner, JobScope};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use tokio::task::spawn_blocking;
@@ -23,21 +24,21 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{Archiver, Result};
 
-/// The least time between two looks at the newest round.
-const PAUSE: Duration = Duration::from_millis(200);
+/// The least time between two reads of the newest round.
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(200);
 
 /// A base that is being written, or waits for a round to list it.
-struct Started {
+struct PendingBase {
     archive: String,
     after_round: u64,
     _job: AbortOnDropHandle<()>,
 }
 
 impl Archiver {
-    pub(super) async fn follow(self: Arc<Self>, runner: JobRunner) -> Result<()> {
+    pub(super) async fn follow_rounds(self: Arc<Self>, runner: JobRunner) -> Result<()> {
         let system = &self.customers.system;
         let mut applied = system.group().applied();
-        let mut started = BTreeMap::<u32, Started>::new();
+        let mut started = BTreeMap::<u32, PendingBase>::new();
         loop {
             let round = Arc::new(self.stored_round().await?.unwrap_or_default());
             system.local().groups.set_archived(
@@ -60,24 +61,24 @@ impl Archiver {
                 started.insert(number, running.unwrap_or_else(|| self.start_base(&runner, &round, group)));
             }
             drop(before);
-            sleep(PAUSE).await;
+            sleep(POLL_INTERVAL_MIN).await;
             if applied.changed().await.is_err() {
                 return Ok(());
             }
         }
     }
 
-    fn start_base(self: &Arc<Self>, runner: &JobRunner, round: &Arc<Round>, group: GroupHandle) -> Started {
+    fn start_base(self: &Arc<Self>, runner: &JobRunner, round: &Arc<Round>, group: GroupHandle) -> PendingBase {
         let after_round = round.groups[&group.id().0].round;
         let (scope, instance) = match RaftGroup::from_number(group.id().0) {
-            RaftGroup::Shard(shard) => (Scope::ShardLeader, Job::shard_instance(shard)),
-            RaftGroup::System => (Scope::Controller, "system group".to_owned()),
-            RaftGroup::SuppressionList => (Scope::Controller, "suppression list".to_owned()),
+            RaftGroup::Shard(shard) => (JobScope::ShardLeader, Job::shard_instance(shard)),
+            RaftGroup::System => (JobScope::Controller, "system group".to_owned()),
+            RaftGroup::SuppressionList => (JobScope::Controller, "suppression list".to_owned()),
         };
         let state = (Arc::clone(self), Arc::clone(round), group);
         let job = Job::continuous("archive-base", &state, |(this, round, group)| this.write_base(round, group))
             .instance(scope, instance);
-        Started {
+        PendingBase {
             archive: round.archive.clone(),
             after_round,
             _job: AbortOnDropHandle::new(tokio::spawn(runner.supervise(job))),
@@ -111,7 +112,7 @@ impl Archiver {
     }
 }
 
-/// Chunks as bytes. Each is read and packed when it is pulled, on a thread of low priority.
+/// Streams chunks as bytes. Each is read and encoded on demand, on a low-priority thread.
 pub fn pieces(chunks: SnapshotChunks) -> BoxStream<'static, Result<Bytes, ClusterError>> {
     let pieces = stream::unfold(Some(chunks), |chunks| async {
         let mut chunks = chunks?;

@@ -25,7 +25,7 @@ use crate::blocking;
 const READING_MAX: Duration = Duration::from_secs(2);
 
 /// The log of one group in one round.
-struct Tail {
+struct LogTail {
     group: GroupHandle,
     state: GroupState,
     /// The last applied entry.
@@ -36,12 +36,12 @@ struct Tail {
 
 impl Archiver {
     /// Archives the shards that this node leads, as the controller has requested.
-    pub async fn answer(&self, manifest: &str) -> Result<String> {
+    pub async fn handle_round(&self, manifest: &str) -> Result<String> {
         Ok(serde_json::to_string(&self.write_log(&Round::from_text(manifest)?, self.led_shards()).await?)?)
     }
 
     pub(super) async fn write_log(&self, round: &Round, groups: Vec<GroupHandle>) -> Result<Report> {
-        // Before the groups are read, so that their logs reach at least as far.
+        // Take the bases before reading the groups, so that the logs reach at least as far as the bases.
         let bases = self.bases.lock().unwrap_or_else(PoisonError::into_inner).clone().into_values();
         let bases = bases.filter(|(archive, base)| {
             *archive == round.archive
@@ -53,17 +53,17 @@ impl Archiver {
         let mut report = Report { bases: bases.map(|(_, base)| base).collect(), ..Report::default() };
 
         let tails = join_all(groups.into_iter().map(|group| self.tail(round, group))).await;
-        let mut tails: Vec<Tail> = tails.into_iter().filter_map(Result::transpose).collect::<Result<_>>()?;
+        let mut tails: Vec<LogTail> = tails.into_iter().filter_map(Result::transpose).collect::<Result<_>>()?;
         let mut file =
             self.open(&round.archive).await?.log_writer(round.number, &Recipients::parse(&round.recipients)?);
         let until = Instant::now() + READING_MAX;
-        while tails.iter().any(Tail::has_more) && Instant::now() < until {
+        while tails.iter().any(LogTail::has_more) && Instant::now() < until {
             for tail in tails.iter_mut().filter(|tail| tail.has_more()) {
                 let rows = self.read_more(tail, round).await?;
                 push(&mut file, &mut report, LogPiece { group: tail.group.id().0, is_offsets: false, rows }).await?;
             }
         }
-        for Tail { group, mut state, end, adopted_version, offsets } in tails {
+        for LogTail { group, mut state, end, adopted_version, offsets } in tails {
             if state.position == end {
                 state.complete = (round.number, round.time);
                 state.adopted_version = adopted_version;
@@ -76,7 +76,7 @@ impl Archiver {
     }
 
     /// `None` if the group has no quorum, or another node leads it by now.
-    async fn tail(&self, round: &Round, group: GroupHandle) -> Result<Option<Tail>> {
+    async fn tail(&self, round: &Round, group: GroupHandle) -> Result<Option<LogTail>> {
         if self.confirm(&group).await.is_err() {
             return Ok(None);
         }
@@ -93,7 +93,8 @@ impl Archiver {
             }
             Ok((AppliedState::read(records)?, adopted.0))
         };
-        // The copy may not have reached the offsets, and a restore of the next round takes them from this one.
+        // A split may not have copied the source offsets to this child yet, and a restore of the next round takes them
+        // from this round.
         let parent = shard.and_then(|shard| {
             self.customers.shards.group(self.customers.system.topology().split_creating(shard)?.shard)
         });
@@ -110,7 +111,7 @@ impl Archiver {
         let (applied, adopted_version) = group.read(move |records| Ok(read(records))).await??;
         let end = position(rebuild.unwrap_or(0), applied.position.map_or(0, |entry| entry.index), applied.gate);
         let known = round.groups.get(&group.id().0).copied();
-        let mut tail = Tail { group, state: known.unwrap_or_default(), end, adopted_version, offsets };
+        let mut tail = LogTail { group, state: known.unwrap_or_default(), end, adopted_version, offsets };
         if known.is_none()
             || tail.state.position.rebuild != end.rebuild
             || (!tail.has_more() && tail.state.position != end)
@@ -120,7 +121,7 @@ impl Archiver {
         Ok(Some(tail))
     }
 
-    async fn read_more(&self, tail: &mut Tail, round: &Round) -> Result<Vec<RowWrite>> {
+    async fn read_more(&self, tail: &mut LogTail, round: &Round) -> Result<Vec<RowWrite>> {
         let Position { rebuild, index, epoch, seq, definitions_version, at } = tail.state.position;
         let gate = EpochGate {
             epoch: Epoch(epoch),
@@ -142,7 +143,7 @@ impl Archiver {
     }
 }
 
-impl Tail {
+impl LogTail {
     fn has_more(&self) -> bool {
         self.state.position.index < self.end.index
     }

@@ -1,7 +1,8 @@
-//! The controller's part: it has the shards archived, then the groups that they depend on, and then stores the round's manifest.
+//! The controller's part: it has the shards archived, then the groups that they depend on, and then stores the round's
+//! manifest.
 //!
-//! A manifest is committed to the system group before it goes to the archive. A deposed controller can therefore write only a manifest
-//! that its successor writes too.
+//! A manifest is committed to the system group before it goes to the archive. A deposed controller can therefore write
+//! only a manifest that its successor writes too.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,8 +41,8 @@ impl Archiver {
         let mut problem = String::new();
         let mut due = Instant::now();
         loop {
-            let archive = bounded(self.open(&round.archive)).await?;
-            if round.number > 0 && !bounded(async { Ok(archive.append(&round).await?) }).await? {
+            let archive = with_timeout(self.open(&round.archive)).await?;
+            if round.number > 0 && !with_timeout(async { Ok(archive.append(&round).await?) }).await? {
                 tracing::warn!(
                     archive = round.archive,
                     "beginning a new archive: this one is gone, or another cluster writes to it"
@@ -56,14 +57,14 @@ impl Archiver {
             due = Instant::now() + Duration::from_secs(self.target.config.interval_seconds.into());
             let mut next = round.next(system.now(), &self.schedule());
             problem = self.archive_shards(&archive, &mut next).await;
-            next.add(bounded(self.write_log(&next, self.shared_groups())).await?);
+            next.add(with_timeout(self.write_log(&next, self.shared_groups())).await?);
             next.rows_format = system.format().0;
             self.commit(Some(&round), &next).await?;
             round = next;
         }
     }
 
-    /// Deletes what the retention has passed.
+    /// Deletes the files that are past their retention.
     pub(super) async fn expire(self: Arc<Self>) -> Result<()> {
         let mut expired = 0;
         loop {
@@ -92,7 +93,7 @@ impl Archiver {
         let children: Vec<_> = topology.running_splits().flat_map(SplitRecord::child_ids).map(group_of).collect();
         round.set_shards(topology.slots.ranges().map(|(shard, _)| group_of(shard)).collect(), &children);
         let reports =
-            join_all(topology.current_nodes().map(|node| bounded(self.report_of(node, archive, round)))).await;
+            join_all(topology.current_nodes().map(|node| with_timeout(self.report_of(node, archive, round)))).await;
         let mut problem = String::new();
         for (node, report) in topology.current_nodes().zip(reports) {
             match report {
@@ -160,7 +161,7 @@ impl Archiver {
     }
 }
 
-async fn bounded<T>(step: impl Future<Output = Result<T>>) -> Result<T> {
+async fn with_timeout<T>(step: impl Future<Output = Result<T>>) -> Result<T> {
     timeout(STEP_MAX, Box::pin(step))
         .await
         .map_err(|_| format!("archive.location did not respond within {STEP_MAX:?}"))?

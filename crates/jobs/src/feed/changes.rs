@@ -25,7 +25,7 @@ pub(super) struct ChangeReader<'a> {
 }
 
 impl ChangeReader<'_> {
-    pub(super) fn of_entry(
+    pub(super) fn entry_changes(
         &self,
         position: FeedPosition,
         CustomerFeedEntry { subject, at, items }: CustomerFeedEntry,
@@ -38,7 +38,7 @@ impl ChangeReader<'_> {
             FeedSubject::Customer(id) => {
                 let key = self.hasher.erasure_id(&id);
                 if is_erasure || erased_at(self.records, &id)? < Some(position) {
-                    return self.of_items(&id, &self.header(position, key.to_string(), Some(at)), items);
+                    return self.item_changes(&id, &self.header(position, key.to_string(), Some(at)), items);
                 }
                 key
             }
@@ -52,12 +52,16 @@ impl ChangeReader<'_> {
             .collect())
     }
 
-    /// The snapshot of a customer. A sign-up is none until it is confirmed.
-    pub(super) fn of_customer(&self, position: FeedPosition, id: &CustomerId) -> Result<Vec<pb::Change>, ReadRowError> {
+    /// Returns a customer's current state as changes. An unconfirmed sign-up does not count as a customer.
+    pub(super) fn customer_snapshot(
+        &self,
+        position: FeedPosition,
+        id: &CustomerId,
+    ) -> Result<Vec<pb::Change>, ReadRowError> {
         let Some(customer) = load_customer_lazily(self.records, id)?.filter(|_| !id.is_sign_up()) else {
             return Ok(Vec::new());
         };
-        self.of_items(
+        self.item_changes(
             id,
             &self.header(position, self.hasher.erasure_id(id).to_string(), None),
             customer.feed_snapshot(),
@@ -65,7 +69,7 @@ impl ChangeReader<'_> {
     }
 
     /// The readable parts come from the address's row, which an erasure clears.
-    pub(super) fn of_list_entry(
+    pub(super) fn list_entry_change(
         &self,
         position: FeedPosition,
         key: ListKey,
@@ -81,20 +85,20 @@ impl ChangeReader<'_> {
                 entry.clone_from(same);
             }
         }
-        Ok(self.of_record(position, key, Some(at), SuppressionRecord { entries, ..current }))
+        Ok(self.record_change(position, key, Some(at), SuppressionRecord { entries, ..current }))
     }
 
     /// The snapshot of an address.
-    pub(super) fn of_address(
+    pub(super) fn address_snapshot(
         &self,
         position: FeedPosition,
         key: ListKey,
         record: SuppressionRecord,
     ) -> Option<pb::Change> {
-        if record.entries.is_empty() { None } else { self.of_record(position, key, None, record) }
+        if record.entries.is_empty() { None } else { self.record_change(position, key, None, record) }
     }
 
-    fn of_record(
+    fn record_change(
         &self,
         position: FeedPosition,
         key: ListKey,
@@ -102,13 +106,14 @@ impl ChangeReader<'_> {
         record: SuppressionRecord,
     ) -> Option<pb::Change> {
         let change = numbered(&self.header(position, format!("{:032x}", key.0), at), 0, "suppression");
-        let address = crate::text(record.address.as_ref().map(|address| &address.text));
+        let address = crate::string_or_empty(record.address.as_ref().map(|address| &address.text));
         let suppression =
             Some(pb::SuppressionChange { address, entries: baton_wire::suppression::to_pb(record).collect() });
         self.wants(&change.r#type).then_some(pb::Change { suppression, ..change })
     }
 
-    /// What the changes of one entry share. A snapshot has no time of its own, and its ids sort before the entry at its position.
+    /// What the changes of one entry share. A snapshot has no time of its own, and its ids sort before the entry at its
+    /// position.
     fn header(
         &self,
         FeedPosition { epoch, seq, index }: FeedPosition,
@@ -132,7 +137,8 @@ impl ChangeReader<'_> {
         }
     }
 
-    /// Whoever keeps anything about customers must learn when an id ends, because none of its opt-outs arrive after that.
+    /// Returns whether the consumer gets this type of change. Every consumer of customer data gets erasures and merges,
+    /// because no opt-out arrives for the id after those.
     fn wants(&self, kind: &str) -> bool {
         let ends_id = matches!(kind, "erased" | "merged_into");
         let types = &self.query.types;
@@ -140,7 +146,7 @@ impl ChangeReader<'_> {
             && (types.is_empty() || types.iter().any(|wanted| wanted == kind || (ends_id && wanted != "suppression")))
     }
 
-    fn of_items(
+    fn item_changes(
         &self,
         id: &CustomerId,
         header: &pb::Change,
@@ -262,7 +268,7 @@ fn outcome(row: &HistoryRow) -> Option<pb::OutcomeChange> {
         status: report.status.name().to_owned(),
         occur_time: Some(instant::to_pb(report.occurred_at)),
         detail: report.detail.to_owned(),
-        machine: crate::text(report.by_machine.map(MessageStatus::name)),
+        machine: crate::string_or_empty(report.by_machine.map(MessageStatus::name)),
     })
 }
 

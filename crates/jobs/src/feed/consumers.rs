@@ -12,7 +12,7 @@ use baton_rpc::status::RpcError;
 use baton_storage::records::feed::consumers::{self as rows, ConsumerRecord, ConsumerSettings};
 use baton_wire::pb::v1 as pb;
 
-use super::Feed;
+use super::ChangeFeed;
 
 /// Each consumer reads every shard, so further ones are refused.
 const CONSUMERS_MAX: usize = 20;
@@ -29,7 +29,7 @@ const EXPORT_RETENTION: u32 = 8 * DAY_SECONDS;
 /// How far the expiry of that consumer may lag, so that not every call writes.
 const RENEW_AFTER: Duration = Duration::from_hours(1);
 
-impl Feed {
+impl ChangeFeed {
     /// Registers a consumer, or changes its settings.
     pub async fn create(&self, request: pb::CreateConsumerRequest, by: &AuditActor) -> Result<pb::Consumer, RpcError> {
         let settings = self.parse(&request)?;
@@ -48,8 +48,11 @@ impl Feed {
             ))
             .into());
         }
-        let mut record =
-            ConsumerRecord { settings, cursor: crate::text(known.map(|known| &known.cursor)), expires_at: None };
+        let mut record = ConsumerRecord {
+            settings,
+            cursor: crate::string_or_empty(known.map(|known| &known.cursor)),
+            expires_at: None,
+        };
         if known != Some(&record) {
             self.audit("feed create", by, &record.settings).await?;
             self.store(&record).await?;
@@ -126,7 +129,7 @@ impl Feed {
         Ok(all
             .iter()
             .find(|known| known.settings.name == name)
-            .ok_or_else(|| crate::unknown("consumer", name, &names))?
+            .ok_or_else(|| crate::unknown_id_error("consumer", name, &names))?
             .clone())
     }
 

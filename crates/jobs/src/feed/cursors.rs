@@ -1,4 +1,5 @@
-//! Makes and checks cursors. Their text is encrypted, because a snapshot's position is a customer id, and consumers store and log it.
+//! Makes and checks cursors. Their text is encrypted, because a snapshot's position is a customer id, and consumers
+//! store and log it.
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_model::feed::{FeedCursor, FeedCursorError, FeedOrigin, FeedPosition, PartitionCursor};
@@ -12,9 +13,9 @@ use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use ring::hmac;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::Feed;
+use super::ChangeFeed;
 
-impl Feed {
+impl ChangeFeed {
     /// Turns the feed on, and returns a cursor at its end. Only the leader of the suppression list can.
     ///
     /// A consumer or a sync must exist by then, or the feed is turned off again.
@@ -53,10 +54,10 @@ impl Feed {
     pub(super) fn recovery(&self) -> u64 {
         let topology = self.customers.system.topology();
         let rebuilt_at = topology.rebuilds.values().map(|rebuild| rebuild.catch_up.since).max();
-        xxh3_64(format!("{} {}", topology.restoration.is_some(), crate::text(rebuilt_at)).as_bytes())
+        xxh3_64(format!("{} {}", topology.restoration.is_some(), crate::string_or_empty(rebuilt_at)).as_bytes())
     }
 
-    /// Equal cursors have equal texts.
+    /// Encrypts a cursor deterministically, so equal cursors give equal strings.
     pub(super) fn encrypt(&self, cursor: &FeedCursor) -> Result<String, RpcError> {
         let (cipher, nonce_key) = self.cursor_keys()?;
         let mut bytes = Vec::from(rows::encode_cursor(cursor));
@@ -68,7 +69,8 @@ impl Feed {
         Ok(BASE64_URL_SAFE_NO_PAD.encode(bytes))
     }
 
-    /// The cursor with today's shards, unless the cluster has lost changes since it was made.
+    /// Decrypts a cursor and maps it to the current shards. Fails if the cluster has lost changes since the cursor was
+    /// made.
     pub(super) async fn decrypt(&self, text: &str) -> Result<FeedCursor, RpcError> {
         let (cipher, _) = self.cursor_keys()?;
         let parsed = BASE64_URL_SAFE_NO_PAD.decode(text.trim()).ok().and_then(|mut bytes| {

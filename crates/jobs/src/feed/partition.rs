@@ -1,7 +1,8 @@
 //! Reads one page of one partition: of a shard at its leader, or of this node's copy of the suppression list.
 //!
-//! A page continues the snapshot only once it has reached the end of the feed, in the same view of the rows. So the snapshot has every
-//! change that was delivered before it and none that follows, and a consumer never sees a state go back.
+//! A page continues the snapshot only once it has reached the end of the feed, in the same view of the rows. So the
+//! snapshot has every change that was delivered before it and none that follows, and a consumer never sees a state go
+//! back.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -32,7 +33,7 @@ use futures::future::BoxFuture;
 use tokio::time::Instant;
 use tonic::Request;
 
-use super::Feed;
+use super::ChangeFeed;
 use super::changes::ChangeReader;
 
 /// A page ends once it has this many bytes, or has read this many entries.
@@ -49,7 +50,7 @@ pub(super) fn query(FeedOrigin { incarnation, recovery, generation }: FeedOrigin
     FeedQuery { mode: mode.into(), incarnation, recovery, generation, ..Default::default() }
 }
 
-impl Feed {
+impl ChangeFeed {
     /// The next page, and the cursor after it.
     pub(super) fn read_partition(
         &self,
@@ -191,7 +192,7 @@ impl PageBuilder<'_> {
             let placed = (0..).map(|index| FeedPosition { index, ..position }).zip(entries);
             for (position, entry) in placed.filter(|(position, _)| *position >= start) {
                 self.cursor.position = position;
-                if !self.take_room() {
+                if !self.try_reserve_entry() {
                     return Ok(false);
                 }
                 add(self, entry)?;
@@ -209,7 +210,7 @@ impl PageBuilder<'_> {
         }
         let (subjects, id) = match &entry.subject {
             _ if mode == FeedMode::Changes => {
-                self.add(self.changes.of_entry(self.cursor.position, entry)?);
+                self.add(self.changes.entry_changes(self.cursor.position, entry)?);
                 return Ok(());
             }
             FeedSubject::Customer(id) => (&mut self.page.customers, id.to_string()),
@@ -223,7 +224,7 @@ impl PageBuilder<'_> {
     fn add_list_entry(&mut self, entry: SuppressionFeedEntry) -> Result<(), ReadRowError> {
         match entry {
             SuppressionFeedEntry::Address { key, at, entries } if self.changes.query.mode() == FeedMode::Changes => {
-                self.add(self.changes.of_list_entry(self.cursor.position, key, at, entries)?);
+                self.add(self.changes.list_entry_change(self.cursor.position, key, at, entries)?);
             }
             SuppressionFeedEntry::Address { key, .. } | SuppressionFeedEntry::NationalDigits(key) => {
                 self.page.address_tags.push(key.tag())
@@ -239,30 +240,30 @@ impl PageBuilder<'_> {
             let id = id?;
             // Loading a customer costs as much as reading many entries.
             self.entries += PAGE_ENTRIES / 500;
-            if !self.take_room() {
+            if !self.try_reserve_entry() {
                 return Ok(false);
             }
-            self.add(self.changes.of_customer(self.cursor.position, &id)?);
+            self.add(self.changes.customer_snapshot(self.cursor.position, &id)?);
             self.cursor.snapshot_after = Some(id.to_string());
         }
         Ok(true)
     }
 
-    /// The same for the suppression list.
+    /// Continues the snapshot of the suppression list, and returns whether it is complete.
     fn add_addresses(&mut self) -> Result<bool, ReadRowError> {
         let Some(after) = &self.cursor.snapshot_after else { return Ok(true) };
         for row in suppression_list::records(self.changes.records, after.parse().ok().map(ListKey)) {
             let (key, record) = row?;
-            if !self.take_room() {
+            if !self.try_reserve_entry() {
                 return Ok(false);
             }
-            self.add(self.changes.of_address(self.cursor.position, key, record));
+            self.add(self.changes.address_snapshot(self.cursor.position, key, record));
             self.cursor.snapshot_after = Some(key.0.to_string());
         }
         Ok(true)
     }
 
-    fn take_room(&mut self) -> bool {
+    fn try_reserve_entry(&mut self) -> bool {
         self.entries += 1;
         self.changes.query.mode() != FeedMode::Lag && self.bytes < PAGE_BYTES && self.entries <= PAGE_ENTRIES
     }

@@ -1,4 +1,5 @@
-//! Reads all partitions: once, as a stream, or for the list of who has changed.
+//! Reads all partitions of the change feed: once, as a stream, or to list the customers and addresses that have
+//! changed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,10 +15,11 @@ use baton_wire::pb::v1 as pb;
 use futures::stream::{self, BoxStream, StreamExt};
 use tokio::time::{Instant, sleep};
 
-use super::Feed;
+use super::ChangeFeed;
 use super::partition::query;
 
-/// A read takes no further page once it has this many bytes, so that it fits into the 4 MiB that gRPC clients accept by default.
+/// A read takes no further page once it has this many bytes, so that it fits into the 4 MiB that gRPC clients accept by
+/// default.
 const READ_BYTES: usize = 1 << 20;
 const PAGES_AT_ONCE: usize = 6;
 
@@ -30,9 +32,9 @@ const HEARTBEAT_EVERY: Duration = Duration::from_secs(5);
 /// A stream ends if it cannot read a partition for this long. Another node may be able to.
 const FAILING_MAX: Duration = Duration::from_secs(15);
 
-/// Who has changed.
+/// The customers and addresses that have changed.
 #[derive(Default)]
-pub struct Subjects {
+pub struct ChangedSubjects {
     pub(crate) customers: BTreeSet<String>,
     /// Erased customers whose ids a scrub has removed.
     pub(crate) erasures: BTreeSet<ErasureId>,
@@ -43,7 +45,7 @@ pub struct Subjects {
 /// The index of a partition, its next cursor and its page.
 type IndexedPage = (usize, PartitionCursor, FeedPage);
 
-impl Feed {
+impl ChangeFeed {
     /// The next changes of a consumer.
     pub async fn read(&self, request: pb::ReadFeedRequest) -> Result<pb::ChangeBatch, RpcError> {
         let (mut cursor, query) = self.start(&request).await?;
@@ -55,13 +57,14 @@ impl Feed {
         })
     }
 
-    /// The changes of a consumer as they happen. Each partition is read on its own, so an unavailable shard delays no other.
+    /// The changes of a consumer as they happen. Each partition is read on its own, so an unavailable shard delays no
+    /// other.
     pub async fn follow(
         self,
         request: pb::ReadFeedRequest,
     ) -> Result<BoxStream<'static, Result<pb::ChangeBatch, RpcError>>, RpcError> {
         let (cursor, query) = self.start(&request).await?;
-        let follower = Follower {
+        let follower = FeedStream {
             feed: self,
             name: request.consumer,
             cursor,
@@ -73,7 +76,8 @@ impl Feed {
         Ok(stream::try_unfold(follower, async |mut follower| Ok(Some((follower.next().await?, follower)))).boxed())
     }
 
-    /// Who has changed since an export's cursor. Only the leader of the suppression list can answer.
+    /// Lists the customers and addresses that have changed since an export's cursor. Must run on the leader of the
+    /// suppression list.
     pub async fn list_changed(&self, cursor: &str) -> Result<pb::ListChangedResponse, RpcError> {
         self.renew_export().await?;
         let continued = async {
@@ -84,7 +88,7 @@ impl Feed {
         let restarted =
             matches!(continued, Err(RpcError::Feed(_) | RpcError::Request(RequestError::InvalidField { .. })));
         let (subjects, cursor) = if restarted {
-            (Subjects { is_at_end: true, ..Subjects::default() }, self.open(false).await?)
+            (ChangedSubjects { is_at_end: true, ..ChangedSubjects::default() }, self.open(false).await?)
         } else {
             continued?
         };
@@ -106,9 +110,9 @@ impl Feed {
     }
 
     /// The next subjects after a cursor, which is advanced.
-    pub(crate) async fn subjects(&self, cursor: &mut FeedCursor, mode: FeedMode) -> Result<Subjects, RpcError> {
+    pub(crate) async fn subjects(&self, cursor: &mut FeedCursor, mode: FeedMode) -> Result<ChangedSubjects, RpcError> {
         let (pages, is_at_end) = self.read_all(cursor, &query(cursor.origin, mode)).await?;
-        let mut subjects = Subjects { is_at_end, ..Subjects::default() };
+        let mut subjects = ChangedSubjects { is_at_end, ..ChangedSubjects::default() };
         for page in pages {
             subjects.customers.extend(page.customers);
             subjects.erasures.extend(page.erasures.iter().filter_map(|id| id.parse::<ErasureId>().ok()));
@@ -188,9 +192,9 @@ impl Feed {
     }
 }
 
-/// One stream.
-struct Follower {
-    feed: Feed,
+/// The state of one consumer's stream.
+struct FeedStream {
+    feed: ChangeFeed,
     name: String,
     cursor: FeedCursor,
     query: FeedQuery,
@@ -200,7 +204,7 @@ struct Follower {
     heartbeat_at: Instant,
 }
 
-impl Follower {
+impl FeedStream {
     async fn next(&mut self) -> Result<pb::ChangeBatch, RpcError> {
         let was_caught_up = self.is_caught_up();
         let mut changes = Vec::new();

@@ -1,7 +1,8 @@
-//! Turns each partition's feed on for its first reader, deletes its old entries, and turns it off after its last reader.
+//! Turns each partition's feed on for its first reader, deletes its old entries, and turns it off after its last
+//! reader.
 //!
-//! A reader is registered before it turns the feed on, and both switches take the partition's lock. So a feed is never turned off on
-//! the strength of an outdated list of readers.
+//! A reader is registered before it turns the feed on, and both switches take the partition's lock. So a feed is never
+//! turned off on the strength of an outdated list of readers.
 
 use std::time::Duration;
 
@@ -15,14 +16,14 @@ use baton_worker::shards::ServedShard;
 use jiff::Timestamp;
 use tokio::time::sleep;
 
-use super::Feed;
+use super::ChangeFeed;
 
 const TRIM_EVERY: Duration = Duration::from_secs(5);
 
 /// Syncs read the feed every few seconds. One that has failed for longer than this reads its whole segment.
 const SYNC_RETENTION_SECONDS: u32 = 60 * 60;
 
-impl Feed {
+impl ChangeFeed {
     /// Returns the end of the feed of a shard, or else of the suppression list.
     pub(super) async fn turn_on(&self, served: Option<&ServedShard>) -> Result<FeedPosition, RpcError> {
         let _lock = self.lock_of(served).lock().await;

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::consumers::EXPORT;
 use super::partition::query;
-use super::{Feed, FeedProgress};
+use super::{ChangeFeed, FeedLeaderState};
 use crate::lock;
 
 const MEASURE_EVERY: Duration = Duration::from_secs(2);
@@ -21,7 +21,7 @@ const MEASURE_EVERY: Duration = Duration::from_secs(2);
 /// From this lag on, a consumer is `behind`. An idle stream acknowledges only every few seconds.
 const BEHIND_SECONDS: u64 = 15;
 
-impl Feed {
+impl ChangeFeed {
     /// The status of every consumer.
     pub async fn statuses(&self) -> Result<Vec<pb::Consumer>, ClusterError> {
         if !self.exists() {
@@ -55,7 +55,7 @@ impl Feed {
     }
 
     pub(super) async fn keep_measuring(self) {
-        let published = Published(&self);
+        let published = StatusPublisher(&self);
         loop {
             if let Ok(statuses) = self.statuses().await {
                 published.replace(statuses);
@@ -78,10 +78,10 @@ impl Feed {
     }
 }
 
-impl FeedProgress {
+impl FeedLeaderState {
     /// The consumers that have lost changes, or are halfway to that.
     pub fn problems(&self) -> Vec<String> {
-        lock(&self.statuses).iter().filter(|status| is_at_risk(status)).map(finding).collect()
+        lock(&self.statuses).iter().filter(|status| is_at_risk(status)).map(describe_problem).collect()
     }
 
     /// The other consumers that are slow or failing.
@@ -89,7 +89,7 @@ impl FeedProgress {
         lock(&self.statuses)
             .iter()
             .filter(|status| !is_at_risk(status) && ["behind", "failing"].contains(&status.state.as_str()))
-            .map(finding)
+            .map(describe_problem)
             .collect()
     }
 }
@@ -98,7 +98,7 @@ fn is_at_risk(status: &pb::Consumer) -> bool {
     status.state == "interrupted" || status.lag_seconds > u64::from(status.retention_seconds / 2)
 }
 
-fn finding(pb::Consumer { name, state, lag_seconds, error, .. }: &pb::Consumer) -> String {
+fn describe_problem(pb::Consumer { name, state, lag_seconds, error, .. }: &pb::Consumer) -> String {
     if !error.is_empty() {
         return format!("feed consumer {name} is {state}: {error}");
     }
@@ -108,10 +108,10 @@ fn finding(pb::Consumer { name, state, lag_seconds, error, .. }: &pb::Consumer) 
     )
 }
 
-/// What this node reports about consumers. It is withdrawn when the node no longer leads.
-struct Published<'a>(&'a Feed);
+/// Publishes the consumers' statuses. Dropping it withdraws them, which happens when the node no longer leads.
+struct StatusPublisher<'a>(&'a ChangeFeed);
 
-impl Published<'_> {
+impl StatusPublisher<'_> {
     fn replace(&self, statuses: Vec<pb::Consumer>) {
         // An interrupted consumer has no position to measure from, and an alert must not end.
         let lag = |status: &pb::Consumer| {
@@ -129,7 +129,7 @@ impl Published<'_> {
     }
 }
 
-impl Drop for Published<'_> {
+impl Drop for StatusPublisher<'_> {
     fn drop(&mut self) {
         self.replace(Vec::new());
     }

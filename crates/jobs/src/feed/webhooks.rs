@@ -1,7 +1,7 @@
 //! Sends the changes of consumers that have a provider, on the leader of the suppression list.
 //!
-//! Each partition has one request in flight, which keeps a customer's changes in order. No change is skipped. After a failure the page
-//! is read again, so a retry does not send what has been erased meanwhile.
+//! Each partition has one request in flight, which keeps a customer's changes in order. No change is skipped. After a
+//! failure the page is read again, so a retry does not send what has been erased meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -16,13 +16,13 @@ use baton_rpc::status::RpcError;
 use baton_storage::records::feed::consumers::{self as rows, ConsumerSettings};
 use baton_wire::pb::peer::v1::{FeedMode, FeedQuery};
 use baton_wire::pb::v1 as pb;
-use baton_worker::job_runner::{Job, JobRunner, Scope};
+use baton_worker::job_runner::{Job, JobRunner, JobScope};
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::sleep;
 
-use super::Feed;
+use super::ChangeFeed;
 use super::reading::READ_PAUSE;
 use crate::lock;
 
@@ -38,8 +38,8 @@ const RETRY_MAX: Duration = Duration::from_secs(30);
 /// A longer `Retry-After` is shortened, because opt-outs may be waiting.
 const REQUESTED_PAUSE_MAX: Duration = Duration::from_mins(5);
 
-impl Feed {
-    /// Starts a job for each such consumer, and starts it again when the consumer is changed or reset.
+impl ChangeFeed {
+    /// Starts a job for each consumer that has a provider, and restarts it when the consumer is changed or reset.
     pub(super) async fn run_webhooks(self, runner: JobRunner) {
         let mut tasks = JoinSet::new();
         let mut running = BTreeMap::<ConsumerSettings, AbortHandle>::new();
@@ -58,9 +58,9 @@ impl Feed {
                     running.entry(settings).or_insert_with_key(|settings| {
                         let job =
                             Job::continuous("feed-webhook", &(self.clone(), settings.clone()), |(feed, settings)| {
-                                Webhook { feed, settings }.run()
+                                WebhookSender { feed, settings }.run()
                             });
-                        tasks.spawn(runner.supervise(job.instance(Scope::ListLeader, settings.name.clone())))
+                        tasks.spawn(runner.supervise(job.instance(JobScope::ListLeader, settings.name.clone())))
                     });
                 }
             }
@@ -68,7 +68,8 @@ impl Feed {
         }
     }
 
-    /// Why a provider cannot take a feed. One that sends messages would share its limits and its circuit breaker with them.
+    /// Checks that a provider can receive a feed. A provider that sends messages cannot, because the feed would share
+    /// their limits and circuit breaker.
     pub(super) fn check_provider(&self, name: &str) -> Result<(), String> {
         let Some(provider) = self.providers.courier.provider(name) else {
             return Err(format!(
@@ -99,25 +100,25 @@ impl Feed {
     }
 }
 
-struct Webhook {
-    feed: Feed,
+struct WebhookSender {
+    feed: ChangeFeed,
     settings: ConsumerSettings,
 }
 
-impl Webhook {
+impl WebhookSender {
     async fn run(self) {
-        let mut is_told = false;
+        let mut interruption_reported = false;
         let mut pause = SAVE_EVERY;
         loop {
             if let Err(RpcError::Feed(interruption @ (FeedCursorError::Expired | FeedCursorError::Restored))) =
-                self.deliver(&mut is_told).await
-                && !is_told
+                self.deliver(&mut interruption_reported).await
+                && !interruption_reported
             {
                 let reason = if interruption == FeedCursorError::Expired { "expired" } else { "restored" };
                 let data =
                     json!({"consumer": self.settings.name, "reason": reason, "detail": interruption.to_string()});
-                is_told = self.post("feed.interrupted", crate::random().into(), &data).await.is_ok();
-                pause = if is_told { SAVE_EVERY } else { RETRY_MAX.min(pause * 2) };
+                interruption_reported = self.post("feed.interrupted", crate::random().into(), &data).await.is_ok();
+                pause = if interruption_reported { SAVE_EVERY } else { RETRY_MAX.min(pause * 2) };
             } else {
                 pause = SAVE_EVERY;
             }
@@ -126,17 +127,18 @@ impl Webhook {
         }
     }
 
-    /// Delivers from the stored cursor until a shard is split, or the cursor becomes invalid. `is_told` is cleared once it is known to be valid.
-    async fn deliver(&self, is_told: &mut bool) -> Result<(), RpcError> {
+    /// Delivers from the stored cursor until a shard is split or the cursor becomes invalid. Clears
+    /// `interruption_reported` once the cursor is known to be valid.
+    async fn deliver(&self, interruption_reported: &mut bool) -> Result<(), RpcError> {
         let (start, query) = self
             .feed
             .start(&pb::ReadFeedRequest { consumer: self.settings.name.clone(), ..Default::default() })
             .await?;
         // Otherwise the partitions that have not expired would deliver again with each attempt.
-        if *is_told {
+        if *interruption_reported {
             self.feed.read_all(&mut start.clone(), &FeedQuery { mode: FeedMode::Lag.into(), ..query.clone() }).await?;
         }
-        *is_told = false;
+        *interruption_reported = false;
         let count = start.partitions.len();
         let cursor = Mutex::new(start);
         let saving = async {
@@ -176,7 +178,7 @@ impl Webhook {
                 }
             };
             let sent = self.send(&page.changes, &mut accepted).await;
-            self.note(index, sent.as_ref().err().map(|outcome| redacted(outcome.reason())));
+            self.set_error(index, sent.as_ref().err().map(|outcome| redacted(outcome.reason())));
             if let Err(outcome) = sent {
                 retry = RETRY_MAX.min(retry * 2);
                 let requested =
@@ -241,7 +243,7 @@ impl Webhook {
         }
     }
 
-    fn note(&self, partition: usize, error: Option<String>) {
+    fn set_error(&self, partition: usize, error: Option<String>) {
         let mut all = lock(&self.feed.progress.errors);
         let errors = all.entry(self.settings.name.clone()).or_default();
         errors.remove(&partition);
@@ -253,7 +255,7 @@ impl Webhook {
     }
 }
 
-impl Drop for Webhook {
+impl Drop for WebhookSender {
     fn drop(&mut self) {
         self.clear_errors();
     }

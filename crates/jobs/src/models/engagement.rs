@@ -1,4 +1,5 @@
-//! Fits everybody's hours and channel rates, from two scans of the customers: one counts, and the other tests the counts.
+//! Fits the engagement of all customers by hour and by channel. One scan of the customers counts, and a second one
+//! tests the result.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::model_service_client::ModelServiceClient;
 use jiff::SignedDuration;
 
-use super::{Fitted, Model, Models};
+use super::{FitOutcome, LearnedModel, ModelFitter};
 
 /// The most recipients of one shard that are read. More would not change the shares.
 const RECIPIENTS_MAX: usize = 50_000;
@@ -33,19 +34,23 @@ const SETTLED_AFTER: SignedDuration = SignedDuration::from_hours(48);
 const CHANGE_MIN: u32 = 100;
 
 /// The time between fits.
-pub(super) fn every() -> CalendarSpan {
+pub(super) fn fit_interval() -> CalendarSpan {
     jiff::Span::new().days(30).into()
 }
 
 /// The journeys that choose a send time, or a channel by affinity.
-pub(super) fn users(definitions: &Definitions) -> impl Iterator<Item = &JourneyId> {
+pub(super) fn journeys_using(definitions: &Definitions) -> impl Iterator<Item = &JourneyId> {
     let uses = |kind: &StepKind| matches!(kind, StepKind::Message(it) if it.send_within.is_some() || it.strategy == ChannelStrategy::Affinity);
     let users = definitions.journeys.values().filter(move |journey| journey.steps.iter().any(|step| uses(&step.kind)));
     users.map(|journey| &journey.id)
 }
 
-impl Models {
-    pub(super) async fn fit_engagement(&self, deadline: CallDeadline, model: &Model<'_>) -> Result<Fitted, RpcError> {
+impl ModelFitter {
+    pub(super) async fn fit_engagement(
+        &self,
+        deadline: CallDeadline,
+        model: &LearnedModel<'_>,
+    ) -> Result<FitOutcome, RpcError> {
         let forwarder = &self.forwarder;
         let counted = self.count(forwarder, deadline, &pb::CountEngagementRequest::default()).await?;
         let all = from_pb(&counted.all.unwrap_or_default());
@@ -54,7 +59,7 @@ impl Models {
             let lack = format!(
                 "it needs {INTERACTIONS_MIN} messages that were opened, clicked or answered, and there are {found}"
             );
-            return Ok(Fitted::TooLittleData(lack));
+            return Ok(FitOutcome::TooLittleData(lack));
         }
         let tested = self
             .count(forwarder, deadline, &pb::CountEngagementRequest { workspace: 0, test: counted.earlier })
@@ -70,7 +75,7 @@ impl Models {
             engagement: Some(engagement),
             ..model.next_fit()
         };
-        Ok(Fitted::New { fit: Box::new(fit), is_different })
+        Ok(FitOutcome::New { fit: Box::new(fit), is_different })
     }
 
     /// Counts the interactions of all recipients.
@@ -83,7 +88,7 @@ impl Models {
         let here = async {
             let candidate = request.test.as_ref().map(|counts| from_pb(counts).fit());
             let calendar = self.customers.calendar();
-            Ok(sum(self.customers.walk_led(move |records| scan(records, candidate.as_ref(), &calendar)).await?))
+            Ok(sum(self.customers.scan_led(move |records| scan(records, candidate.as_ref(), &calendar)).await?))
         };
         let there = method!(ModelServiceClient::count_engagement);
         forwarder.query_all_leaders(deadline, request, here, there, |parts| Ok(sum(parts))).await

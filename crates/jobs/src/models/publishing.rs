@@ -1,4 +1,5 @@
-//! How a fit takes effect: it is published, or proposed. Either is one write of the system group, so a failure leaves the previous fit.
+//! How a fit takes effect: it is published, or proposed. Either is one write of the system group, so a failure leaves
+//! the previous fit.
 
 use baton_control::definitions::requests::{ApplyReport, ApplyRequest};
 use baton_learning::{Fit, classifier};
@@ -12,38 +13,38 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::{FIT, LEARNING, OPEN, is_fit};
 
 use super::scores::SHORT_HISTORY;
-use super::{Fitted, Learner, Model, Models};
+use super::{FitOutcome, LearnedModel, ModelFitter, ModelKind};
 use baton_control::definitions::requests::change_to_pb;
 
 /// The most fits of a model that are listed, and can be restored.
 pub const FITS_MAX: usize = 20;
 
-impl Models {
+impl ModelFitter {
     /// Publishes or proposes a new fit, as its model says.
-    pub async fn submit(&self, model: &Model<'_>, fitted: Fitted) -> Result<pb::FitModelResponse, RpcError> {
+    pub async fn submit(&self, model: &LearnedModel<'_>, fitted: FitOutcome) -> Result<pb::FitModelResponse, RpcError> {
         let without_fit =
             |result: &str, detail| pb::FitModelResponse { result: result.to_owned(), detail, ..Default::default() };
         let (fit, _held) = match fitted {
-            Fitted::New { fit, .. } => (fit, None),
-            Fitted::WithTable { mut fit, table } => {
+            FitOutcome::New { fit, .. } => (fit, None),
+            FitOutcome::WithTable { mut fit, table } => {
                 self.backend.check_disk()?;
                 self.store().sweep_tables().await?;
                 let held = self.store().lock_tables().await;
                 fit.table = Some(self.store().store_table(&table).await?);
                 (fit, Some(held))
             }
-            Fitted::TooLittleData(lack) => {
+            FitOutcome::TooLittleData(lack) => {
                 return Ok(without_fit(
                     "too_little_data",
                     format!("there is too little data, so nothing has changed: {lack}"),
                 ));
             }
-            Fitted::NotLearning => {
+            FitOutcome::NotLearning => {
                 let detail = "the guardrails were checked; to learn weights, the split needs `learn` and no `winner`";
                 return Ok(without_fit("not_learning", detail.to_owned()));
             }
         };
-        let doubt = doubt(model, &fit);
+        let doubt = approval_reason(model, &fit);
         if model.is_automatic() && doubt.is_none() {
             return Ok(self.publish_fit(&fit, AuditActor::component("standing approval (approve: automatic)")).await?);
         }
@@ -68,7 +69,7 @@ impl Models {
     /// Publishes an earlier fit again.
     pub async fn restore_fit(
         &self,
-        model: &Model<'_>,
+        model: &LearnedModel<'_>,
         number: u32,
         by: AuditActor,
     ) -> Result<pb::FitModelResponse, RpcError> {
@@ -92,7 +93,7 @@ impl Models {
             }
             restored.stopped = split.stops(split.fit(model.definitions)).into_iter().cloned().collect();
         }
-        if matches!(model.learner, Learner::Score(prediction) if prediction.points(Some(earlier)).is_none()) {
+        if matches!(model.learner, ModelKind::Score(prediction) if prediction.points(Some(earlier)).is_none()) {
             let message = format!("fit {number} was learned for other `predicts` or `signals`: choose a later one");
             return Err(invalid_field("number", message).into());
         }
@@ -108,14 +109,14 @@ impl Models {
     }
 
     /// Stores a proposal in place of the open one, and gives its number.
-    async fn propose_fit(&self, model: &Model<'_>, fit: &Fit) -> Result<u64, RpcError> {
+    async fn propose_fit(&self, model: &LearnedModel<'_>, fit: &Fit) -> Result<u64, RpcError> {
         let changes = self.backend.publish(ApplyRequest { dry_run: true, ..request(fit) }).await?.changed;
         let learned_for = match model.learner {
-            Learner::Split(split) => Some(format!("Journey/{}", split.journey.id)),
-            Learner::Engagement => None,
-            Learner::Score(_) => Some(format!("Score/{}", model.id)),
-            Learner::Classifier(_) => Some(format!("Classifier/{}", model.id)),
-            Learner::Recommender(_) => Some(format!("Recommender/{}", model.id)),
+            ModelKind::Split(split) => Some(format!("Journey/{}", split.journey.id)),
+            ModelKind::Engagement => None,
+            ModelKind::Score(_) => Some(format!("Score/{}", model.id)),
+            ModelKind::Classifier(_) => Some(format!("Classifier/{}", model.id)),
+            ModelKind::Recommender(_) => Some(format!("Recommender/{}", model.id)),
         };
         let (title, reason) = describe(model, fit);
         let kind = FIT.to_owned();
@@ -147,11 +148,11 @@ impl Models {
 }
 
 /// Why a fit needs a person's approval even with `approve: automatic`.
-fn doubt(model: &Model<'_>, fit: &Fit) -> Option<String> {
+fn approval_reason(model: &LearnedModel<'_>, fit: &Fit) -> Option<String> {
     let is_poor = fit.quality.first().is_none_or(|ranking| ranking.fit <= ranking.baseline);
     match model.learner {
-        Learner::Classifier(_) => classifier::doubt(&fit.quality),
-        Learner::Score(_) | Learner::Recommender(_) if is_poor => Some("is no better than its baseline".to_owned()),
+        ModelKind::Classifier(_) => classifier::doubt(&fit.quality),
+        ModelKind::Score(_) | ModelKind::Recommender(_) if is_poor => Some("is no better than its baseline".to_owned()),
         _ => fit.quality.iter().find(|it| it.metric == SHORT_HISTORY).map(|days| {
             format!("has only {} of the {} days of history that its signals need", days.fit, days.baseline)
         }),
@@ -159,7 +160,7 @@ fn doubt(model: &Model<'_>, fit: &Fit) -> Option<String> {
 }
 
 /// Those of the proposals that have a fit of the model.
-pub fn proposals_of<'p>(model: &Model<'_>, all: &'p [pb::Proposal]) -> Vec<&'p pb::Proposal> {
+pub fn proposals_of<'p>(model: &LearnedModel<'_>, all: &'p [pb::Proposal]) -> Vec<&'p pb::Proposal> {
     all.iter().filter(|proposal| is_fit(proposal) && proposal.documents.contains(&model.name())).collect()
 }
 
@@ -174,14 +175,14 @@ fn request(fit: &Fit) -> ApplyRequest {
 }
 
 /// The title and the reason of a proposal.
-fn describe(model: &Model<'_>, fit: &Fit) -> (String, String) {
+fn describe(model: &LearnedModel<'_>, fit: &Fit) -> (String, String) {
     if fit.table.is_some() {
         let (noun, applies) =
-            if model.every().is_some() { ("customer", "messages and requests") } else { ("example", "events") };
+            if model.fit_interval().is_some() { ("customer", "messages and requests") } else { ("example", "events") };
         let reason = format!("Learned from {}. It applies to later {applies} only.", counted(fit.observations, noun));
         return (format!("A new fit for the {} {}", model.kind(), model.id), reason);
     }
-    if let Learner::Score(_) = model.learner {
+    if let ModelKind::Score(_) = model.learner {
         let reason = format!(
             "Learned from {}. The segments that read the score will be evaluated again. Customers who enter or leave them because \
              of the new points do not trigger journeys.",

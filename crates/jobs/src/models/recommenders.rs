@@ -18,9 +18,9 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::model_service_client::ModelServiceClient;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::{Fitted, Model, Models};
+use super::{FitOutcome, LearnedModel, ModelFitter};
 use crate::blocking;
-use crate::unknown;
+use crate::unknown_id_error;
 
 /// The most customers in the sample of one node, and the most bytes of their item ids.
 const CUSTOMERS_MAX: usize = 20_000;
@@ -29,8 +29,12 @@ const BYTES_MAX: usize = 8 << 20;
 /// So many items of a customer are sampled, so that a test still has earlier ones after it has set the newest aside.
 const ITEMS_MAX: usize = 2 * LATEST_MAX;
 
-impl Models {
-    pub(super) async fn fit_recommender(&self, deadline: CallDeadline, model: &Model<'_>) -> Result<Fitted, RpcError> {
+impl ModelFitter {
+    pub(super) async fn fit_recommender(
+        &self,
+        deadline: CallDeadline,
+        model: &LearnedModel<'_>,
+    ) -> Result<FitOutcome, RpcError> {
         let request = pb::SampleBasketsRequest { workspace: 0, id: model.id.to_string() };
         let sample = self.sample(&self.forwarder, deadline, &request).await?.baskets.into_iter();
         let baskets: Vec<_> =
@@ -38,7 +42,7 @@ impl Models {
         let observations = baskets.len() as u64;
         let found = baskets.iter().filter(|basket| basket.items.len() > 1).count();
         if found < CUSTOMERS_MIN {
-            return Ok(Fitted::TooLittleData(format!(
+            return Ok(FitOutcome::TooLittleData(format!(
                 "it needs {CUSTOMERS_MIN} customers with two or more items, but {observations} have any, and {found} have two"
             )));
         }
@@ -47,7 +51,7 @@ impl Models {
             (Table::Recommender(learned).encode(), quality.into_iter().collect())
         };
         let (table, quality) = blocking(learn).await?;
-        Ok(Fitted::WithTable { fit: Box::new(Fit { observations, quality, ..model.next_fit() }), table })
+        Ok(FitOutcome::WithTable { fit: Box::new(Fit { observations, quality, ..model.next_fit() }), table })
     }
 
     /// The baskets of a sample of customers.
@@ -76,14 +80,14 @@ impl Models {
         let now = self.customers.clock.now();
         let shards = self.customers.led().len();
         let scan = move |records: &dyn Records| {
-            let mut sample = Sample::new(shards);
+            let mut sample = BasketSample::new(shards);
             for customer in CustomerScan::new(records, None, ScanDetail::History) {
                 let customer = customer?;
                 sample.offer(customer.id().as_str(), || to_pb(recommender.basket(customer.history(), now)));
             }
             Ok(sample.baskets.into_values().collect::<Vec<_>>())
         };
-        let baskets = self.customers.walk_led(scan).await?.into_iter().flatten().collect();
+        let baskets = self.customers.scan_led(scan).await?.into_iter().flatten().collect();
         Ok(pb::Baskets { baskets })
     }
 
@@ -92,13 +96,14 @@ impl Models {
         let library = self.store().newest();
         let all = &library.current().recommenders;
         let known: Vec<_> = all.keys().map(RecommenderId::as_str).collect();
-        let found = all.get_key_value(id).ok_or_else(|| unknown("recommender", id, &known))?;
+        let found = all.get_key_value(id).ok_or_else(|| unknown_id_error("recommender", id, &known))?;
         Ok((found.0.clone(), Arc::clone(found.1)))
     }
 }
 
-/// One shard's part of a sample: the customers with the lowest hashes, because the order of ids may be that of age or region.
-struct Sample {
+/// One shard's part of a sample: the customers with the lowest hashes, because the order of ids may be that of age or
+/// region.
+struct BasketSample {
     shards: usize,
     baskets: BTreeMap<u128, pb::Basket>,
     bytes: usize,
@@ -106,7 +111,7 @@ struct Sample {
     limit: u128,
 }
 
-impl Sample {
+impl BasketSample {
     fn new(shards: usize) -> Self {
         Self { shards, baskets: BTreeMap::new(), bytes: 0, limit: u128::MAX }
     }
@@ -131,7 +136,7 @@ fn to_pb(Basket { mut items, recent, mut newest }: Basket) -> pb::Basket {
     pb::Basket { recent: recent.min(items.len()).try_into().unwrap_or(0), items, newest }
 }
 
-/// About its bytes in a response.
+/// Estimates a basket's size in a response, in bytes.
 fn size(basket: &pb::Basket) -> usize {
     basket.items.iter().chain(&basket.newest).map(|id| id.len() + 2).sum()
 }
@@ -145,7 +150,7 @@ mod tests {
         for (customers, bytes, expected) in
             [(8_000, 100, 8_000), (1_000_000, 400, CUSTOMERS_MAX), (1_000_000, 1_000, BYTES_MAX / 1_000)]
         {
-            let mut sample = Sample::new(1);
+            let mut sample = BasketSample::new(1);
             for number in 0..customers {
                 sample.offer(&format!("c{number}"), || pb::Basket {
                     items: vec!["x".repeat(bytes - 2)],

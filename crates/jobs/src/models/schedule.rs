@@ -1,4 +1,5 @@
-//! What the leader of the system group does by itself: it checks guardrails, fits the models that are due, and deletes unused fits.
+//! What the leader of the system group does by itself: it checks guardrails, fits the models that are due, and deletes
+//! unused fits.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,32 +20,35 @@ use baton_worker::job_runner::Job;
 use jiff::{SignedDuration, Timestamp};
 
 use super::publishing::proposals_of;
-use super::{Fitted, Learner, Model, Models, engagement};
+use super::{FitOutcome, LearnedModel, ModelFitter, ModelKind, engagement};
 use crate::today;
 
-/// How often a node looks whether something is due.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// How often a node checks whether a job is due.
+const POLL_EVERY: Duration = Duration::from_secs(10);
 
 /// How often guardrails are checked, in customer time.
 const GUARD_EVERY: SignedDuration = SignedDuration::from_mins(5);
 
-/// A fit that no document uses is deleted at this age. Until then, its stops protect the enrolments of earlier versions.
+/// A fit that no document uses is deleted at this age. Until then, the variants that it has stopped stay stopped for
+/// enrolments of earlier versions.
 const UNUSED_AFTER: SignedDuration = SignedDuration::from_hours(24 * 400);
 
-impl Models {
-    /// The two are separate, so that a long fit does not delay the guardrails.
+impl ModelFitter {
+    /// Returns the jobs for guardrails and for fitting. They are separate, so that a long fit does not delay the
+    /// guardrails.
     pub fn jobs(self: &Arc<Self>) -> [Job; 2] {
         let system = &self.customers.system;
         [
-            Job::scheduled("guardrails", system, LOOK_EVERY, self, Self::guard_occasion, Self::guard_all),
-            Job::scheduled("model-fits", system, LOOK_EVERY, self, Self::fit_occasion, Self::fit_all),
+            Job::scheduled("guardrails", system, POLL_EVERY, self, Self::guard_occasion, Self::check_all_guardrails),
+            Job::scheduled("model-fits", system, POLL_EVERY, self, Self::fit_occasion, Self::fit_all),
         ]
     }
 
     fn guard_occasion(&self) -> Option<String> {
-        let is_guarded = |model: &Model<'_>| model.split().is_some_and(|split| !split.adaptation.guardrails.is_empty());
+        let is_guarded =
+            |model: &LearnedModel<'_>| model.split().is_some_and(|split| !split.adaptation.guardrails.is_empty());
         let period = self.customers.clock.now().as_second() / GUARD_EVERY.as_secs();
-        Model::all(self.store().newest().current()).iter().any(is_guarded).then(|| period.to_string())
+        LearnedModel::all(self.store().newest().current()).iter().any(is_guarded).then(|| period.to_string())
     }
 
     /// Observation windows end by the day, so models are fitted when a day begins.
@@ -52,11 +56,11 @@ impl Models {
         (self.customers.system.format() >= DataFormat::LEARNING).then(|| today(&self.customers))
     }
 
-    async fn guard_all(self: Arc<Self>) -> Result<(), String> {
+    async fn check_all_guardrails(self: Arc<Self>) -> Result<(), String> {
         let library = self.store().newest();
         let mut result = Ok(());
-        for model in Model::all(library.current()) {
-            let guarded = self.guard(CallDeadline::after(CALL_TIMEOUT_MAX), &model).await;
+        for model in LearnedModel::all(library.current()) {
+            let guarded = self.check_guardrails(CallDeadline::after(CALL_TIMEOUT_MAX), &model).await;
             result = result.and(guarded.map_err(|failure| format!("model {}: {failure}", model.id)));
         }
         result
@@ -65,7 +69,8 @@ impl Models {
     /// A model that fails does not keep the others from being fitted.
     async fn fit_all(self: Arc<Self>) -> Result<(), String> {
         let calendar = self.customers.calendar();
-        let ids: Vec<_> = Model::all(self.store().newest().current()).into_iter().map(|model| model.id).collect();
+        let ids: Vec<_> =
+            LearnedModel::all(self.store().newest().current()).into_iter().map(|model| model.id).collect();
         let mut attempts = self.attempts.lock().await;
         attempts.retain(|id, _| ids.contains(id));
         let mut result = Ok(());
@@ -83,8 +88,9 @@ impl Models {
         attempts: &mut BTreeMap<FitId, Timestamp>,
     ) -> Result<(), RpcError> {
         let library = self.store().newest();
-        let Some((model, every)) =
-            Model::named(library.current(), id.as_str()).ok().and_then(|it| it.every().map(|every| (it, every)))
+        let Some((model, every)) = LearnedModel::find(library.current(), id.as_str())
+            .ok()
+            .and_then(|it| it.fit_interval().map(|every| (it, every)))
         else {
             return Ok(());
         };
@@ -93,9 +99,9 @@ impl Models {
         let proposed = proposals_of(&model, &proposals);
         let made = proposed.iter().filter_map(|proposal| instant::from_pb(proposal.create_time?).ok());
         let last = fits.iter().map(|(view, _)| view.published_at).chain(made).chain(attempts.get(id).copied()).max();
-        // Its segments are empty until the next fit.
+        // The score's fit no longer matches its document, so its segments are empty until the next fit.
         let is_void =
-            matches!(model.learner, Learner::Score(it) if model.fit().is_some() && it.points(model.fit()).is_none());
+            matches!(model.learner, ModelKind::Score(it) if model.fit().is_some() && it.points(model.fit()).is_none());
         let last = last.filter(|_| !is_void);
         let is_due =
             last.is_none_or(|last| calendar.day(every.after(last, &calendar.zone)) <= calendar.day(calendar.now));
@@ -107,11 +113,11 @@ impl Models {
         let fitted = self.fit_model(deadline, &model).await?;
         // History may be imported any day, and a score or recommender does nothing until its first fit.
         let awaits_first_fit =
-            model.fit().is_none() && matches!(model.learner, Learner::Score(_) | Learner::Recommender(_));
-        if awaits_first_fit && matches!(fitted, Fitted::TooLittleData(_)) {
+            model.fit().is_none() && matches!(model.learner, ModelKind::Score(_) | ModelKind::Recommender(_));
+        if awaits_first_fit && matches!(fitted, FitOutcome::TooLittleData(_)) {
             return Ok(());
         }
-        if matches!(fitted, Fitted::New { is_different: true, .. } | Fitted::WithTable { .. }) {
+        if matches!(fitted, FitOutcome::New { is_different: true, .. } | FitOutcome::WithTable { .. }) {
             self.submit(&model, fitted).await?;
         }
         attempts.insert(id.clone(), calendar.now);
@@ -119,13 +125,13 @@ impl Models {
     }
 
     /// Customers are not scanned for journeys that have never had a message.
-    async fn is_in_use(&self, deadline: CallDeadline, model: &Model<'_>) -> Result<bool, RpcError> {
-        if !matches!(model.learner, Learner::Engagement) {
+    async fn is_in_use(&self, deadline: CallDeadline, model: &LearnedModel<'_>) -> Result<bool, RpcError> {
+        if !matches!(model.learner, ModelKind::Engagement) {
             return Ok(true);
         }
         let rows = self.backend.stats(deadline, &pb::StatsRequest::default()).await?.rows;
         let has_sent = |id: &str| rows.iter().any(|row| row.journey == id && row.decided > 0);
-        Ok(engagement::users(model.definitions).any(|journey| has_sent(journey.as_str())))
+        Ok(engagement::journeys_using(model.definitions).any(|journey| has_sent(journey.as_str())))
     }
 
     async fn delete_unused(&self, used: &[FitId], now: Timestamp) -> Result<(), RpcError> {

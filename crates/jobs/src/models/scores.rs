@@ -1,4 +1,4 @@
-//! Fits the points of a score to what became of customers, from one scan of all of them.
+//! Fits the points of a score to the customers' outcomes, from one scan of all customers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,32 +18,34 @@ use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::model_service_client::ModelServiceClient;
 
-use super::{Fitted, Model, Models};
+use super::{FitOutcome, LearnedModel, ModelFitter};
 use crate::blocking;
 
-/// The further result of a fit whose longer windows were not filled yet. It cannot tell those signals apart, so its chances become wrong
-/// as the history grows.
+/// The quality metric that is added when the history is shorter than the signals' windows. Such a fit cannot tell those
+/// signals apart, so its probabilities become wrong as the history grows.
 pub(super) const SHORT_HISTORY: &str = "Days of history";
 
-/// The most patterns of one node. A shard that has found its part of them stops, and its customers so far are a sample.
+/// The most signal patterns of one node. A shard stops at its share of them, and the customers scanned so far serve as
+/// a sample.
 const PATTERNS_MAX: usize = 100_000;
 
 /// The share of customers on whom the quality is measured.
 const TEST_SHARE: f64 = 0.2;
 
-/// A scheduled fit is dropped unless it changes the mean customer's chance by so much. Every customer must adopt a new one.
+/// A scheduled fit is dropped unless it changes the average customer's probability by this much, because every customer
+/// must adopt a new fit.
 const CHANGE_MIN: f64 = 0.01;
 
 /// The customers and their outcomes, by their signals and by whether they are test customers.
-type Counts = BTreeMap<(u64, bool), (u64, u64)>;
+type PatternCounts = BTreeMap<(u64, bool), (u64, u64)>;
 
-impl Models {
+impl ModelFitter {
     pub(super) async fn fit_score(
         &self,
         deadline: CallDeadline,
-        model: &Model<'_>,
+        model: &LearnedModel<'_>,
         prediction: &ScorePrediction,
-    ) -> Result<Fitted, RpcError> {
+    ) -> Result<FitOutcome, RpcError> {
         let id = model.id.to_string();
         let digest = prediction.digest.clone();
         let request = pb::CountSignalsRequest { workspace: 0, id, digest };
@@ -64,7 +66,7 @@ impl Models {
             score::learn(&patterns, &names, &request.digest, previous.as_ref())
         };
         let Some(Learned { fit, mut quality, change }) = blocking(learn).await? else {
-            return Ok(Fitted::TooLittleData(format!(
+            return Ok(FitOutcome::TooLittleData(format!(
                 "it needs {CASES_MIN} customers for whom the prediction came true and {CASES_MIN} for whom it did not, but those \
                  with events from over {} ago are {outcomes} and {}",
                 prediction.within.short_form(),
@@ -79,7 +81,7 @@ impl Models {
             cases: customers,
         }));
         let fit = Fit { observations: customers, quality, score: Some(fit), ..model.next_fit() };
-        Ok(Fitted::New { fit: Box::new(fit), is_different: change >= CHANGE_MIN })
+        Ok(FitOutcome::New { fit: Box::new(fit), is_different: change >= CHANGE_MIN })
     }
 
     /// Counts the customers by a score's signals.
@@ -97,7 +99,7 @@ impl Models {
         &self,
         pb::CountSignalsRequest { id, digest, .. }: &pb::CountSignalsRequest,
     ) -> Result<pb::SignalCounts, RpcError> {
-        let world = Arc::new(self.customers.world());
+        let world = Arc::new(self.customers.environment_snapshot());
         let library = self.store().newest();
         let led = self.customers.led();
         let found = library.current().scores.get(id.as_str()).and_then(|it| Some((&it.rule, it.prediction.as_ref()?)));
@@ -114,7 +116,7 @@ impl Models {
         let rule = Arc::clone(rule);
         let prediction = prediction.clone();
         let scan = move |records: &dyn Records| {
-            let mut counts = Counts::new();
+            let mut counts = PatternCounts::new();
             let now = world.environment().at;
             let mut oldest = now;
             for customer in CustomerScan::new(records, None, ScanDetail::History) {
@@ -133,12 +135,12 @@ impl Models {
             }
             Ok(to_pb(counts, u32::try_from(now.duration_since(oldest).as_hours() / 24).unwrap_or(u32::MAX)))
         };
-        Ok(sum(self.customers.walk_led(scan).await?))
+        Ok(sum(self.customers.scan_led(scan).await?))
     }
 }
 
 fn sum(parts: Vec<pb::SignalCounts>) -> pb::SignalCounts {
-    let mut counts = Counts::new();
+    let mut counts = PatternCounts::new();
     let history_days = parts.iter().map(|part| part.history_days).max();
     for part in parts.into_iter().flat_map(|part| part.patterns) {
         let (customers, outcomes) = counts.entry((part.signals, part.is_test)).or_default();
@@ -148,7 +150,7 @@ fn sum(parts: Vec<pb::SignalCounts>) -> pb::SignalCounts {
     to_pb(counts, history_days.unwrap_or(0))
 }
 
-fn to_pb(counts: Counts, history_days: u32) -> pb::SignalCounts {
+fn to_pb(counts: PatternCounts, history_days: u32) -> pb::SignalCounts {
     let pattern =
         |((signals, is_test), (customers, outcomes))| pb::SignalPattern { signals, is_test, customers, outcomes };
     pb::SignalCounts { patterns: counts.into_iter().map(pattern).collect(), history_days }

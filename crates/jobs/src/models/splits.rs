@@ -13,7 +13,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::LEARNING;
 use baton_wire::summary::{verdict_name, what_to_check};
 
-use super::{AdaptiveSplit, Fitted, Model, Models};
+use super::{AdaptiveSplit, FitOutcome, LearnedModel, ModelFitter};
 
 /// A split learns from the participants of so many days, so that it follows a lasting change.
 const LEARNED_DAYS: u32 = 365;
@@ -21,18 +21,19 @@ const LEARNED_DAYS: u32 = 365;
 /// Guardrails look at the messages of so many days.
 const GUARDED_DAYS: u32 = 30;
 
-/// A scheduled fit is dropped unless some weight changes by so much. Each fit is a version of the documents, and a period of the experiment.
+/// A scheduled fit is dropped unless some weight changes by so much. Each fit is a version of the documents, and a
+/// period of the experiment.
 const CHANGE_MIN: f64 = 0.02;
 
-impl Models {
+impl ModelFitter {
     pub(super) async fn fit_split(
         &self,
         deadline: CallDeadline,
-        model: &Model<'_>,
+        model: &LearnedModel<'_>,
         adaptive: AdaptiveSplit<'_>,
-    ) -> Result<Fitted, RpcError> {
+    ) -> Result<FitOutcome, RpcError> {
         let AdaptiveSplit { journey, step, split, .. } = adaptive;
-        let Some(learn) = split.learn() else { return Ok(Fitted::NotLearning) };
+        let Some(learn) = split.learn() else { return Ok(FitOutcome::NotLearning) };
         let request = pb::StatsRequest {
             journey: journey.id.to_string(),
             days: LEARNED_DAYS,
@@ -41,13 +42,14 @@ impl Models {
         };
         let experiments = self.backend.stats(deadline, &request).await?.experiments;
         let experiment = experiments.into_iter().find(|it| it.split == step.as_str()).unwrap_or_default();
-        // Weights follow the estimates as they are, so they do not wait for a verdict. But they must not follow faulty data.
+        // Weights follow the estimates as they are, so they do not wait for a verdict. But they must not follow faulty
+        // data.
         let is_faulty = |arm: &&pb::ExperimentArm| {
             matches!(verdict_name(arm), "missing_values" | "missing_orders" | "late_messages")
                 || (verdict_name(arm) == "conflicting" && arm.verdict.as_ref().is_some_and(|it| it.net_lift.is_some()))
         };
         if let Some(advice) = experiment.arms.iter().filter(is_faulty).find_map(|arm| what_to_check(&experiment, arm)) {
-            return Ok(Fitted::TooLittleData(advice));
+            return Ok(FitOutcome::TooLittleData(advice));
         }
         let (metric, periods) = tallies(&experiment, split);
         let chosen = |is_wanted: &dyn Fn(&pb::ExperimentPeriod) -> bool| -> Vec<&Period> {
@@ -60,9 +62,10 @@ impl Models {
         let variants: Vec<_> = split.variants.iter().map(|it| (it.id.as_str(), is_stopped(&it.id))).collect();
         let learned = |periods: Vec<&Period>, segment| split::learn(&periods, &variants, learn.floor, segment);
         let Some(of_all) = learned(chosen(&|_| true), None) else {
-            return Ok(Fitted::TooLittleData(lack(&chosen(&|_| true), &variants)));
+            return Ok(FitOutcome::TooLittleData(describe_missing_data(&chosen(&|_| true), &variants)));
         };
-        // A segment with too little data has the weights of the other customers, and those have everybody's.
+        // A segment with too little data gets the weights of the customers outside all segments, who fall back to the
+        // overall weights.
         let is_other = |period: &pb::ExperimentPeriod| learn.by.iter().all(|segment| segment.as_str() != period.group);
         let mut weights = learned(chosen(&is_other), None).unwrap_or(of_all);
         for segment in &learn.by {
@@ -84,11 +87,11 @@ impl Models {
             before.into_iter().zip(after).any(|(before, after)| (before - after).abs() >= CHANGE_MIN)
         };
         let is_different = learn.by.iter().map(Some).chain([None]).any(differs);
-        Ok(Fitted::New { fit: Box::new(fit), is_different })
+        Ok(FitOutcome::New { fit: Box::new(fit), is_different })
     }
 
     /// Stops the variants that exceed a guardrail, except the last one, and leaves a note for the journey's owner.
-    pub async fn guard(&self, deadline: CallDeadline, model: &Model<'_>) -> Result<(), RpcError> {
+    pub async fn check_guardrails(&self, deadline: CallDeadline, model: &LearnedModel<'_>) -> Result<(), RpcError> {
         let Some(adaptive) = model.split().filter(|it| !it.adaptation.guardrails.is_empty()) else { return Ok(()) };
         let split = adaptive.split;
         let current = adaptive.split.fit(model.definitions);
@@ -104,7 +107,7 @@ impl Models {
             // A variant without weight was retired, and must not get the others' customers.
             let mut others = split.variants.iter().filter(|it| it.weight > 0.0 && it.id != stop.variant);
             let is_last = others.all(|other| stopped.iter().any(|known| known.variant == other.id));
-            let note = note(model, adaptive, &stop, is_last);
+            let note = guardrail_note(model, adaptive, &stop, is_last);
             let subject =
                 |it: &pb::Proposal| it.finding.as_ref().map(|finding| (finding.kind.clone(), finding.subject.clone()));
             // The note comes first. After a crash in between, the next check finds the same variant and stops it.
@@ -131,7 +134,8 @@ impl Models {
     }
 }
 
-/// What is compared, and the tallies of each period in which the split adapted. Without a value, costs have no unit to be set against.
+/// What is compared, and the tallies of each period in which the split adapted. Without a value, costs have no unit to
+/// be set against.
 fn tallies<'e>(
     experiment: &'e pb::Experiment,
     split: &SplitStep,
@@ -150,8 +154,8 @@ fn tallies<'e>(
     (metric, periods.map(|period| (period, tallies(period))).collect())
 }
 
-/// What a split has, and what it needs to learn.
-fn lack(periods: &[&Period], variants: &[(&str, bool)]) -> String {
+/// Describes how much data a split has, and how much it needs to learn.
+fn describe_missing_data(periods: &[&Period], variants: &[(&str, bool)]) -> String {
     let running = || variants.iter().enumerate().filter(|(_, (_, is_stopped))| !is_stopped);
     let total = |index: usize, of: fn(&Tally) -> u64| periods.iter().map(|period| of(&period[index])).sum::<u64>();
     let units: Vec<_> = running().map(|(index, (id, _))| format!("{id} has {}", total(index, |it| it.units))).collect();
@@ -182,8 +186,8 @@ fn exceeded(rows: &[pb::Figures], AdaptiveSplit { step, split, adaptation, .. }:
     stops
 }
 
-fn note(
-    model: &Model<'_>,
+fn guardrail_note(
+    model: &LearnedModel<'_>,
     AdaptiveSplit { journey, .. }: AdaptiveSplit<'_>,
     stop: &Stop,
     is_last: bool,

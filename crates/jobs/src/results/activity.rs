@@ -17,18 +17,18 @@ const SILENT_DAYS_MIN: usize = 3;
 /// Entries are examined in runs of so many days, for large and small journeys.
 const RUNS: [usize; 5] = [1, 4, 7, 14, 28];
 
-/// Both lists go from the first day with a row to today.
+/// A journey's daily entries and goals, from the first day with statistics to today.
 #[derive(Debug, Default)]
-pub struct Activity {
+pub struct JourneyActivity {
     /// The start of the first day, in seconds.
     first: i64,
     entries: Vec<u64>,
     goals: Vec<u64>,
 }
 
-impl Activity {
-    /// From rows by day.
-    pub fn of<'r>(rows: impl Iterator<Item = &'r pb::Figures> + Clone, now: Timestamp) -> Self {
+impl JourneyActivity {
+    /// Builds the activity from daily rows of statistics.
+    pub fn from_rows<'r>(rows: impl Iterator<Item = &'r pb::Figures> + Clone, now: Timestamp) -> Self {
         let start = |row: &pb::Figures| row.start_time.unwrap_or_default().seconds;
         let Some(first) = rows.clone().map(start).min() else { return Self::default() };
         let today = day(first, now.as_second());
@@ -41,7 +41,8 @@ impl Activity {
         activity
     }
 
-    /// The whole days since the last entry, if the journey was entered regularly and has never paused for nearly as long.
+    /// The whole days since the last entry, if the journey was entered regularly and has never paused for nearly as
+    /// long.
     pub fn silent_days(&self) -> Option<usize> {
         let active: Vec<_> = (0..self.entries.len()).filter(|day| self.entries[*day] > 0).collect();
         let [first, _, .., last] = active[..] else { return None };
@@ -54,7 +55,7 @@ impl Activity {
     /// Whether conversions have failed to arrive for a twentieth of the entries during a period.
     pub fn lacks_conversions(&self, window: usize, grace: usize, period: &Range<Timestamp>) -> bool {
         let complete = self.entries.len().saturating_sub(grace + 1);
-        let gaps: BTreeSet<_> = self.barren_windows(window, complete).chain(self.drops(complete)).flatten().collect();
+        let gaps: BTreeSet<_> = self.low_goal_windows(window, complete).chain(self.drops(complete)).flatten().collect();
         let days =
             day(self.first, period.start.as_second())..day(self.first, period.end.as_second()).min(self.entries.len());
         let affected: u64 = days.clone().filter(|day| gaps.contains(day)).map(|day| self.entries[day]).sum();
@@ -62,7 +63,7 @@ impl Activity {
     }
 
     /// Runs of entries that were followed by far fewer goals than usual, during their whole windows.
-    fn barren_windows(&self, window: usize, complete: usize) -> impl Iterator<Item = Range<usize>> {
+    fn low_goal_windows(&self, window: usize, complete: usize) -> impl Iterator<Item = Range<usize>> {
         let entries = sum(&self.entries).max(1);
         let goals = sum(&self.goals);
         runs(complete.saturating_sub(window)).filter(move |run| {
@@ -71,7 +72,8 @@ impl Activity {
         })
     }
 
-    /// Runs of days with far fewer goals than the same weekdays before them, although entries went on. They can be shorter than a window.
+    /// Runs of days with far fewer goals than the same weekdays before them, although entries went on. They can be
+    /// shorter than a window.
     fn drops(&self, complete: usize) -> impl Iterator<Item = Range<usize>> {
         runs(complete).filter(|run| {
             let Some(start) = run.start.checked_sub(run.len().next_multiple_of(7)) else { return false };
@@ -85,7 +87,7 @@ impl Activity {
     }
 }
 
-/// Days are up to an hour shorter when clocks change.
+/// Returns the index of the day that begins at `second`. Allows for days that are an hour shorter when clocks change.
 fn day(first: i64, second: i64) -> usize {
     usize::try_from((second - first + 3_600) / DAY_SECONDS).unwrap_or(0)
 }
@@ -109,7 +111,8 @@ mod tests {
     #[test]
     fn a_trigger_is_silent_once_it_has_paused_for_longer_than_usual() {
         let silent = |week: [u64; 7], days: usize| {
-            Activity { entries: [week.repeat(3), vec![0; days + 1]].concat(), ..Activity::default() }.silent_days()
+            JourneyActivity { entries: [week.repeat(3), vec![0; days + 1]].concat(), ..JourneyActivity::default() }
+                .silent_days()
         };
         assert_eq!([2, 3].map(|days| silent([40; 7], days)), [None, Some(3)]);
         assert_eq!([7, 9].map(|days| silent([0, 0, 0, 0, 0, 0, 500], days)), [None, Some(9)]);
@@ -119,8 +122,11 @@ mod tests {
     #[test]
     fn conversions_that_stop_are_missed_after_the_grace_period() {
         let lacks = |last: u64, window, grace, days: i64| {
-            let activity =
-                Activity { first: 0, entries: vec![200; 30], goals: [[30; 20].as_slice(), &[last; 10]].concat() };
+            let activity = JourneyActivity {
+                first: 0,
+                entries: vec![200; 30],
+                goals: [[30; 20].as_slice(), &[last; 10]].concat(),
+            };
             activity.lacks_conversions(window, grace, &(Timestamp::MIN..Timestamp::constant(days * DAY_SECONDS, 0)))
         };
         assert!(lacks(0, 3, 3, 30));

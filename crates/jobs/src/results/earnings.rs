@@ -1,4 +1,4 @@
-//! What a journey is credited with and costs, beside the verdict of its hold-out.
+//! Computes the revenue attributed to a journey and its cost, next to the verdict of its hold-out.
 
 #![expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
 
@@ -24,7 +24,7 @@ pub fn journey_insight(
     let caused = match holdout(experiments) {
         None => unmeasured("no_holdout"),
         Some(holdout) if !shared_with(holdout).is_empty() => unmeasured("shared_holdout"),
-        Some(holdout) => caused(holdout, row.entered),
+        Some(holdout) => incremental_effect(holdout, row.entered),
     };
     pb::JourneyInsight {
         journey: row.journey.clone(),
@@ -39,7 +39,7 @@ pub fn journey_insight(
 }
 
 /// The fields that follow from a hold-out, in a period with so many entries.
-pub fn caused(holdout: &pb::Experiment, entries: u64) -> pb::JourneyInsight {
+pub fn incremental_effect(holdout: &pb::Experiment, entries: u64) -> pb::JourneyInsight {
     let arm = holdout.arms.get(1).cloned().unwrap_or_default();
     let verdict = arm.verdict.unwrap_or_default();
     let has_earlier = holdout.basis.as_ref().is_none_or(|basis| basis.has_earlier_results);
@@ -67,12 +67,12 @@ pub fn caused(holdout: &pb::Experiment, entries: u64) -> pb::JourneyInsight {
         measured_cost: net_value.map(|_| verdict.cost_lift * units),
         uncapped_value: verdict.uncapped_value_lift.map(|lift| lift * units),
         finding: finding.to_owned(),
-        currency: crate::text(holdout.basis.as_ref().map(|basis| &basis.currency)),
+        currency: crate::string_or_empty(holdout.basis.as_ref().map(|basis| &basis.currency)),
         ..Default::default()
     }
 }
 
-/// The conversions of a row under one model.
+/// Returns the conversions of a row under one attribution model.
 pub fn credit(row: &pb::Figures, attribution: pb::Attribution) -> Option<pb::Credit> {
     match attribution {
         pb::Attribution::Unspecified | pb::Attribution::LastTouch => row.last_touch,
@@ -81,7 +81,7 @@ pub fn credit(row: &pb::Figures, attribution: pb::Attribution) -> Option<pb::Cre
     }
 }
 
-/// A lift for so many participants.
+/// Scales a lift and its margin to `units` participants.
 pub(crate) fn estimate(lift: Option<f64>, margin: Option<f64>, units: f64) -> Option<pb::Estimate> {
     let (lift, margin) = lift.zip(margin)?;
     Some(pb::Estimate { estimate: lift * units, low: (lift - margin) * units, high: (lift + margin) * units })

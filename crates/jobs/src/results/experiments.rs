@@ -1,5 +1,5 @@
-//! The results of experiments: each node counts its shards' participants by period, and the asked node adds them up and
-//! compares the arms.
+//! The results of experiments. Each node counts its shards' participants by period, and the node that received the call
+//! adds them up and compares the arms.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,9 +14,9 @@ use baton_model::text_id::{PolicyId, SegmentId};
 use baton_stats::{Arm, Counts, Experiment, Figure, Measure, Outcome, Query, Variant, Weighting};
 use baton_wire::pb::v1 as pb;
 
-use super::participants::Participants;
+use super::participants::ParticipantCounts;
 use super::verdicts;
-use crate::text;
+use crate::string_or_empty;
 
 /// The groups of the trial of a policy, the control first.
 const TRIAL_ARMS: [&str; 2] = ["waived", "enforced"];
@@ -26,7 +26,7 @@ pub fn experiments(
     library: &DefinitionsLibrary,
     (version, journey): (DefinitionsVersion, &Journey),
     query: &Query,
-    participants: &Participants,
+    participants: &ParticipantCounts,
 ) -> Vec<pb::Experiment> {
     let compared = journey.compare.iter().filter(|_| query.by.segment && query.segment.is_none());
     let segments: Vec<_> = [query.segment.as_ref()].into_iter().chain(compared.map(Some)).collect();
@@ -38,7 +38,7 @@ pub fn experiments(
             let periods: Vec<_> = fixed.chain(adapted_periods(&strata, *segment, participants)).collect();
             let mut counted = pb::Experiment {
                 since_version: periods.iter().map(|period| period.since_version).min().unwrap_or(version.0),
-                segment: text(*segment),
+                segment: string_or_empty(*segment),
                 periods,
                 ..outline(journey, &experiment, &strata[0])
             };
@@ -61,18 +61,18 @@ fn outline(
         |(name, share): &(String, f64)| pb::ExperimentArm { name: name.clone(), share: *share, ..Default::default() };
     let is_by_value = journey.goal.as_ref().is_some_and(|goal| goal.outcome == goal::GoalMetric::Value);
     pb::Experiment {
-        split: text(step),
+        split: string_or_empty(step),
         arms: newest.arms.iter().map(arm).collect(),
         name: experiment.name.to_owned(),
         seed: experiment.seed.to_owned(),
         outcome: if is_by_value { "value" } else { "conversion" }.to_owned(),
-        obstacle: text(experiment.obstacle.map(|obstacle| match obstacle {
+        obstacle: string_or_empty(experiment.obstacle.map(|obstacle| match obstacle {
             VerdictObstacle::NoWindow => "no_window",
             VerdictObstacle::SharedUnits => "shared_units",
             VerdictObstacle::LateMessages => "late_messages",
         })),
         closed_windows_only: true,
-        winner: text(split.and_then(|split| Some(&split.variants.get(split.winner?)?.id))),
+        winner: string_or_empty(split.and_then(|split| Some(&split.variants.get(split.winner?)?.id))),
         is_adaptive: split.is_some_and(|split| split.adaptation.is_some()),
         segment_count: journey.compare.len().try_into().unwrap_or(u32::MAX),
         ..Default::default()
@@ -84,7 +84,7 @@ fn period(
     stratum: &ExperimentStratum,
     segment: Option<&SegmentId>,
     weighting: Option<&Arc<Weighting>>,
-    participants: &Participants,
+    participants: &ParticipantCounts,
 ) -> pb::ExperimentPeriod {
     let arms = |counted: &BTreeMap<DefinitionsVersion, Counts>| {
         let arm = |(name, share): &(String, f64)| {
@@ -104,7 +104,7 @@ fn period(
     };
     let (fit, group) = match weighting.map(Arc::as_ref) {
         None | Some(Weighting::Arm { .. }) => (None, String::new()),
-        Some(Weighting::Fit { number, group }) => (Some(*number), text(group.as_ref())),
+        Some(Weighting::Fit { number, group }) => (Some(*number), string_or_empty(group.as_ref())),
         Some(Weighting::Trial { waived, .. }) => (None, baton_learning::to_share(*waived).to_string()),
     };
     pb::ExperimentPeriod {
@@ -121,7 +121,7 @@ fn period(
 fn adapted_periods(
     strata: &[ExperimentStratum],
     segment: Option<&SegmentId>,
-    participants: &Participants,
+    participants: &ParticipantCounts,
 ) -> Vec<pb::ExperimentPeriod> {
     let mut periods = Vec::new();
     for (version, counts) in &participants.all {
@@ -138,7 +138,7 @@ fn adapted_periods(
 }
 
 /// The counts of the trial of a policy. [`judge`] completes them.
-pub fn trial(policy: &PolicyId, trial: &PolicyTrial, participants: &Participants) -> pb::Experiment {
+pub fn trial(policy: &PolicyId, trial: &PolicyTrial, participants: &ParticipantCounts) -> pb::Experiment {
     let arms = vec![(HELD_OUT.to_owned(), trial.share), (String::new(), 1.0 - trial.share)];
     let stratum =
         ExperimentStratum { arms, has_value: trial.value.is_some(), versions: vec![(DefinitionsVersion(0), None)] };
@@ -176,14 +176,15 @@ pub(super) fn to_pb(name: String, Arm { share, units, goals, value, squares, cos
     pb::ArmCounts { name, share, units, goals, value, value_squares: squares, cost }
 }
 
-/// Adds what another node has counted. One that has not heard of the newest documents may mean another experiment, for a moment.
+/// Adds another node's counts. A node that lacks the newest documents may briefly report a different experiment.
 pub fn add(all: &mut [pb::Experiment], mut more: pb::Experiment) {
     let identity = |it: &pb::Experiment| (it.split.clone(), it.policy.clone(), it.segment.clone(), it.since_version);
     let Some(known) = all.iter_mut().find(|known| identity(known) == identity(&more)) else { return };
     if let Some((known, more)) = known.basis.as_mut().zip(more.basis.as_ref()) {
         verdicts::add(known, more);
     }
-    // Every node has the periods that follow from the documents, in the same order. It has the others only if it has counted in them.
+    // Every node has the periods that follow from the documents, in the same order. It has the others only if it has
+    // counted in them.
     let is_fixed = |period: &pb::ExperimentPeriod| period.fit.is_none() && period.group.is_empty();
     let fixed = |it: &pb::Experiment| it.periods.iter().take_while(|period| is_fixed(period)).count();
     if more.periods.is_empty() && more.policy.is_empty() {

@@ -12,15 +12,15 @@ use jiff::civil::Date;
 
 /// The statistics of the experiments of a journey or policy.
 #[derive(Default)]
-pub struct Participants {
-    /// By version.
+pub struct ParticipantCounts {
+    /// The counts of all participants, by version.
     pub(super) all: BTreeMap<DefinitionsVersion, Counts>,
-    /// Of those whose window has not ended.
+    /// The counts of the participants whose observation window has not ended.
     pub(super) open: BTreeMap<DefinitionsVersion, Counts>,
     pub(super) evidence: Evidence,
 }
 
-/// What to collect for a journey, or else a policy: these days, or all.
+/// Selects what to collect for a journey, or for a policy if `journey` is `None`. Without `days`, it covers all time.
 pub fn selection(journey: Option<&Journey>, days: Option<Range<Date>>, calendar: &Calendar) -> Selection {
     let (window, grace) = journey.map(window_and_grace).unwrap_or_default();
     Selection {
@@ -30,7 +30,7 @@ pub fn selection(journey: Option<&Journey>, days: Option<Range<Date>>, calendar:
     }
 }
 
-/// In whole days.
+/// Returns the journey's observation window and grace period, in whole days.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -42,8 +42,8 @@ pub(super) fn window_and_grace(journey: &Journey) -> (u16, u16) {
     ((window / 86_400.0).round() as u16, (grace / 86_400.0).ceil() as u16)
 }
 
-impl Participants {
-    /// Reads those of one shard.
+impl ParticipantCounts {
+    /// Reads the counts of one shard.
     pub fn read(
         figures: &StatsReader<'_>,
         scope: &Scope,
@@ -83,7 +83,7 @@ impl Participants {
         }
     }
 
-    /// Adds those of another shard.
+    /// Adds the counts of another shard.
     pub fn add(&mut self, other: Self) {
         for (sum, more) in [(&mut self.all, other.all), (&mut self.open, other.open)] {
             for (version, counts) in more {

@@ -1,4 +1,5 @@
-//! The verdicts of a journey's experiments. Each node prepares its evidence, and the asked node judges the sum.
+//! The verdicts of a journey's experiments. Each node prepares its evidence, and the node that received the call judges
+//! the sum.
 
 use std::ops::Range;
 
@@ -11,10 +12,10 @@ use baton_storage::records::{decode_evidence, encode_evidence};
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 
-use super::activity::Activity;
+use super::activity::JourneyActivity;
 use super::experiments::to_pb;
 use super::participants::window_and_grace;
-use crate::text;
+use crate::string_or_empty;
 
 /// Adds what follows from the documents, and this node's evidence.
 pub(super) fn prepare(
@@ -34,7 +35,7 @@ pub(super) fn prepare(
         since_version: oldest.map_or(version, |(since, _)| since).0,
         window_days: window.into(),
         grace_days: grace.into(),
-        currency: text(current.revenue.as_ref().map(|revenue| &revenue.currency)),
+        currency: string_or_empty(current.revenue.as_ref().map(|revenue| &revenue.currency)),
         profit_margin: has_value
             .then(|| journey.revenue().map_or(1.0, |own| current.revenue.as_deref().unwrap_or(own).margin)),
         shared_with: sharing.map(|other| other.id.to_string()).collect(),
@@ -44,7 +45,7 @@ pub(super) fn prepare(
     let stops = split.map(|split| split.stops(split.fit(current))).unwrap_or_default();
     for (place, arm) in experiment.arms.iter_mut().enumerate() {
         let stopped = stops.iter().any(|stop| stop.variant == arm.name).then_some("stopped");
-        let finding = text(stopped.or((place > 0).then_some(&experiment.obstacle)));
+        let finding = string_or_empty(stopped.or((place > 0).then_some(&experiment.obstacle)));
         arm.verdict = Some(pb::Verdict { finding, ..Default::default() });
     }
 }
@@ -69,7 +70,7 @@ pub(super) fn judge(experiment: &mut pb::Experiment, looks: usize) {
         arms: arms.iter().zip(counts).map(|(arm, counts)| to_pb(arm.name.clone(), counts)).collect(),
         open: Vec::new(),
         fit: cohort.fit,
-        group: text(cohort.group),
+        group: string_or_empty(cohort.group),
     };
     basis.partial_counts.clear();
     basis.periods = analysis.strata.into_iter().map(period).collect();
@@ -93,7 +94,8 @@ pub fn weighs_costs(experiment: &pb::Experiment) -> bool {
         && experiment.arms.iter().flat_map(|arm| &arm.verdict).any(|verdict| verdict.cost_lift != 0.0)
 }
 
-/// Withholds such verdicts if conversions have failed to arrive in the period. `days` has the journey's rows by day and version.
+/// Withholds verdicts that weigh costs if conversions have failed to arrive in the period. `days` has the journey's
+/// rows by day and version.
 pub fn check_tracking(
     experiment: &mut pb::Experiment,
     days: &[pb::Figures],
@@ -101,7 +103,7 @@ pub fn check_tracking(
     now: Timestamp,
 ) {
     let Some(basis) = experiment.basis.as_ref().filter(|_| weighs_costs(experiment)) else { return };
-    let activity = Activity::of(days.iter().filter(|row| row.version >= basis.since_version), now);
+    let activity = JourneyActivity::from_rows(days.iter().filter(|row| row.version >= basis.since_version), now);
     if activity.lacks_conversions(basis.window_days as usize, basis.grace_days as usize, period) {
         for verdict in experiment.arms.iter_mut().flat_map(|arm| &mut arm.verdict).filter(|verdict| verdict.units > 0) {
             *verdict = pb::Verdict { finding: "missing_orders".to_owned(), units: verdict.units, ..Default::default() };

@@ -15,7 +15,7 @@ use baton_wire::summary::verdict_in_words;
 use baton_wire::summary::{verdict_lift, verdict_name};
 
 use super::notes::earns_more_from_fewer;
-use crate::results::activity::Activity;
+use crate::results::activity::JourneyActivity;
 use crate::results::earnings::{estimate, holdout, shared_with};
 
 /// The days by which budgets and conflicts are judged.
@@ -39,17 +39,17 @@ pub struct JourneyResults {
     pub journey: Arc<Journey>,
     /// Its document.
     pub document: DocumentView,
-    /// Nobody can enter it until a score has been fitted.
+    /// No customer can enter the journey until a score has been fitted.
     pub awaits_fit: bool,
-    /// Of all time.
-    pub ever: pb::Figures,
-    /// Of the last [`UNUSED_DAYS`].
+    /// The statistics of all time.
+    pub all_time: pb::Figures,
+    /// The statistics of the last [`UNUSED_DAYS`].
     pub quarter: pb::Figures,
-    /// Of the last [`RECENT_DAYS`].
+    /// The statistics of the last [`RECENT_DAYS`].
     pub month: pb::Figures,
-    /// By day, in the last [`UNUSED_DAYS`].
-    pub activity: Activity,
-    /// As a whole and within each compared segment.
+    /// The daily entries and goals of the last [`UNUSED_DAYS`].
+    pub activity: JourneyActivity,
+    /// The experiments, overall and within each compared segment.
     pub experiments: Vec<pb::Experiment>,
     /// What it has earned.
     pub insight: pb::JourneyInsight,
@@ -57,23 +57,27 @@ pub struct JourneyResults {
     pub budget: Option<pb::BudgetUse>,
 }
 
-/// Something to propose.
-pub(super) struct Finding {
+/// A finding, with the proposal to store for it.
+pub(super) struct ProposedFinding {
     pub about: pb::ReviewFinding,
     pub title: String,
     pub documents: Vec<String>,
-    /// Empty for a note.
+    /// The changed documents. Empty if the finding is only a note.
     pub files: Vec<pb::DocumentFile>,
     pub details: pb::ProposalDetails,
 }
 
 /// All findings, those about money first.
-pub(super) fn find(journeys: &[JourneyResults], held_back: &[pb::HeldBack], calendar: &Calendar) -> Vec<Finding> {
+pub(super) fn find(
+    journeys: &[JourneyResults],
+    held_back: &[pb::HeldBack],
+    calendar: &Calendar,
+) -> Vec<ProposedFinding> {
     let mut all = Vec::new();
-    for observed in journeys.iter().filter(|it| it.journey.entry.broadcast().is_none() || it.ever.waiting > 0) {
+    for observed in journeys.iter().filter(|it| it.journey.entry.broadcast().is_none() || it.all_time.waiting > 0) {
         let winners: Vec<_> = observed.experiments.iter().filter_map(|it| observed.winner(it)).collect();
         // A journey that does not pay may do so with its best variant.
-        let ending = observed.to_end(calendar).filter(|_| winners.is_empty());
+        let ending = observed.unprofitable_journey(calendar).filter(|_| winners.is_empty());
         if ending.is_none() {
             all.extend(observed.experiments.iter().filter_map(|experiment| observed.poor_segment(experiment)));
         }
@@ -98,8 +102,8 @@ impl JourneyResults {
         title: String,
         reason: String,
         text: Option<String>,
-    ) -> Finding {
-        Finding {
+    ) -> ProposedFinding {
+        ProposedFinding {
             about,
             title,
             documents: vec![format!("Journey/{}", self.id())],
@@ -108,7 +112,11 @@ impl JourneyResults {
         }
     }
 
-    pub(super) fn with_evidence(&self, mut finding: Finding, experiment: Option<&pb::Experiment>) -> Finding {
+    pub(super) fn with_evidence(
+        &self,
+        mut finding: ProposedFinding,
+        experiment: Option<&pb::Experiment>,
+    ) -> ProposedFinding {
         let of_journey =
             |it: &pb::Experiment| pb::JourneyExperiment { journey: self.id().to_owned(), experiment: Some(it.clone()) };
         finding.details.experiments.extend(experiment.map(of_journey));
@@ -134,7 +142,7 @@ impl JourneyResults {
         self.holdout().and_then(caused).is_some_and(|whole| poor.any(|part| part < whole))
     }
 
-    fn to_end(&self, calendar: &Calendar) -> Option<Finding> {
+    fn unprofitable_journey(&self, calendar: &Calendar) -> Option<ProposedFinding> {
         let id = self.id();
         let holdout = self.holdout()?;
         let entered = losing_side(holdout).filter(|_| !self.has_poor_segment())?;
@@ -142,7 +150,7 @@ impl JourneyResults {
             "Customers who enter the journey do worse than its hold-out: {}.",
             verdict_in_words(holdout, entered)
         );
-        let about = about("does_not_pay", id.to_owned(), self.ever.entered);
+        let about = review_finding("does_not_pay", id.to_owned(), self.all_time.entered);
         let finding = if self.journey.splits().any(|(_, split)| split.adaptation.is_some() && split.winner.is_none()) {
             let reason = format!(
                 "{reason} Its weights change by themselves, so roll out the best variant to see whether that pays."
@@ -157,7 +165,7 @@ impl JourneyResults {
     }
 
     /// The best of the variants that beat the control, or the control if it beats all others.
-    fn winner(&self, experiment: &pb::Experiment) -> Option<Finding> {
+    fn winner(&self, experiment: &pb::Experiment) -> Option<ProposedFinding> {
         let is_undecided =
             !experiment.split.is_empty() && experiment.segment.is_empty() && experiment.winner.is_empty();
         let learns =
@@ -192,17 +200,19 @@ impl JourneyResults {
         };
         let units: u64 = experiment.arms.iter().map(|arm| arm.units).sum();
         // The participants of a month who would get the winner in place of the control.
-        let moved = units as f64 * self.month.entered as f64 / self.ever.entered.max(1) as f64
+        let moved = units as f64 * self.month.entered as f64 / self.all_time.entered.max(1) as f64
             * (control.share - kept).max(0.0);
         let monthly_gain = winner.verdict.as_ref().and_then(|it| estimate(it.net_lift, it.net_margin, moved));
-        let about =
-            pb::ReviewFinding { monthly_gain, ..about("winner", format!("{id} {name} {}", winner.name), units) };
+        let about = pb::ReviewFinding {
+            monthly_gain,
+            ..review_finding("winner", format!("{id} {name} {}", winner.name), units)
+        };
         let text = changes::roll_out(&self.document.text, &self.journey, &experiment.split, &winner.name, kept).ok();
         let finding = self.finding(about, format!("Roll out {} in {id}", winner.name), reason, text);
         Some(self.with_evidence(finding, Some(experiment)))
     }
 
-    fn poor_segment(&self, experiment: &pb::Experiment) -> Option<Finding> {
+    fn poor_segment(&self, experiment: &pb::Experiment) -> Option<ProposedFinding> {
         let id = self.id();
         let segment = &experiment.segment;
         let entered = losing_side(experiment)
@@ -211,7 +221,7 @@ impl JourneyResults {
             "Within the segment {segment}, customers who enter the journey do worse than its hold-out: {}.",
             verdict_in_words(experiment, entered)
         );
-        let about = about("poor_segment", format!("{id} {segment}"), entered.units);
+        let about = review_finding("poor_segment", format!("{id} {segment}"), entered.units);
         let text = changes::exclude(&self.document.text, segment).ok();
         Some(
             self.with_evidence(
@@ -221,7 +231,7 @@ impl JourneyResults {
         )
     }
 
-    fn missing_holdout(&self) -> Option<Finding> {
+    fn missing_holdout(&self) -> Option<ProposedFinding> {
         let Self { journey, quarter, .. } = self;
         let is_unmeasured = journey.category == Category::Marketing && journey.holdout.share <= 0.0;
         if !is_unmeasured
@@ -240,25 +250,31 @@ impl JourneyResults {
         );
         let text = changes::hold_out(&self.document.text, CONTROL_SHARE).ok().filter(|_| is_measurable);
         let title = format!("Add a {}% hold-out to {}", 100.0 * CONTROL_SHARE, self.id());
-        Some(self.finding(about("no_holdout", self.id().to_owned(), self.ever.entered), title, reason, text))
+        Some(self.finding(
+            review_finding("no_holdout", self.id().to_owned(), self.all_time.entered),
+            title,
+            reason,
+            text,
+        ))
     }
 
-    /// The least and the most that each unit of money has earned.
-    fn returns(&self) -> Option<(f64, f64)> {
+    /// Returns the lower and upper bound of the return on each unit of cost.
+    fn return_on_cost(&self) -> Option<(f64, f64)> {
         let net = self.insight.net_value.filter(|_| self.insight.finding != "conflicting")?;
         let cost = self.insight.measured_cost.filter(|cost| *cost > 0.0)?;
         Some((1.0 + net.low / cost, 1.0 + net.high / cost))
     }
 
-    /// If its budget is used up and it pays off: a fifth of the budget of the journey that surely returns least.
-    fn more_budget(&self, journeys: &[Self]) -> Option<Finding> {
+    /// If the journey is profitable and has used up its budget, proposes to give it a fifth of the budget of the
+    /// journey that clearly returns least.
+    fn more_budget(&self, journeys: &[Self]) -> Option<ProposedFinding> {
         let budget = self.journey.budget?;
         let used = self.budget.as_ref()?;
-        let is_used_up = used.waiting > 0 || used.used + self.cost() / self.ever.sent.max(1) as f64 > used.amount;
-        let (least, _) = self.returns().filter(|(least, _)| is_used_up && *least > 1.0)?;
+        let is_used_up = used.waiting > 0 || used.used + self.cost() / self.all_time.sent.max(1) as f64 > used.amount;
+        let (least, _) = self.return_on_cost().filter(|(least, _)| is_used_up && *least > 1.0)?;
         let donors = journeys.iter().filter_map(|other| {
             let theirs = other.journey.budget?;
-            let (_, most) = other.returns()?;
+            let (_, most) = other.return_on_cost()?;
             (theirs.per == budget.per && most < least).then_some((other, theirs.amount, most))
         });
         let (donor, amount, most) = donors.min_by(|one, other| one.2.total_cmp(&other.2))?;
@@ -274,7 +290,7 @@ impl JourneyResults {
         let texts = changes::set_budget(&self.document.text, budget.amount.plus(moved))
             .and_then(|more| Ok((more, changes::set_budget(&donor.document.text, amount.minus(moved))?)));
         let (more, less) = texts.ok().unzip();
-        let about = about("budget", format!("{id} {from}"), self.ever.entered + donor.ever.entered);
+        let about = review_finding("budget", format!("{id} {from}"), self.all_time.entered + donor.all_time.entered);
         let mut finding = self.finding(about, format!("Move {moved} of budget from {from} to {id}"), reason, more);
         finding.documents.push(format!("Journey/{from}"));
         finding.files.extend(less.map(|text| donor.document.with_text(&text)));
@@ -283,13 +299,13 @@ impl JourneyResults {
     }
 }
 
-/// The customers who entered, if they do worse than a hold-out that is the journey's own.
+/// Returns the arm of the customers who entered, if it does worse than a hold-out that no other journey shares.
 fn losing_side(experiment: &pb::Experiment) -> Option<&pb::ExperimentArm> {
     let is_own = experiment.split.is_empty() && shared_with(experiment).is_empty();
     experiment.arms.get(1).filter(|arm| is_own && verdict_name(arm) == "worse")
 }
 
-fn conflict(held: &pb::HeldBack) -> Option<Finding> {
+fn conflict(held: &pb::HeldBack) -> Option<ProposedFinding> {
     let pb::HeldBack { journey, owner, other_journey, other_owner, count, messages } = held;
     let named = |id: &str, owner: &str| if owner.is_empty() { id.to_owned() } else { format!("{id} (owner: {owner})") };
     let reason = format!(
@@ -298,8 +314,8 @@ fn conflict(held: &pb::HeldBack) -> Option<Finding> {
         named(journey, owner),
         named(other_journey, other_owner),
     );
-    (*count >= HELD_MIN && count * 10 >= *messages).then(|| Finding {
-        about: about("conflict", format!("{journey} {other_journey}"), *count),
+    (*count >= HELD_MIN && count * 10 >= *messages).then(|| ProposedFinding {
+        about: review_finding("conflict", format!("{journey} {other_journey}"), *count),
         title: format!("{other_journey} often holds back {journey}"),
         documents: [journey, other_journey].map(|id| format!("Journey/{id}")).into(),
         files: Vec::new(),
@@ -307,6 +323,6 @@ fn conflict(held: &pb::HeldBack) -> Option<Finding> {
     })
 }
 
-pub(super) fn about(kind: &str, subject: String, observations: u64) -> pb::ReviewFinding {
+pub(super) fn review_finding(kind: &str, subject: String, observations: u64) -> pb::ReviewFinding {
     pb::ReviewFinding { kind: kind.to_owned(), subject, observations, monthly_gain: None }
 }

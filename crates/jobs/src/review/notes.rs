@@ -6,17 +6,17 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::summary::{verdict_in_words, verdict_name, what_to_check};
 use jiff::SignedDuration;
 
-use super::findings::{Finding, JourneyResults, UNUSED_DAYS, about};
+use super::findings::{JourneyResults, ProposedFinding, UNUSED_DAYS, review_finding};
 use crate::results::earnings::shared_with;
 
 impl JourneyResults {
-    pub(super) fn notes(&self, calendar: &Calendar) -> Vec<Finding> {
+    pub(super) fn notes(&self, calendar: &Calendar) -> Vec<ProposedFinding> {
         let experiments = self.experiments.iter().filter(|it| it.segment.is_empty() && it.winner.is_empty());
-        let doubts = experiments.filter_map(|it| it.arms.iter().find_map(|arm| self.doubt(it, arm)));
-        doubts.chain(self.silence(calendar)).chain(self.unvalued()).collect()
+        let doubts = experiments.filter_map(|it| it.arms.iter().find_map(|arm| self.evidence_note(it, arm)));
+        doubts.chain(self.inactivity_note(calendar)).chain(self.missing_values_note()).collect()
     }
 
-    fn doubt(&self, experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> Option<Finding> {
+    fn evidence_note(&self, experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> Option<ProposedFinding> {
         let id = self.id();
         let result = verdict_in_words(experiment, arm);
         let others = shared_with(experiment);
@@ -34,12 +34,16 @@ impl JourneyResults {
             "missing_orders" | "conflicting" | "mismatch" | "late_messages" => what_to_check(experiment, arm)?,
             _ => return None,
         };
-        let about = about("evidence", format!("{id} {} {}", experiment.name, verdict_name(arm)), self.ever.entered);
+        let about = review_finding(
+            "evidence",
+            format!("{id} {} {}", experiment.name, verdict_name(arm)),
+            self.all_time.entered,
+        );
         let what = if experiment.split.is_empty() { "the hold-out" } else { &experiment.name };
         Some(self.with_evidence(self.finding(about, format!("Check {what} of {id}"), reason, None), Some(experiment)))
     }
 
-    fn unvalued(&self) -> Option<Finding> {
+    fn missing_values_note(&self) -> Option<ProposedFinding> {
         let pb::Figures { goals, missing_values, unknown_currencies, .. } = self.month;
         let unvalued = missing_values + unknown_currencies;
         let reason = format!(
@@ -48,11 +52,12 @@ impl JourneyResults {
             counted(missing_values, "event")
         );
         let title = format!("Conversions of {} have no value", self.id());
-        (unvalued > 0 && 20 * unvalued >= goals)
-            .then(|| self.finding(about("missing_values", self.id().to_owned(), unvalued), title, reason, None))
+        (unvalued > 0 && 20 * unvalued >= goals).then(|| {
+            self.finding(review_finding("missing_values", self.id().to_owned(), unvalued), title, reason, None)
+        })
     }
 
-    fn silence(&self, calendar: &Calendar) -> Option<Finding> {
+    fn inactivity_note(&self, calendar: &Calendar) -> Option<ProposedFinding> {
         if self.awaits_fit || self.journey.entry.schedule.is_some() {
             return None;
         }
@@ -60,11 +65,12 @@ impl JourneyResults {
         let since = calendar.now.saturating_sub(SignedDuration::from_hours(24 * i64::from(UNUSED_DAYS))).ok()?;
         let was_open = self.document.published_at < since && self.journey.valid.contains(since, &calendar.zone);
         let (about, days) = if was_open && self.quarter.entered == 0 {
-            (about("unused", id.to_owned(), self.ever.entered), UNUSED_DAYS as usize)
+            (review_finding("unused", id.to_owned(), self.all_time.entered), UNUSED_DAYS as usize)
         } else {
-            // The entries tell one silence from the next, so that dismissing this note does not hide a later one.
+            // The number of entries distinguishes one inactive period from the next, so that dismissing this note does
+            // not hide a later one.
             (
-                about("silent_trigger", format!("{id} {}", self.ever.entered), self.ever.entered),
+                review_finding("silent_trigger", format!("{id} {}", self.all_time.entered), self.all_time.entered),
                 self.activity.silent_days()?,
             )
         };

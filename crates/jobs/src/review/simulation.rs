@@ -1,11 +1,12 @@
-//! Generated shops with a known profit, run through the real decisions, statistics and review. `BATON_SHOPS` sets their number.
+//! Generated shops with a known profit, run through the real decisions, statistics and review. `BATON_SHOPS` sets their
+//! number.
 
 #![expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
 
 mod cluster;
 mod shop;
 
-use self::shop::{Report, Shop};
+use self::shop::{Shop, ShopReport};
 
 #[test]
 fn following_the_review_raises_the_profit_of_generated_shops() {
@@ -16,7 +17,7 @@ fn following_the_review_raises_the_profit_of_generated_shops() {
         };
         [0, 1].map(half).into_iter().flat_map(|thread| thread.join().unwrap()).collect()
     });
-    let count = |is_it: fn(&Report) -> bool| reports.iter().filter(|report| is_it(report)).count();
+    let count = |is_it: fn(&ShopReport) -> bool| reports.iter().filter(|report| is_it(report)).count();
     let measured = count(|it| it.is_covered.is_some());
     let covered = count(|it| it.is_covered == Some(true));
     let harmed = count(|it| it.was_harmed);

@@ -12,44 +12,44 @@ use baton_storage::records::syncs::{self as rows, ListControl};
 use baton_wire::pb::v1 as pb;
 
 use super::status::{BRAKED, FAILING};
-use super::{List, Syncs, schedule};
+use super::{SyncRunner, SyncedList, schedule};
 
 /// A pause can name a sync that does not exist, so their number needs a limit of its own.
 const PAUSED_MAX: usize = 200;
 
 /// An operator's request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Control {
+pub enum SyncCommand {
     /// Send only the removals that must not wait.
     Pause,
     /// End a pause or a back-off.
     Resume,
     /// Send every member again.
     Resync,
-    /// Release the brake.
+    /// Release the brake, which holds back an unusually large change.
     Confirm,
 }
 
-impl Syncs {
+impl SyncRunner {
     /// Stores a request, and starts a pass.
     pub async fn control(
         &self,
-        control: Control,
+        control: SyncCommand,
         request: pb::ControlSyncRequest,
         by: &AuditActor,
     ) -> Result<pb::ControlSyncResponse, RpcError> {
         self.system.check_format(DataFormat::FEED)?;
         let id = SyncId::new(&request.sync).map_err(|error| invalid_field("sync", error))?;
         let may_be_unknown = match control {
-            Control::Pause => request.unpublished,
-            Control::Resume => self.paused().await?.contains(&id),
-            Control::Resync | Control::Confirm => false,
+            SyncCommand::Pause => request.unpublished,
+            SyncCommand::Resume => self.paused().await?.contains(&id),
+            SyncCommand::Resync | SyncCommand::Confirm => false,
         };
         let mut lists = match self.lists_of(id.as_str()).await {
             Err(RpcError::Shard(_)) if may_be_unknown => Vec::new(),
             lists => lists?,
         };
-        if control == Control::Confirm {
+        if control == SyncCommand::Confirm {
             lists.retain(|list| {
                 self.progress.update(&list.record.target, |report| {
                     report.brake == BrakeState::Engaged && report.revision == list.revision
@@ -61,7 +61,7 @@ impl Syncs {
                 ))
                 .into());
             }
-        } else if !may_be_unknown && control != Control::Resume && lists.iter().all(|list| list.rules().is_none()) {
+        } else if !may_be_unknown && control != SyncCommand::Resume && lists.iter().all(|list| list.rules().is_none()) {
             return Err(ClusterError::refused(format!(
                 "sync `{id}` is deleted, and its list is being emptied: publish it again to keep the members"
             ))
@@ -69,20 +69,20 @@ impl Syncs {
         }
         let action = format!("sync {control:?}").to_lowercase();
         self.system.record_audit(AuditedCall::new(action, by), format!("sync {id}"), "requested".to_owned()).await?;
-        if matches!(control, Control::Pause | Control::Resume) {
-            self.set_paused(&id, control == Control::Pause).await?;
+        if matches!(control, SyncCommand::Pause | SyncCommand::Resume) {
+            self.set_paused(&id, control == SyncCommand::Pause).await?;
         }
         let incarnation = self.feed.ensure_incarnation().await?;
-        for List { record, revision, .. } in lists {
+        for SyncedList { record, revision, .. } in lists {
             self.change_control(&record.target, |stored| match control {
-                Control::Resync => *stored = ListControl { generation: crate::random(), incarnation, ..*stored },
-                Control::Confirm => stored.brake = SyncBrake::accepting(revision),
-                Control::Pause | Control::Resume => {}
+                SyncCommand::Resync => *stored = ListControl { generation: crate::random(), incarnation, ..*stored },
+                SyncCommand::Confirm => stored.brake = SyncBrake::accepting(revision),
+                SyncCommand::Pause | SyncCommand::Resume => {}
             })
             .await?;
             self.progress.update(&record.target, |report| {
                 report.requests += 1;
-                report.checked_at.take_if(|_| control != Control::Pause);
+                report.checked_at.take_if(|_| control != SyncCommand::Pause);
             });
         }
         Ok(pb::ControlSyncResponse {})
@@ -106,17 +106,17 @@ impl Syncs {
             self.progress.update(target, |report| report.is_abandoned = true);
         }
         while self.lists().await?.keys().any(|target| former.contains_key(target)) {
-            tokio::time::sleep(schedule::LOOK_EVERY).await;
+            tokio::time::sleep(schedule::POLL_EVERY).await;
         }
         Ok(pb::AbandonListsResponse {})
     }
 
     /// The current and the former lists of a sync. Fails if there are none.
-    pub(super) async fn lists_of(&self, sync: &str) -> Result<Vec<List>, RpcError> {
+    pub(super) async fn lists_of(&self, sync: &str) -> Result<Vec<SyncedList>, RpcError> {
         let (own, others): (Vec<_>, Vec<_>) =
             self.lists().await?.into_values().partition(|list| list.record.sync.as_str() == sync);
         let known: Vec<_> = others.iter().map(|list| list.record.sync.as_str()).collect();
-        if own.is_empty() { Err(crate::unknown("sync", sync, &known).into()) } else { Ok(own) }
+        if own.is_empty() { Err(crate::unknown_id_error("sync", sync, &known).into()) } else { Ok(own) }
     }
 
     pub(super) async fn paused(&self) -> Result<Vec<SyncId>, ClusterError> {

@@ -1,7 +1,7 @@
 //! Keeps the receipt of an erasure true although a sync needs the customer's key until the provider has removed it.
 //!
-//! The receipt is withheld while the customer is a holder of some list. Before a holder is deleted, their erasure is queued for another
-//! scrub, which removes the key from the disks.
+//! The receipt is withheld while the customer is a holder of some list. Before a holder is deleted, their erasure is
+//! queued for another scrub, which removes the key from the disks.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use tonic::Request;
 
-use super::Syncs;
+use super::SyncRunner;
 
 /// The lists that still have a key of an erased customer. `records` are those of the suppression list.
 pub fn outstanding_removals(
@@ -61,7 +61,7 @@ pub fn outstanding_removals(
     Ok(outstanding)
 }
 
-impl Syncs {
+impl SyncRunner {
     /// Has the next scrub cover the erasures of these holders, if they were erased after the given times.
     pub(super) async fn requeue(&self, holders: Vec<(ErasureId, Timestamp)>) -> Result<(), String> {
         let topology = self.system.topology();
@@ -86,7 +86,7 @@ impl Syncs {
         Ok(())
     }
 
-    /// The same for a shard that this node leads.
+    /// Queues erasures for another scrub, in a shard that this node leads.
     pub async fn requeue_here(&self, request: peer::ErasureRequeue) -> Result<peer::ErasureRequeueResponse, RpcError> {
         let served = self.customers.served(ShardId(request.shard))?;
         let epoch = served.group.gate().epoch;

@@ -15,13 +15,13 @@ use baton_wire::pb::v1 as pb;
 use tokio::time::{Instant, sleep};
 
 use super::members::key_tag;
-use super::schedule::LOOK_EVERY;
-use super::{Report, Syncs};
+use super::schedule::POLL_EVERY;
+use super::{PassReport, SyncRunner};
 
 /// How long a preview waits for a new plan. The caller then repeats its call.
 const PLAN_WAIT_MAX: Duration = Duration::from_secs(8);
 
-impl Syncs {
+impl SyncRunner {
     /// The changes that wait. A pass that is sending is not interrupted, so its own plan is returned.
     pub async fn preview(&self, sync: &str) -> Result<pb::PreviewSyncResponse, RpcError> {
         let deadline = Instant::now() + PLAN_WAIT_MAX;
@@ -32,7 +32,7 @@ impl Syncs {
                 report.previews_requested += 1;
                 report.previews_requested
             });
-            let is_complete = |report: &Report| {
+            let is_complete = |report: &PassReport| {
                 report.revision == list.revision
                     && report.checked_at.is_some()
                     && (report.brake != BrakeState::Waiting || list.sync.is_none())
@@ -40,7 +40,7 @@ impl Syncs {
             while Instant::now() < deadline
                 && !self.progress.update(target, |report| report.previews_planned >= number && is_complete(report))
             {
-                sleep(LOOK_EVERY / 5).await;
+                sleep(POLL_EVERY / 5).await;
             }
             let report = self.progress.update(target, |report| report.clone());
             if !is_complete(&report) {
@@ -49,7 +49,7 @@ impl Syncs {
                 )
                 .into());
             }
-            let super::plan::Preview { additions, updates, removals } = report.preview;
+            let super::plan::SyncPreview { additions, updates, removals } = report.preview;
             lists.push(pb::ListPreview {
                 status: Some(self.status(&list)),
                 additions: Some(additions),
@@ -105,7 +105,7 @@ fn refused_member(
     Ok(pb::RefusedMember {
         list: target.list.clone(),
         key: key.to_owned(),
-        customer_id: crate::text(customer),
+        customer_id: crate::string_or_empty(customer),
         action: if is_addition { "add" } else { "remove" }.to_owned(),
         reason: rows::refusal(records, target, key)?.unwrap_or_default(),
     })

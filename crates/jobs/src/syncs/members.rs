@@ -1,4 +1,4 @@
-//! Reads from a shard's leader who belongs on the list of a sync.
+//! Reads, from a shard's leader, the customers who belong on a sync's list.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,14 +24,14 @@ use baton_wire::pb::peer::v1::{self as peer, SyncMember, SyncMembers, SyncQuery}
 use sha2::{Digest, Sha256};
 use tonic::Request;
 
-use super::{List, Syncs, text};
+use super::{SyncRunner, SyncedList, error_text};
 
 /// The most customers of one call. With their fields, they must fit into one response.
 pub(super) const PAGE_MAX: usize = 500;
 
-impl Syncs {
+impl SyncRunner {
     /// Sends a query for this revision of the sync, and applies the suppression list.
-    pub(super) async fn query(&self, list: &List, query: SyncQuery) -> Result<SyncMembers, String> {
+    pub(super) async fn query(&self, list: &SyncedList, query: SyncQuery) -> Result<SyncMembers, String> {
         let Some(sync) = list.rules().cloned() else { return Ok(SyncMembers::default()) };
         let with_second_key = self.feed.exists()
             && self
@@ -69,7 +69,7 @@ impl Syncs {
             }
             Ok(if with_excluded { found } else { count_excluded(found) })
         });
-        screened.await.map_err(text)
+        screened.await.map_err(error_text)
     }
 
     /// Answers a query about a shard that this node leads.
@@ -166,7 +166,8 @@ pub(super) fn addresses_of(store: &SuppressionList, field: &str, value: &str) ->
     )
 }
 
-/// Applies the suppression list. With `ignore_consent` it excludes no member, but still makes the removal of a former one urgent.
+/// Applies the suppression list. With `ignore_consent` it excludes no member, but still makes the removal of a former
+/// one urgent.
 fn screen(
     records: &dyn Records,
     hasher: &ListHasher,
@@ -202,7 +203,7 @@ fn count_excluded(mut found: SyncMembers) -> SyncMembers {
 }
 
 /// A customer who has former addresses, with their index in the page.
-type Moved = (usize, CustomerId, Profile);
+type MovedCustomer = (usize, CustomerId, Profile);
 
 struct MemberReader {
     sync: Arc<ListSync>,
@@ -211,7 +212,7 @@ struct MemberReader {
 }
 
 impl MemberReader {
-    fn read(&self, records: &dyn Records) -> Result<(SyncMembers, Vec<Moved>), ReadRowError> {
+    fn read(&self, records: &dyn Records) -> Result<(SyncMembers, Vec<MovedCustomer>), ReadRowError> {
         let Self { sync, query, .. } = self;
         let mut found = SyncMembers::default();
         let mut customers: Vec<_> = query.customers.iter().filter_map(|id| CustomerId::new(id).ok()).collect();
@@ -219,7 +220,7 @@ impl MemberReader {
             found.segment_size = segment_sizes(records)?.remove(&sync.segment).unwrap_or(0);
         } else if query.customers.is_empty() {
             customers = members(records, &sync.segment, query.after.parse().ok().as_ref(), PAGE_MAX)?;
-            found.next = crate::text(customers.get(PAGE_MAX - 1));
+            found.next = crate::string_or_empty(customers.get(PAGE_MAX - 1));
         }
         let mut moved = Vec::new();
         for (index, id) in customers.into_iter().enumerate() {
@@ -236,15 +237,16 @@ impl MemberReader {
         let identity = identity_of(records, id)?;
         let mut member = SyncMember {
             customer: id.to_string(),
-            email: crate::text(profile.text_trait("email").filter(|email| email.len() <= KEY_BYTES_MAX)),
-            merged_into: crate::text(identity.seal.as_ref().map(|seal| &seal.into)),
+            email: crate::string_or_empty(profile.text_trait("email").filter(|email| email.len() <= KEY_BYTES_MAX)),
+            merged_into: crate::string_or_empty(identity.seal.as_ref().map(|seal| &seal.into)),
             ..Default::default()
         };
         let is_in_segment = is_page || is_member(records, &sync.segment, id)?;
         let eligibility = match sync.member(id, profile, default_country.as_deref(), query.with_second_key) {
             _ if !is_in_segment && !has_customer(records, id)? => peer::Eligibility::Erased,
 
-            // A parked customer takes no events, and an unfinished merge may bring a newer statement.
+            // Consent may be out of date: a parked customer processes no events, and an unfinished merge may bring a
+            // newer statement.
             _ if identity.seal.is_some() || !identity.claims.is_empty() || is_parked(records, id)? => {
                 peer::Eligibility::Withdrawn
             }

@@ -1,6 +1,7 @@
 //! One pass over a list: finds its changes, decides which of them may be sent, and records how far the list is behind.
 //!
-//! A pass that is not *due* sends only urgent removals. It still plans, so that the status includes the changes that wait.
+//! A pass that is not *due* sends only urgent removals. It still plans, so that the status includes the changes that
+//! wait.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,10 +18,10 @@ use baton_wire::pb::peer::v1::SyncQuery;
 use jiff::Timestamp;
 use tokio::time::Instant;
 
-use super::plan::{Action, Attempt, Counts, MEMBERS_MAX, Plan, Planner, Queue};
-use super::sending::BackOff;
-use super::tracking::Tracker;
-use super::{List, Report, Syncs, text};
+use super::plan::{AttemptKind, ChangeQueue, ListAction, MEMBERS_MAX, SyncCounts, SyncPlan, SyncPlanner};
+use super::sending::QueueBackOff;
+use super::tracking::HolderTracker;
+use super::{PassReport, SyncRunner, SyncedList, error_text};
 
 /// The pause before a segment that was being built is read again.
 const BUILDING_WAIT: Duration = Duration::from_secs(2);
@@ -30,27 +31,27 @@ const ROWS_MAX: usize = 1_000;
 
 /// What follows a pass that did not fail.
 #[derive(Clone, Copy)]
-pub(super) enum Ending {
+pub(super) enum PassOutcome {
     NextIn(Duration),
     ListIsGone,
 }
 
 /// What one pass leaves for the next.
 #[derive(Default)]
-pub(super) struct Memory {
-    pub(super) tracker: Tracker,
-    pub(super) back_offs: BTreeMap<Queue, BackOff>,
+pub(super) struct PassState {
+    pub(super) tracker: HolderTracker,
+    pub(super) back_offs: BTreeMap<ChangeQueue, QueueBackOff>,
 }
 
-pub(super) struct Pass<'s> {
-    pub(super) service: &'s Syncs,
-    pub(super) memory: &'s mut Memory,
-    pub(super) list: List,
+pub(super) struct SyncPass<'s> {
+    pub(super) service: &'s SyncRunner,
+    pub(super) memory: &'s mut PassState,
+    pub(super) list: SyncedList,
     /// The other lists with the same id. They may be this one under another key or provider name.
-    pub(super) namesakes: Vec<List>,
-    /// It is part of every member's hash.
+    pub(super) same_id_lists: Vec<SyncedList>,
+    /// Part of every member's hash, so changing it sends all members again.
     pub(super) generation: u64,
-    pub(super) counts: Counts,
+    pub(super) counts: SyncCounts,
     /// The first failure.
     pub(super) error: Option<String>,
     /// Some changes can be sent at once by a further pass.
@@ -60,23 +61,23 @@ pub(super) struct Pass<'s> {
 }
 
 pub(super) async fn run(
-    service: &Syncs,
+    service: &SyncRunner,
     target: &ExternalList,
     term: u64,
     is_due: bool,
-    memory: &mut Memory,
-) -> Result<Ending, String> {
+    memory: &mut PassState,
+) -> Result<PassOutcome, String> {
     let began = service.system.now();
-    service.store.catch_up().await.map_err(text)?;
-    let mut lists = service.lists().await.map_err(text)?;
-    let Some(list) = lists.remove(target) else { return Ok(Ending::ListIsGone) };
+    service.store.catch_up().await.map_err(error_text)?;
+    let mut lists = service.lists().await.map_err(error_text)?;
+    let Some(list) = lists.remove(target) else { return Ok(PassOutcome::ListIsGone) };
     let namesakes = lists.into_values().filter(|other| other.record.target.list == target.list).collect();
-    let Report { counts, is_abandoned, .. } = service.progress.update(target, |report| report.clone());
-    let mut pass = Pass {
+    let PassReport { counts, is_abandoned, .. } = service.progress.update(target, |report| report.clone());
+    let mut pass = SyncPass {
         service,
         memory,
         list,
-        namesakes,
+        same_id_lists: namesakes,
         generation: 0,
         counts,
         error: None,
@@ -85,7 +86,7 @@ pub(super) async fn run(
         is_due,
     };
     if pass.list.sync.is_none() && pass.delete_list(is_abandoned).await? {
-        return Ok(Ending::ListIsGone);
+        return Ok(PassOutcome::ListIsGone);
     }
     let record = pass.list.record.clone();
     if !pass.list.is_stored {
@@ -97,10 +98,10 @@ pub(super) async fn run(
     if behind_since != record.behind_since {
         pass.write([rows::list_write(target, Some(&SyncedListRecord { behind_since, ..record }))]).await?;
     }
-    Ok(Ending::NextIn(ended?.unwrap_or(BUILDING_WAIT)))
+    Ok(PassOutcome::NextIn(ended?.unwrap_or(BUILDING_WAIT)))
 }
 
-impl Pass<'_> {
+impl SyncPass<'_> {
     /// Deletes the rows of a former list if it is empty or abandoned, and returns whether it did.
     async fn delete_list(&mut self, is_abandoned: bool) -> Result<bool, String> {
         if !is_abandoned && self.read(|records, _, target| Ok(rows::members(records, target).next().is_some())).await? {
@@ -116,7 +117,7 @@ impl Pass<'_> {
             self.write(deletions).await?;
         }
         self.delete_holders().await?;
-        self.resync_namesakes().await?;
+        self.resync_same_id_lists().await?;
         let control = self.service.feed.exists().then(|| rows::control_write(self.target(), None));
         self.write(control.into_iter().chain([rows::list_write(self.target(), None)]).collect::<Vec<_>>())
             .await
@@ -125,7 +126,7 @@ impl Pass<'_> {
 
     /// Returns the pause before the next due pass; `None` while the segment is being built.
     async fn reconcile(&mut self) -> Result<Option<Duration>, String> {
-        let Syncs { system, progress, feed, .. } = self.service;
+        let SyncRunner { system, progress, feed, .. } = self.service;
         let started = Instant::now();
         let now = system.now();
         let before = progress.update(self.target(), |report| report.clone());
@@ -137,22 +138,22 @@ impl Pass<'_> {
             self.plan_without_feed(now, before.segment != segment).await?
         };
         let (mut plan, brake) = match found {
-            Found::Building => {
+            PlanOutcome::Building => {
                 progress.update(self.target(), |report| report.checked_at = None);
                 return Ok(None);
             }
-            Found::Nothing => {
+            PlanOutcome::Unchanged => {
                 progress.update(self.target(), |report| {
                     report.checked_at = report.checked_at.and(Some(now));
                     report.check_time = started.elapsed();
                 });
                 return Ok(Some(every));
             }
-            Found::Plan(plan, brake) => (*plan, brake),
+            PlanOutcome::Plan(plan, brake) => (*plan, brake),
         };
         self.counts = plan.counts;
         progress.update(self.target(), |report| {
-            *report = Report {
+            *report = PassReport {
                 counts: plan.counts,
                 preview: plan.preview,
                 checked_at: Some(now),
@@ -170,12 +171,12 @@ impl Pass<'_> {
         self.memory.tracker.planned = Some((plan.open, plan.closed));
         let is_sending = self.is_due && !self.list.is_paused;
         plan.queues.retain(|queue, _| match queue.action {
-            Action::UrgentRemoval => self.is_due || queue.attempt == Attempt::First,
-            Action::Removal => is_sending && brake == BrakeState::Open,
-            Action::Addition => is_sending,
+            ListAction::UrgentRemoval => self.is_due || queue.attempt == AttemptKind::First,
+            ListAction::Removal => is_sending && brake == BrakeState::Open,
+            ListAction::Addition => is_sending,
         });
         if self.send_queues(plan.queues).await? && self.list.sync.is_none() {
-            self.resync_namesakes().await?;
+            self.resync_same_id_lists().await?;
         }
         if let Some(error) = self.error.take() {
             return Err(error);
@@ -192,21 +193,21 @@ impl Pass<'_> {
         }))
     }
 
-    async fn plan(&mut self, now: Timestamp, is_requested: bool) -> Result<Found, String> {
+    async fn plan(&mut self, now: Timestamp, is_requested: bool) -> Result<PlanOutcome, String> {
         let service = self.service;
-        let control = service.change_control(self.target(), |control| *control).await.map_err(text)?;
-        let incarnation = service.feed.ensure_incarnation().await.map_err(text)?;
-        // After a restore everybody is sent again, because the lost cluster may have removed some.
+        let control = service.change_control(self.target(), |control| *control).await.map_err(error_text)?;
+        let incarnation = service.feed.ensure_incarnation().await.map_err(error_text)?;
+        // After a restore all members are sent again, because the lost cluster may have removed some.
         self.generation = control.generation ^ control.incarnation ^ incarnation;
         service.progress.update(self.target(), |report| report.is_unverified = control.incarnation != incarnation);
-        // This is asked first, so that the members of a finished segment are all in the feed.
+        // This is checked first, so that the members of a finished segment are all in the feed.
         let is_building = control.brake.accepted != Some(self.list.revision) && self.measure_segment().await?;
         if is_building && !control.has_holders {
-            return Ok(Found::Building);
+            return Ok(PlanOutcome::Building);
         }
         self.track().await?;
-        if !(self.is_due || is_requested || self.memory.tracker.has_news) {
-            return Ok(Found::Nothing);
+        if !(self.is_due || is_requested || self.memory.tracker.has_changes) {
+            return Ok(PlanOutcome::Unchanged);
         }
         let plan = self.plan_from_holders(now).await?;
         let effect = self.edit_effect(plan.counts, is_building);
@@ -214,11 +215,12 @@ impl Pass<'_> {
             control.has_holders = true;
             control.brake.review(self.list.revision, effect)
         });
-        Ok(Found::Plan(Box::new(plan), brake.await.map_err(text)?))
+        Ok(PlanOutcome::Plan(Box::new(plan), brake.await.map_err(error_text)?))
     }
 
-    /// A former list is emptied once its successor has half as many members, so a mistyped `to` or `list` loses nobody.
-    fn edit_effect(&self, counts: Counts, is_building: bool) -> EditEffect {
+    /// A former list is emptied only once its successor has half as many members, so a mistyped `to` or `list` loses no
+    /// members.
+    fn edit_effect(&self, counts: SyncCounts, is_building: bool) -> EditEffect {
         let mut effect = EditEffect {
             size: counts.at_provider,
             removals: counts.optional_removals,
@@ -240,9 +242,10 @@ impl Pass<'_> {
     }
 
     /// Below format 9 there are no holders, so each pass reads the whole segment, and there is no brake.
-    async fn plan_without_feed(&self, now: Timestamp, is_new_segment: bool) -> Result<Found, String> {
+    async fn plan_without_feed(&self, now: Timestamp, is_new_segment: bool) -> Result<PlanOutcome, String> {
         let _turn = self.service.progress.planning.acquire().await;
-        let mut planner = self.read(|records, _, target| Planner::of_all(rows::members(records, target))).await?;
+        let mut planner =
+            self.read(|records, _, target| SyncPlanner::for_all_keys(rows::members(records, target))).await?;
         let mut without_consent = 0;
         let mut invalid = 0;
         for shard in self.shards() {
@@ -250,31 +253,36 @@ impl Pass<'_> {
             while let Some(after) = next {
                 let page = self.service.query(&self.list, SyncQuery { shard, after, ..Default::default() }).await?;
                 if is_new_segment && page.is_building {
-                    return Ok(Found::Building);
+                    return Ok(PlanOutcome::Building);
                 }
                 next = Some(page.next).filter(|next| !next.is_empty());
                 without_consent += page.without_consent;
                 invalid += page.invalid;
                 for member in page.members {
-                    planner.add_member(&member.key, &CustomerId::new(&member.customer).map_err(text)?, member.digest);
+                    planner.add_member(
+                        &member.key,
+                        &CustomerId::new(&member.customer).map_err(error_text)?,
+                        member.digest,
+                    );
                 }
             }
         }
         let target = self.target().clone();
-        let mut plan = crate::blocking(move || planner.finish(&target, 0, 0, now)).await.map_err(text)?;
+        let mut plan = crate::blocking(move || planner.finish(&target, 0, 0, now)).await.map_err(error_text)?;
         plan.counts.without_consent = without_consent;
         plan.counts.invalid = invalid;
-        Ok(Found::Plan(Box::new(plan), BrakeState::Open))
+        Ok(PlanOutcome::Plan(Box::new(plan), BrakeState::Open))
     }
 
-    /// The removals from a former list may have removed the same people from a current one, which therefore sends everybody again.
-    async fn resync_namesakes(&self) -> Result<(), String> {
-        for List { record, sync, .. } in &self.namesakes {
+    /// Removals from a former list may have removed the same people from a current one, which therefore sends all its
+    /// members again.
+    async fn resync_same_id_lists(&self) -> Result<(), String> {
+        for SyncedList { record, sync, .. } in &self.same_id_lists {
             if sync.is_some() && self.service.feed.exists() {
                 self.service
                     .change_control(&record.target, |control| control.generation = crate::random())
                     .await
-                    .map_err(text)?;
+                    .map_err(error_text)?;
                 self.service.progress.update(&record.target, |report| {
                     report.requests += 1;
                     report.checked_at = None;
@@ -302,7 +310,7 @@ impl Pass<'_> {
         read: impl FnOnce(&dyn Records, &ListHasher, &ExternalList) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, String> {
         let target = self.target().clone();
-        self.service.store.read(move |records, hasher| read(records, hasher, &target)).await.map_err(text)
+        self.service.store.read(move |records, hasher| read(records, hasher, &target)).await.map_err(error_text)
     }
 
     pub(super) async fn write(&self, rows: impl AsRef<[RowWrite]>) -> Result<(), String> {
@@ -311,7 +319,11 @@ impl Pass<'_> {
             if self.service.term() != Some(self.term) {
                 return Err("the leader has changed".to_owned());
             }
-            self.service.store.write_as_leader(part.iter().cloned().map(Into::into).collect()).await.map_err(text)?;
+            self.service
+                .store
+                .write_as_leader(part.iter().cloned().map(Into::into).collect())
+                .await
+                .map_err(error_text)?;
         }
         Ok(())
     }
@@ -325,11 +337,11 @@ impl Pass<'_> {
     }
 }
 
-/// What a pass has found.
-enum Found {
-    /// A new segment begins empty, which would remove its members from the list.
+/// The result of planning a pass.
+enum PlanOutcome {
+    /// The segment is still being built. It begins empty, so a plan would remove its members from the list.
     Building,
     /// No customer has changed.
-    Nothing,
-    Plan(Box<Plan>, BrakeState),
+    Unchanged,
+    Plan(Box<SyncPlan>, BrakeState),
 }

@@ -1,6 +1,8 @@
-//! Compares who holds some keys with what was sent for them, and selects the changes of one pass.
+//! Selects the changes of one sync pass. A *key*, such as an email address, identifies a member of the external list,
+//! and its *holders* are the customers who have it. The plan compares the holders with what was sent for each key.
 //!
-//! A plan covers all keys of a list, or only those that are *open*: everything but accepted members who need no further request.
+//! A plan covers all keys of a list, or only those that are *open*: all except accepted members who need no further
+//! request.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +13,8 @@ use baton_storage::records::ReadRowError;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 
-/// Every node stores each member, and a full pass holds a whole list in memory. Further members are not added, and the sync fails.
+/// Every node stores each member, and a full pass holds a whole list in memory. Further members are not added, and the
+/// sync fails.
 pub(super) const MEMBERS_MAX: u64 = 1_000_000;
 
 /// The most changes of one queue that a pass holds in memory. The rest waits for the next pass, which follows at once.
@@ -21,7 +24,7 @@ const EXAMPLES_MAX: usize = 10;
 
 /// What is known of the keys that a plan covers.
 #[derive(Default)]
-pub(super) struct Planner {
+pub(super) struct SyncPlanner {
     keys: BTreeMap<String, KeyState>,
     is_partial: bool,
     is_full: bool,
@@ -38,48 +41,50 @@ struct KeyState {
 
 /// The work of one pass.
 #[derive(Default)]
-pub(super) struct Plan {
-    pub(super) queues: BTreeMap<Queue, Vec<Change>>,
+pub(super) struct SyncPlan {
+    pub(super) queues: BTreeMap<ChangeQueue, Vec<MemberChange>>,
     /// The keys of members whose rows can be deleted.
     pub(super) finished: Vec<String>,
     /// The former keys that each holder no longer needs.
     pub(super) released: BTreeMap<ErasureId, Vec<String>>,
     /// The keys that the next plan must cover, up to [`QUEUE_MAX`].
     pub(super) open: BTreeSet<String>,
-    /// The number of the other members.
+    /// The number of members whose keys are not open.
     pub(super) closed: u64,
-    pub(super) counts: Counts,
-    pub(super) preview: Preview,
+    pub(super) counts: SyncCounts,
+    pub(super) preview: SyncPreview,
     /// The list has reached [`MEMBERS_MAX`].
     pub(super) is_full: bool,
 }
 
-/// Queues are sent in this order. Changes that have failed before come last, so that they delay nobody else.
+/// Identifies a queue of changes. Queues are sent in sort order, so changes that have failed before come last and delay
+/// no others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Queue {
-    pub(super) attempt: Attempt,
-    pub(super) action: Action,
+pub(super) struct ChangeQueue {
+    pub(super) attempt: AttemptKind,
+    pub(super) action: ListAction,
     /// One request has keys of one field.
     pub(super) is_second_key: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Attempt {
+pub(super) enum AttemptKind {
     First,
     AfterFailure,
     AfterRefusal,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Action {
-    /// A removal that nothing holds back: of a person who may have opted out or been erased, or one that has already begun.
+pub(super) enum ListAction {
+    /// A removal that nothing holds back: of a person who may have opted out or been erased, or one that has already
+    /// begun.
     UrgentRemoval,
     Removal,
     Addition,
 }
 
 /// A member that needs a request.
-pub(super) struct Change {
+pub(super) struct MemberChange {
     pub(super) key: String,
     /// The customer whose fields are sent; `None` for a removal.
     pub(super) customer: Option<CustomerId>,
@@ -90,7 +95,7 @@ pub(super) struct Change {
 
 /// The counts of `baton.v1.SyncStatus`, and those of the brake.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Counts {
+pub(super) struct SyncCounts {
     pub(super) size: u64,
     pub(super) pending: u64,
     pub(super) refused_additions: u64,
@@ -105,28 +110,28 @@ pub(super) struct Counts {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct Preview {
+pub(super) struct SyncPreview {
     pub(super) additions: pb::PlannedChanges,
     pub(super) updates: pb::PlannedChanges,
     pub(super) removals: pb::PlannedChanges,
 }
 
-impl Planner {
-    /// For all keys, starting with those that were sent.
-    pub(super) fn of_all(
+impl SyncPlanner {
+    /// Creates a planner for all keys, starting with those that were sent.
+    pub(super) fn for_all_keys(
         sent: impl Iterator<Item = Result<(String, MemberRequest), ReadRowError>>,
     ) -> Result<Self, ReadRowError> {
         let keys = sent.map(|row| row.map(|(key, sent)| (key, KeyState { sent: Some(sent), ..KeyState::default() })));
         Ok(Self { keys: keys.collect::<Result<_, _>>()?, ..Self::default() })
     }
 
-    /// For only these keys.
-    pub(super) fn of_some(sent: Vec<(String, Option<MemberRequest>)>) -> Self {
+    /// Creates a planner for only these keys.
+    pub(super) fn for_keys(sent: Vec<(String, Option<MemberRequest>)>) -> Self {
         let keys = sent.into_iter().map(|(key, sent)| (key, KeyState { sent, ..KeyState::default() })).collect();
         Self { keys, is_partial: true, is_full: false }
     }
 
-    /// Takes a customer who belongs on the list.
+    /// Adds a customer who belongs on the list.
     pub(super) fn add_member(&mut self, key: &str, customer: &CustomerId, digest: u64) {
         if let Some(state) = self.state_of(key)
             && state.holder.as_ref().is_none_or(|(known, _)| customer < known)
@@ -135,7 +140,7 @@ impl Planner {
         }
     }
 
-    /// Takes a stored holder. Taking one twice is harmless.
+    /// Adds a stored holder. Adding one twice is harmless.
     pub(super) fn add_holder(&mut self, id: ErasureId, holder: &KeyHolder) {
         for (key, customer) in holder.keys.iter().zip(holder.customer.iter().cycle()) {
             self.add_member(key, customer, holder.digest);
@@ -156,25 +161,25 @@ impl Planner {
         self.keys.get_mut(key)
     }
 
-    /// `closed` is the number of accepted members that it does not cover.
-    pub(super) fn finish(self, target: &ExternalList, closed: u64, generation: u64, now: Timestamp) -> Plan {
-        let mut plan = Plan {
+    /// Builds the plan. `closed` is the number of accepted members that it does not cover.
+    pub(super) fn finish(self, target: &ExternalList, closed: u64, generation: u64, now: Timestamp) -> SyncPlan {
+        let mut plan = SyncPlan {
             closed,
             is_full: self.is_full,
-            counts: Counts { size: closed, at_provider: closed, ..Counts::default() },
-            ..Plan::default()
+            counts: SyncCounts { size: closed, at_provider: closed, ..SyncCounts::default() },
+            ..SyncPlan::default()
         };
         for (key, KeyState { sent, holder, former_holders, is_urgent }) in self.keys {
             let (customer, wanted) = holder.map(|(customer, digest)| (customer, digest ^ generation)).unzip();
             let is_second_key = target.field_of(&key) != target.key;
-            plan.consider(Change { key, customer, former_holders, wanted, sent }, is_urgent, is_second_key, now);
+            plan.consider(MemberChange { key, customer, former_holders, wanted, sent }, is_urgent, is_second_key, now);
         }
-        // Retries that have waited longest come first. The rest is shuffled, so that a run of similar bad keys does not look like a
-        // provider that refuses everybody.
+        // Retries that have waited longest come first. The rest is shuffled, so that a run of similar bad keys does not
+        // look like a provider that refuses everybody.
         for (queue, changes) in &mut plan.queues {
             changes.sort_by_cached_key(|change| {
                 (
-                    change.sent.filter(|_| queue.attempt != Attempt::First).map(|sent| sent.settles_at),
+                    change.sent.filter(|_| queue.attempt != AttemptKind::First).map(|sent| sent.settles_at),
                     xxhash_rust::xxh3::xxh3_64(change.key.as_bytes()),
                 )
             });
@@ -183,9 +188,9 @@ impl Planner {
     }
 }
 
-impl Plan {
-    fn consider(&mut self, change: Change, is_urgent: bool, is_second_key: bool, now: Timestamp) {
-        let Change { key, wanted, sent, former_holders, .. } = &change;
+impl SyncPlan {
+    fn consider(&mut self, change: MemberChange, is_urgent: bool, is_second_key: bool, now: Timestamp) {
+        let MemberChange { key, wanted, sent, former_holders, .. } = &change;
         let response = sent.filter(|sent| sent.state == *wanted).map(|sent| sent.response);
         let is_gone = wanted.is_none() && sent.is_none_or(|sent| sent.is_finished(now));
         let is_listed = wanted.is_some() && response == Some(MemberResponse::Accepted);
@@ -202,30 +207,30 @@ impl Plan {
         }
         let is_at_provider = sent.is_some_and(|sent| sent.state.is_some() && !sent.was_never_added);
         let action = match wanted {
-            Some(_) => Action::Addition,
-            None if is_at_provider && !is_urgent && !former_holders.is_empty() => Action::Removal,
-            None => Action::UrgentRemoval,
+            Some(_) => ListAction::Addition,
+            None if is_at_provider && !is_urgent && !former_holders.is_empty() => ListAction::Removal,
+            None => ListAction::UrgentRemoval,
         };
-        *self.counts.of(&change) += 1;
+        *self.counts.counter_for(&change) += 1;
         self.counts.at_provider += u64::from(is_at_provider);
-        self.counts.optional_removals += u64::from(action == Action::Removal);
+        self.counts.optional_removals += u64::from(action == ListAction::Removal);
         if response != Some(MemberResponse::Accepted) {
             self.preview.add(&change, is_at_provider);
         }
         if sent.is_none_or(|sent| sent.is_due(*wanted, now)) {
             let attempt = match response {
-                None | Some(MemberResponse::Accepted) => Attempt::First,
-                Some(MemberResponse::Unknown) => Attempt::AfterFailure,
-                Some(MemberResponse::Refused) => Attempt::AfterRefusal,
+                None | Some(MemberResponse::Accepted) => AttemptKind::First,
+                Some(MemberResponse::Unknown) => AttemptKind::AfterFailure,
+                Some(MemberResponse::Refused) => AttemptKind::AfterRefusal,
             };
-            let queue = self.queues.entry(Queue { attempt, action, is_second_key }).or_default();
+            let queue = self.queues.entry(ChangeQueue { attempt, action, is_second_key }).or_default();
             queue.extend((queue.len() < QUEUE_MAX).then_some(change));
         }
     }
 }
 
-impl Preview {
-    fn add(&mut self, change: &Change, is_at_provider: bool) {
+impl SyncPreview {
+    fn add(&mut self, change: &MemberChange, is_at_provider: bool) {
         let planned = match change.wanted {
             Some(_) if is_at_provider => &mut self.updates,
             Some(_) => &mut self.additions,
@@ -236,9 +241,9 @@ impl Preview {
     }
 }
 
-impl Counts {
-    /// The count that includes a member.
-    pub(super) fn of(&mut self, change: &Change) -> &mut u64 {
+impl SyncCounts {
+    /// Returns the counter that this member belongs in.
+    pub(super) fn counter_for(&mut self, change: &MemberChange) -> &mut u64 {
         match (change.sent.filter(|sent| sent.state == change.wanted).map(|sent| sent.response), change.wanted) {
             (None | Some(MemberResponse::Unknown), _) => &mut self.pending,
             (Some(MemberResponse::Accepted), Some(_)) => &mut self.size,
@@ -266,14 +271,15 @@ mod tests {
     fn a_full_list_takes_no_new_member_but_still_removes() {
         let now = Timestamp::UNIX_EPOCH;
         let sent = MemberRequest { response: MemberResponse::Accepted, ..MemberRequest::new(None, Some(0), now, now) };
-        let mut planner = Planner::of_all((0..MEMBERS_MAX).map(|number| Ok((format!("{number:07}"), sent)))).unwrap();
+        let mut planner =
+            SyncPlanner::for_all_keys((0..MEMBERS_MAX).map(|number| Ok((format!("{number:07}"), sent)))).unwrap();
         for key in ["new", "0000007"] {
             planner.add_member(key, &key.parse().unwrap(), 0);
         }
         let target = ExternalList { provider: "crm".to_owned(), list: "fans".to_owned(), key: "id".to_owned() };
         let plan = planner.finish(&target, 0, 0, now);
         let queues: Vec<_> = plan.queues.iter().map(|(queue, changes)| (queue.action, changes.len())).collect();
-        assert_eq!(queues, [(Action::UrgentRemoval, QUEUE_MAX)]);
+        assert_eq!(queues, [(ListAction::UrgentRemoval, QUEUE_MAX)]);
         assert_eq!((plan.is_full, plan.counts.size, plan.counts.pending), (true, 1, 999_999));
     }
 }

@@ -1,4 +1,5 @@
-//! Runs the passes over each list while this node leads the suppression list. Each list has its own job, so a slow provider delays no other.
+//! Runs the passes over each list while this node leads the suppression list. Each list has its own job, so a slow
+//! provider delays no other.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,32 +7,35 @@ use std::time::Duration;
 use baton_journey::sync::EVERY;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::sync::ExternalList;
-use baton_worker::job_runner::{Job, JobRunner, Scope};
+use baton_worker::job_runner::{Job, JobRunner, JobScope};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
-use super::pass::{self, Ending};
-use super::{List, Report, Syncs};
+use super::pass::{self, PassOutcome};
+use super::{PassReport, SyncRunner, SyncedList};
 
 /// How often the leader looks for lists that are due.
-pub(super) const LOOK_EVERY: Duration = Duration::from_millis(500);
+pub(super) const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// The pause after the first failed pass. It doubles with each further one, up to the default of `every`.
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 
-/// How often a list looks at the change feed between its due passes. One with many open keys spends at most a fifth of its time on that.
+/// How often a list looks at the change feed between its due passes. One with many open keys spends at most a fifth of
+/// its time on that.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 const CHECK_PAUSE_FACTOR: u32 = 4;
 const CHECK_PAUSE_MAX: Duration = Duration::from_secs(15);
 
-impl Syncs {
+impl SyncRunner {
     /// The job that starts another one for each list.
     pub fn job(self, runner: &JobRunner) -> Job {
-        let job = Job::continuous("syncs", &(self.clone(), runner.clone()), |(syncs, runner)| syncs.lead(runner));
-        job.while_leading(Scope::ListLeader, move || self.term())
+        let job =
+            Job::continuous("syncs", &(self.clone(), runner.clone()), |(syncs, runner)| syncs.run_as_leader(runner));
+        job.while_leading(JobScope::ListLeader, move || self.term())
     }
 
-    /// The term in which this node leads; `None` also during a restore, a rebuild and their catch-up, when consents are not current.
+    /// The term in which this node leads; `None` also during a restore, a rebuild and their catch-up, when consents are
+    /// not current.
     pub(super) fn term(&self) -> Option<u64> {
         let topology = self.system.topology();
         let is_restoring = self.definitions.version() == DefinitionsVersion(0)
@@ -40,10 +44,10 @@ impl Syncs {
         self.store.term().filter(|_| !is_restoring)
     }
 
-    async fn lead(self, runner: JobRunner) {
+    async fn run_as_leader(self, runner: JobRunner) {
         let mut tasks = JoinSet::new();
         let mut running = BTreeMap::<_, AbortHandle>::new();
-        let mut reports = Reports { syncs: &self, lags: BTreeMap::new() };
+        let mut reports = StatusPublisher { syncs: &self, lags: BTreeMap::new() };
         loop {
             while tasks.try_join_next().is_some() {}
             running.retain(|_, task| !task.is_finished());
@@ -53,29 +57,28 @@ impl Syncs {
                 for target in lists.keys() {
                     running.entry(target.clone()).or_insert_with(|| {
                         let state = (self.clone(), target.clone(), term);
-                        let job = Job::continuous("sync", &state, |(syncs, target, term)| syncs.follow(target, term));
-                        tasks.spawn(
-                            runner.supervise(
-                                job.instance(Scope::ListLeader, format!("{}/{}", target.provider, target.list)),
-                            ),
-                        )
+                        let job =
+                            Job::continuous("sync", &state, |(syncs, target, term)| syncs.run_passes(target, term));
+                        tasks.spawn(runner.supervise(
+                            job.instance(JobScope::ListLeader, format!("{}/{}", target.provider, target.list)),
+                        ))
                     });
                 }
                 reports.update(&lists);
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_EVERY).await;
         }
     }
 
     /// Makes passes until the list is gone. A publish that changes its sync, or an operator's request, makes one due.
-    async fn follow(self, target: ExternalList, term: u64) {
+    async fn run_passes(self, target: ExternalList, term: u64) {
         let report = || self.progress.update(&target, |report| report.clone());
-        let mut memory = pass::Memory::default();
+        let mut memory = pass::PassState::default();
         let mut retry = RETRY_FIRST;
         let mut due = Instant::now();
         loop {
             let before = self.instructions(&target);
-            let Report { previews_requested, error: earlier, .. } = report();
+            let PassReport { previews_requested, error: earlier, .. } = report();
             let is_due = Instant::now() >= due;
             let ended = pass::run(&self, &target, term, is_due, &mut memory).await;
             if is_due || ended.is_err() {
@@ -93,8 +96,8 @@ impl Syncs {
             }
             let next = Instant::now()
                 + match ended {
-                    Ok(Ending::ListIsGone) => return,
-                    Ok(Ending::NextIn(pause)) => pause,
+                    Ok(PassOutcome::ListIsGone) => return,
+                    Ok(PassOutcome::NextIn(pause)) => pause,
                     Err(_) => retry.min(before.every),
                 };
             due = if is_due { next } else { due.min(next) };
@@ -104,7 +107,7 @@ impl Syncs {
                 && self.instructions(&target) == before
                 && report().previews_requested == previews_requested
             {
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_EVERY).await;
             }
             if self.instructions(&target) != before {
                 retry = RETRY_FIRST;
@@ -114,13 +117,13 @@ impl Syncs {
         }
     }
 
-    fn instructions(&self, target: &ExternalList) -> Instructions {
+    fn instructions(&self, target: &ExternalList) -> ListInstructions {
         let library = self.definitions.newest();
         let sync = library.current().syncs.values().find(|sync| sync.target == *target);
         let revision = sync.map(|sync| sync.revision(library.current()));
         self.progress.update(target, |report| {
             report.is_abandoned &= sync.is_none();
-            Instructions {
+            ListInstructions {
                 revision,
                 every: sync.map_or(EVERY, |sync| sync.every),
                 is_abandoned: report.is_abandoned,
@@ -130,24 +133,24 @@ impl Syncs {
     }
 }
 
-/// What authors and operators want of a list.
+/// The settings and operator requests that currently apply to a list.
 #[derive(PartialEq)]
-struct Instructions {
+struct ListInstructions {
     revision: Option<u64>,
     every: Duration,
     is_abandoned: bool,
     requests: u64,
 }
 
-/// What this node reports about syncs. It is withdrawn when the node no longer leads.
-struct Reports<'s> {
-    syncs: &'s Syncs,
+/// Publishes the syncs' statuses. Dropping it withdraws them, which happens when the node no longer leads.
+struct StatusPublisher<'s> {
+    syncs: &'s SyncRunner,
     lags: BTreeMap<String, Option<u64>>,
 }
 
-impl Reports<'_> {
+impl StatusPublisher<'_> {
     /// A sync has the longest lag of its current and former lists.
-    fn update(&mut self, lists: &BTreeMap<ExternalList, List>) {
+    fn update(&mut self, lists: &BTreeMap<ExternalList, SyncedList>) {
         let Self { syncs, lags } = self;
         syncs.progress.reports().retain(|target, _| lists.contains_key(target));
         lags.retain(|_, lag| lag.take().is_some());
@@ -163,7 +166,7 @@ impl Reports<'_> {
     }
 }
 
-impl Drop for Reports<'_> {
+impl Drop for StatusPublisher<'_> {
     fn drop(&mut self) {
         self.update(&BTreeMap::new());
     }

@@ -1,7 +1,7 @@
 //! Sends the changes of a pass in batches, one request at a time.
 //!
-//! A member's row is committed before the request that names it. The next leader therefore knows everybody who may be on the list, and a
-//! node that no longer leads makes no further request.
+//! A member's row is committed before the request that names it. The next leader therefore knows everybody who may be
+//! on the list, and a node that no longer leads makes no further request.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,9 +19,9 @@ use baton_storage::records::syncs::{self as rows, holders};
 use tokio::time::{Instant, sleep};
 
 use super::members::keys_of;
-use super::pass::Pass;
-use super::plan::{Action, Attempt, Change, QUEUE_MAX, Queue};
-use super::{Syncs, text};
+use super::pass::SyncPass;
+use super::plan::{AttemptKind, ChangeQueue, ListAction, MemberChange, QUEUE_MAX};
+use super::{SyncRunner, error_text};
 
 /// For how long a pass sends from one queue, so that a large upload does not delay new removals.
 const SENDING_MAX: Duration = Duration::from_secs(30);
@@ -35,8 +35,8 @@ const BATCH: usize = 100;
 /// After so many failed requests in a row, the rest of a queue waits for the next pass.
 const FAILURES_MAX: usize = 3;
 
-/// After so many refused members in a row, the cause is probably not the member, and the queue waits. All of an account's integrations
-/// share its quota. The wait doubles each time, except for people who have just opted out.
+/// After so many refused members in a row, the cause is probably not the member, and the queue waits. All of an
+/// account's integrations share its quota. The wait doubles each time, except for people who have just opted out.
 const REFUSALS_MAX: u32 = 10;
 const REFUSALS_AFTER_SUCCESS_MAX: u32 = 100;
 const BACK_OFF_FIRST: Duration = Duration::from_mins(1);
@@ -44,27 +44,30 @@ const BACK_OFF_MAX: Duration = Duration::from_hours(1);
 
 /// The refusals of one queue since its last accepted request.
 #[derive(Default)]
-pub(super) struct BackOff {
+pub(super) struct QueueBackOff {
     refusals: u32,
     follows_success: bool,
     wait: Duration,
     until: Option<Instant>,
 }
 
-impl BackOff {
-    fn count_refusal(&mut self, queue: Queue) {
+impl QueueBackOff {
+    fn count_refusal(&mut self, queue: ChangeQueue) {
         self.refusals += 1;
         if self.refusals == if self.follows_success { REFUSALS_AFTER_SUCCESS_MAX } else { REFUSALS_MAX } {
-            let is_urgent = queue.action == Action::UrgentRemoval && queue.attempt != Attempt::AfterRefusal;
+            let is_urgent = queue.action == ListAction::UrgentRemoval && queue.attempt != AttemptKind::AfterRefusal;
             let wait = if is_urgent { BACK_OFF_FIRST } else { (self.wait * 2).clamp(BACK_OFF_FIRST, BACK_OFF_MAX) };
             *self = Self { refusals: 0, follows_success: false, wait, until: Some(Instant::now() + wait) };
         }
     }
 }
 
-impl Pass<'_> {
+impl SyncPass<'_> {
     /// Returns whether the provider has accepted anything.
-    pub(super) async fn send_queues(&mut self, queues: BTreeMap<Queue, Vec<Change>>) -> Result<bool, String> {
+    pub(super) async fn send_queues(
+        &mut self,
+        queues: BTreeMap<ChangeQueue, Vec<MemberChange>>,
+    ) -> Result<bool, String> {
         let [add_batch, remove_batch] = self.batch_sizes()?;
         let mut has_accepted = false;
         let mut is_backing_off = false;
@@ -73,13 +76,13 @@ impl Pass<'_> {
                 .send_queue(
                     queue,
                     &mut changes,
-                    if queue.action == Action::Addition { add_batch } else { remove_batch },
+                    if queue.action == ListAction::Addition { add_batch } else { remove_batch },
                 )
                 .await;
         }
         // Members who are refused again and again do not show that the provider refuses everybody.
-        for queue in self.memory.back_offs.keys().filter(|queue| queue.attempt != Attempt::AfterRefusal) {
-            is_backing_off |= self.counts.pending > 0 && self.waits(*queue);
+        for queue in self.memory.back_offs.keys().filter(|queue| queue.attempt != AttemptKind::AfterRefusal) {
+            is_backing_off |= self.counts.pending > 0 && self.is_backing_off(*queue);
         }
         self.service.progress.update(self.target(), |report| report.is_backing_off = is_backing_off);
         Ok(has_accepted)
@@ -106,14 +109,14 @@ impl Pass<'_> {
         }
     }
 
-    fn waits(&self, queue: Queue) -> bool {
+    fn is_backing_off(&self, queue: ChangeQueue) -> bool {
         self.memory.back_offs.get(&queue).is_some_and(|back_off| back_off.until > Some(Instant::now()))
     }
 
-    /// Returns whether the provider has accepted anything. Batches of retries double after a success and start again at one member after a
-    /// failure, so that a member who always fails ends up alone.
-    async fn send_queue(&mut self, queue: Queue, mut rest: &mut [Change], batch_max: usize) -> bool {
-        let batch_min = if queue.attempt == Attempt::First { batch_max } else { 1 };
+    /// Returns whether the provider has accepted anything. Batches of retries double after a success and start again at
+    /// one member after a failure, so that a member who always fails ends up alone.
+    async fn send_queue(&mut self, queue: ChangeQueue, mut rest: &mut [MemberChange], batch_max: usize) -> bool {
+        let batch_min = if queue.attempt == AttemptKind::First { batch_max } else { 1 };
         let end = Instant::now() + SENDING_MAX;
         let check_time = self.service.progress.update(self.target(), |report| report.check_time);
         let last_start = Instant::now() + (check_time * 10).clamp(SENDING_MIN, SENDING_MAX);
@@ -121,8 +124,9 @@ impl Pass<'_> {
         let mut size = batch_min;
         let mut failures = 0;
         let mut has_accepted = false;
-        while !rest.is_empty() && failures < FAILURES_MAX && Instant::now() < last_start && !self.waits(queue) {
-            if queue.action != Action::UrgentRemoval && self.is_interrupted().await {
+        while !rest.is_empty() && failures < FAILURES_MAX && Instant::now() < last_start && !self.is_backing_off(queue)
+        {
+            if queue.action != ListAction::UrgentRemoval && self.is_interrupted().await {
                 break;
             }
             let batch;
@@ -139,7 +143,8 @@ impl Pass<'_> {
                 }
             };
         }
-        self.is_unfinished |= (has_overflowed || !rest.is_empty() || Instant::now() >= end) && !self.waits(queue);
+        self.is_unfinished |=
+            (has_overflowed || !rest.is_empty() || Instant::now() >= end) && !self.is_backing_off(queue);
         has_accepted
     }
 
@@ -150,15 +155,22 @@ impl Pass<'_> {
     }
 
     /// Sends a batch, and the halves of each part that is refused, until `end`. Returns whether some part was accepted.
-    async fn send_in_parts(&mut self, queue: Queue, batch: &mut [Change], end: Instant) -> Result<bool, String> {
+    async fn send_in_parts(
+        &mut self,
+        queue: ChangeQueue,
+        batch: &mut [MemberChange],
+        end: Instant,
+    ) -> Result<bool, String> {
         let mut has_accepted = false;
         let mut parts = vec![batch];
-        while let Some(part) = parts.pop().filter(|_| Instant::now() < end && !self.waits(queue)) {
+        while let Some(part) = parts.pop().filter(|_| Instant::now() < end && !self.is_backing_off(queue)) {
             match self.send(part).await? {
                 None => {}
                 Some(ProviderOutcome::Accepted { .. }) => {
                     has_accepted = true;
-                    self.memory.back_offs.insert(queue, BackOff { follows_success: true, ..BackOff::default() });
+                    self.memory
+                        .back_offs
+                        .insert(queue, QueueBackOff { follows_success: true, ..QueueBackOff::default() });
                 }
                 Some(ProviderOutcome::Throttled { after, .. }) if Instant::now() + after < end => {
                     sleep(after).await;
@@ -180,11 +192,15 @@ impl Pass<'_> {
     }
 
     /// Makes one request; `None` if none of these members needs it any more.
-    async fn send(&mut self, changes: &mut [Change]) -> Result<Option<ProviderOutcome>, String> {
-        let Syncs { providers, system, .. } = self.service;
+    async fn send(&mut self, changes: &mut [MemberChange]) -> Result<Option<ProviderOutcome>, String> {
+        let SyncRunner { providers, system, .. } = self.service;
         let route = crate::background_route(self.target().provider.clone());
-        let mut slot =
-            providers.courier.admit(&route, 1, SENDING_MAX).await.pop().ok_or_else(|| self.obstacle(&route))?;
+        let mut slot = providers
+            .courier
+            .admit(&route, 1, SENDING_MAX)
+            .await
+            .pop()
+            .ok_or_else(|| self.unavailable_reason(&route))?;
         slot.pace().await;
         let is_removal = changes.iter().all(|change| change.customer.is_none());
         let mut current = if is_removal { BTreeMap::new() } else { self.current_fields(changes).await? };
@@ -226,7 +242,7 @@ impl Pass<'_> {
     async fn record(
         &mut self,
         outcome: &ProviderOutcome,
-        included: Vec<(MemberRequest, &mut Change)>,
+        included: Vec<(MemberRequest, &mut MemberChange)>,
     ) -> Result<(), String> {
         let is_alone = included.len() == 1;
         let reason = redacted(outcome.reason());
@@ -234,10 +250,10 @@ impl Pass<'_> {
         let mut results = Vec::new();
         for (sent, change) in included {
             let may_have_refusal = change.sent.is_some_and(|earlier| earlier.response != MemberResponse::Accepted);
-            *self.counts.of(change) -= 1;
+            *self.counts.counter_for(change) -= 1;
             change.wanted = sent.state;
             change.sent = record_after(outcome, change.sent, sent, is_alone);
-            *self.counts.of(change) += 1;
+            *self.counts.counter_for(change) += 1;
             let response = change.sent.map(|sent| sent.response);
             let is_refused = match outcome {
                 ProviderOutcome::FailedPermanently { .. } => response == Some(MemberResponse::Refused),
@@ -254,8 +270,8 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// A provider may know that two keys are one person, and remove both. So after a removal, the keys that its customers or their
-    /// primaries still have count as not confirmed.
+    /// A provider may know that two keys are one person, and remove both. So after a removal, the keys that its
+    /// customers or their primaries still have count as not confirmed.
     async fn repeat_remaining_keys(&mut self, former_holders: Vec<ErasureId>) -> Result<(), String> {
         let repeated = self
             .read(move |records, _, target| {
@@ -284,18 +300,18 @@ impl Pass<'_> {
         self.write(repeated.into_values().collect::<Vec<_>>()).await
     }
 
-    /// Reads the members again just before they are added, so that nobody is uploaded who has left since the pass began. Returns the
-    /// hash and the fields by customer and key.
+    /// Reads the members again just before they are added, so that nobody is uploaded who has left since the pass
+    /// began. Returns the hash and the fields by customer and key.
     async fn current_fields(
         &self,
-        changes: &[Change],
+        changes: &[MemberChange],
     ) -> Result<BTreeMap<(CustomerId, String), (u64, Fields)>, String> {
-        let Syncs { system, providers, feed, .. } = self.service;
+        let SyncRunner { system, providers, feed, .. } = self.service;
         if system.kill_switches(providers.clock.now()).iter().any(|switch| switch.scope == KillSwitchScope::Everything)
         {
             return Err("the kill switch for everything is on, so members are only removed".to_owned());
         }
-        if !feed.exists() && self.namesakes.iter().any(|other| other.sync.is_none()) {
+        if !feed.exists() && self.same_id_lists.iter().any(|other| other.sync.is_none()) {
             return Err("a former list has the same id, so nobody is added until that one is empty".to_owned());
         }
         let mut found = Vec::new();
@@ -303,9 +319,9 @@ impl Pass<'_> {
             self.service.queries_for(changes.iter().filter_map(|change| change.customer.clone()).collect::<Vec<_>>())
         {
             for member in self.service.query(&self.list, query).await?.members {
-                let fields: Fields = serde_json::from_str(&member.fields_json).map_err(text)?;
+                let fields: Fields = serde_json::from_str(&member.fields_json).map_err(error_text)?;
                 found.push((
-                    CustomerId::new(&member.customer).map_err(text)?,
+                    CustomerId::new(&member.customer).map_err(error_text)?,
                     keys_of(&member),
                     member.digest ^ self.generation,
                     fields,
@@ -338,8 +354,9 @@ impl Pass<'_> {
         .await
     }
 
-    /// Why the provider takes no request. If it is failing, its last response says more than that it is paused.
-    fn obstacle(&self, route: &DeliveryRoute) -> String {
+    /// Explains why the provider accepts no request. For a failing provider, its last response is more useful than the
+    /// fact that it is paused.
+    fn unavailable_reason(&self, route: &DeliveryRoute) -> String {
         let earlier = self.service.progress.update(self.target(), |report| report.error.clone());
         let courier = &self.service.providers.courier;
         let is_failing = courier.broken().contains(&self.target().provider.as_str());
@@ -347,7 +364,7 @@ impl Pass<'_> {
     }
 }
 
-/// A member's record after a request, which was announced as `sent`.
+/// Returns a member's record after a request. `sent` is the record that was stored before making the request.
 fn record_after(
     outcome: &ProviderOutcome,
     previous: Option<MemberRequest>,
@@ -357,7 +374,8 @@ fn record_after(
     match outcome {
         ProviderOutcome::Accepted { .. } => Some(MemberRequest { response: MemberResponse::Accepted, ..sent }),
         ProviderOutcome::FailedPermanently { .. } => Some(sent.refused(previous, is_alone)),
-        // Additions to a mistyped list must leave nobody to remove. A removal is recorded, and so retried apart from the others.
+        // Additions to a mistyped list must leave no members to remove. A removal is recorded, and so is retried
+        // separately.
         ProviderOutcome::Postponed { .. } if sent.state.is_some() => previous,
         ProviderOutcome::Throttled { .. } | ProviderOutcome::AccountProblem { .. } => previous,
         _ => Some(sent),

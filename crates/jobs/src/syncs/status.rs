@@ -5,7 +5,7 @@ use baton_ports::errors::ClusterError;
 use baton_storage::records::syncs::SyncedListRecord;
 use baton_wire::pb::v1 as pb;
 
-use super::{List, Report, SyncProgress, Syncs};
+use super::{PassReport, SyncProgress, SyncRunner, SyncedList};
 
 pub(super) const FAILING: &str = "failing";
 pub(super) const BRAKED: &str = "braked";
@@ -15,7 +15,7 @@ const PAUSED: &str = "paused";
 /// A sync that has been failing for less than this is only a warning, because an election also fails a pass.
 const FAILING_SECONDS_MAX: u64 = 10;
 
-impl Syncs {
+impl SyncRunner {
     /// The status of every list, by the id of its sync.
     pub async fn statuses(&self) -> Result<Vec<pb::SyncStatus>, ClusterError> {
         let mut statuses: Vec<_> = self.lists().await?.values().map(|list| self.status(list)).collect();
@@ -23,15 +23,15 @@ impl Syncs {
         Ok(statuses)
     }
 
-    pub(super) fn status(&self, list: &List) -> pb::SyncStatus {
-        let List { record, sync, .. } = list;
+    pub(super) fn status(&self, list: &SyncedList) -> pb::SyncStatus {
+        let SyncedList { record, sync, .. } = list;
         let report = self.progress.update(&record.target, |report| report.clone());
-        let Report { counts, checked_at, .. } = report;
+        let PassReport { counts, checked_at, .. } = report;
         let (state, error) = state(list, &report);
         let since = record.behind_since.or(checked_at.filter(|_| counts.is_behind()));
         pb::SyncStatus {
             id: record.sync.to_string(),
-            segment: crate::text(sync.as_ref().map(|sync| &sync.segment)),
+            segment: crate::string_or_empty(sync.as_ref().map(|sync| &sync.segment)),
             provider: record.target.provider.clone(),
             list: record.target.list.clone(),
             state: state.to_owned(),
@@ -49,10 +49,10 @@ impl Syncs {
 }
 
 /// The name of the state, and what is wrong.
-fn state(list: &List, report: &Report) -> (&'static str, String) {
+fn state(list: &SyncedList, report: &PassReport) -> (&'static str, String) {
     let SyncedListRecord { sync: id, target, .. } = &list.record;
     let counts = report.counts;
-    let refusal = crate::text(report.refusal.as_ref().filter(|_| counts.refused() > 0));
+    let refusal = crate::string_or_empty(report.refusal.as_ref().filter(|_| counts.refused() > 0));
     if let Some(error) = &report.error {
         return (FAILING, error.clone());
     }
@@ -108,15 +108,15 @@ fn state(list: &List, report: &Report) -> (&'static str, String) {
 impl SyncProgress {
     /// The syncs that need an operator.
     pub fn problems(&self) -> Vec<String> {
-        crate::lock(&self.statuses).iter().filter(|status| is_problem(status)).map(finding).collect()
+        crate::lock(&self.statuses).iter().filter(|status| is_problem(status)).map(describe_problem).collect()
     }
 
-    /// The others that deserve a look.
+    /// Returns warnings about the other syncs that need attention.
     pub fn warnings(&self) -> Vec<String> {
         crate::lock(&self.statuses)
             .iter()
             .filter(|status| !is_problem(status) && [FAILING, UNVERIFIED, PAUSED].contains(&status.state.as_str()))
-            .map(finding)
+            .map(describe_problem)
             .collect()
     }
 }
@@ -125,6 +125,6 @@ fn is_problem(status: &pb::SyncStatus) -> bool {
     status.state == BRAKED || (status.state == FAILING && status.lag_seconds >= FAILING_SECONDS_MAX)
 }
 
-fn finding(pb::SyncStatus { id, provider, list, state, error, .. }: &pb::SyncStatus) -> String {
+fn describe_problem(pb::SyncStatus { id, provider, list, state, error, .. }: &pb::SyncStatus) -> String {
     format!("sync {id} ({provider}/{list}) is {state}: {error}").trim_end_matches([':', ' ']).to_owned()
 }

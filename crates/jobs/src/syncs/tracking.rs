@@ -1,6 +1,8 @@
-//! Keeps the stored [holders](KeyHolder) of a list current: from the whole segment at first, and from the change feed after that.
+//! Keeps a list's stored [holders](KeyHolder), which record each customer's keys, up to date: from the whole segment at
+//! first, and from the change feed after that.
 //!
-//! The cursor is only in memory. A new leader, an edit and a resync read the whole segment again, which also repairs any drift.
+//! The cursor is only in memory. A new leader, an edit and a resync read the whole segment again, which also repairs
+//! any drift.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,17 +22,17 @@ use jiff::Timestamp;
 use tokio::time::Instant;
 
 use super::members::{PAGE_MAX, addresses_of, key_tag, keys_of};
-use super::pass::Pass;
-use super::plan::{MEMBERS_MAX, Plan, Planner, QUEUE_MAX};
-use super::{List, text};
-use crate::feed::Subjects;
+use super::pass::SyncPass;
+use super::plan::{MEMBERS_MAX, QUEUE_MAX, SyncPlan, SyncPlanner};
+use super::{SyncedList, error_text};
+use crate::feed::ChangedSubjects;
 
 /// For how long a pass reads the feed, so that a large import does not keep it from sending.
 const READING_MAX: Duration = Duration::from_secs(10);
 
 /// What the passes over one list remember of its holders.
 #[derive(Default)]
-pub(super) struct Tracker {
+pub(super) struct HolderTracker {
     /// `None` if the next pass must read the whole segment.
     cursor: Option<FeedCursor>,
     /// The revision of the sync and the generation of the list for which the cursor is valid.
@@ -38,8 +40,9 @@ pub(super) struct Tracker {
     /// The feed had more than the last pass has read.
     pub(super) is_behind: bool,
     /// Some customer has changed since the last plan.
-    pub(super) has_news: bool,
-    /// The open keys of the last plan, and the number of its other members. `None` if the next plan must cover all keys.
+    pub(super) has_changes: bool,
+    /// The open keys of the last plan, and the number of its other members. `None` if the next plan must cover all
+    /// keys.
     pub(super) planned: Option<(BTreeSet<String>, u64)>,
     /// The keys that have changed since then.
     touched: BTreeSet<String>,
@@ -49,23 +52,24 @@ pub(super) struct Tracker {
     segment_size: u64,
 }
 
-/// A holder before and after a change. The default stands for none.
-type Replacement = (ErasureId, KeyHolder, KeyHolder);
+/// A holder's id, and its record before and after a change. A default record means that there is none.
+type HolderChange = (ErasureId, KeyHolder, KeyHolder);
 
-impl Tracker {
+impl HolderTracker {
     pub(super) fn is_incremental(&self) -> bool {
         self.cursor.is_some() && self.members.max(self.invalid).max(self.suppressed) <= MEMBERS_MAX
     }
 
     pub(super) fn touch(&mut self, keys: impl IntoIterator<Item = String>) {
-        self.has_news = true;
+        self.has_changes = true;
         self.planned.take_if(|_| self.touched.len() >= QUEUE_MAX);
         if self.planned.is_some() {
             self.touched.extend(keys);
         }
     }
 
-    /// Returns whether so many holders of that kind are stored. Beyond that they are only counted, and every pass reads the whole segment.
+    /// Adjusts the count of holders with this eligibility, and returns whether it is within the limit for storing them.
+    /// Beyond the limit they are only counted, and every pass reads the whole segment.
     fn count(&mut self, eligibility: SyncEligibility, change: i64) -> bool {
         let count = match eligibility {
             SyncEligibility::Member => &mut self.members,
@@ -78,7 +82,7 @@ impl Tracker {
     }
 }
 
-impl Pass<'_> {
+impl SyncPass<'_> {
     /// Brings the holders up to date.
     pub(super) async fn track(&mut self) -> Result<(), String> {
         let version = (self.list.revision, self.generation);
@@ -100,7 +104,7 @@ impl Pass<'_> {
             }
         }
         let _turn = self.service.progress.planning.acquire().await;
-        self.memory.tracker = Tracker { version, has_news: true, ..Tracker::default() };
+        self.memory.tracker = HolderTracker { version, has_changes: true, ..HolderTracker::default() };
         let cursor =
             self.service.feed.open(false).await.map_err(|error| format!("cannot read the segment: {error}"))?;
         self.track_all().await?;
@@ -123,8 +127,8 @@ impl Pass<'_> {
     }
 
     /// Plans the keys that are open or have changed, or all of them if those are too many.
-    pub(super) async fn plan_from_holders(&mut self, now: Timestamp) -> Result<Plan, String> {
-        if self.memory.tracker.has_news {
+    pub(super) async fn plan_from_holders(&mut self, now: Timestamp) -> Result<SyncPlan, String> {
+        if self.memory.tracker.has_changes {
             self.measure_segment().await?;
         }
         let target = self.target().clone();
@@ -137,7 +141,7 @@ impl Pass<'_> {
         let _turn = if planned.is_none() { Some(self.service.progress.planning.acquire().await) } else { None };
         let read = self.service.store.read(move |records, hasher| {
             let Some((open, mut closed)) = planned else {
-                let mut planner = Planner::of_all(rows::members(records, &target))?;
+                let mut planner = SyncPlanner::for_all_keys(rows::members(records, &target))?;
                 for row in holders::all(records, &target) {
                     let (id, holder) = row?;
                     planner.add_holder(id, &holder);
@@ -150,7 +154,7 @@ impl Pass<'_> {
                 closed = closed.saturating_sub((sent.is_some() && !open.contains(key)).into());
                 keys.push((key.clone(), sent));
             }
-            let mut planner = Planner::of_some(keys);
+            let mut planner = SyncPlanner::for_keys(keys);
             for key in open.union(&touched) {
                 for (id, holder) in holders::with_tag(records, &target, key_tag(hasher, &target, key))? {
                     planner.add_holder(id, &holder);
@@ -158,15 +162,15 @@ impl Pass<'_> {
             }
             Ok(planner.finish(&target, closed, generation, now))
         });
-        let mut plan = read.await.map_err(text)?;
-        tracker.has_news = false;
+        let mut plan = read.await.map_err(error_text)?;
+        tracker.has_changes = false;
         plan.is_full |= tracker.members > MEMBERS_MAX;
         plan.counts.invalid = tracker.invalid;
         plan.counts.without_consent = tracker.segment_size.saturating_sub(tracker.members + tracker.invalid);
         Ok(plan)
     }
 
-    /// Has holders forget former keys.
+    /// Removes former keys from their holders.
     pub(super) async fn release(&mut self, released: BTreeMap<ErasureId, Vec<String>>) -> Result<(), String> {
         for some in Vec::from_iter(released).chunks(PAGE_MAX) {
             let some = some.to_vec();
@@ -237,7 +241,7 @@ impl Pass<'_> {
 
     async fn track_subjects(
         &mut self,
-        Subjects { customers, erasures, address_tags, .. }: Subjects,
+        ChangedSubjects { customers, erasures, address_tags, .. }: ChangedSubjects,
     ) -> Result<(), String> {
         let customers = self
             .read(move |records, _, target| {
@@ -258,7 +262,7 @@ impl Pass<'_> {
 
     async fn track_customers(&mut self, customers: BTreeSet<CustomerId>) -> Result<(), String> {
         for query in self.service.queries_for(customers) {
-            self.memory.tracker.has_news = true;
+            self.memory.tracker.has_changes = true;
             let found = if self.list.rules().is_some() {
                 self.service
                     .query(&self.list, SyncQuery { with_excluded: true, without_fields: true, ..query })
@@ -281,14 +285,14 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// Stores what a shard has said about some customers.
+    /// Stores what a shard has reported about some customers.
     async fn observe(&mut self, members: Vec<SyncMember>) -> Result<(), String> {
         let update = HolderUpdate {
             list: self.list.clone(),
             store: Arc::clone(&self.service.store),
             now: self.service.customers.clock.now(),
         };
-        let mut replacements: Vec<Replacement> = self
+        let mut replacements: Vec<HolderChange> = self
             .read(move |records, hasher, _| {
                 members.into_iter().filter_map(|member| update.apply(records, hasher, member).transpose()).collect()
             })
@@ -299,12 +303,12 @@ impl Pass<'_> {
             tracker.count(old.eligibility, -1);
             tracker.count(new.eligibility, 1) || old.is_needed()
         });
-        // The counts are ahead of the rows.
+        // After a failed write the counts are ahead of the rows, so the next pass must read the whole segment.
         self.store(replacements).await.inspect_err(|_| self.memory.tracker.cursor = None)
     }
 
-    async fn store(&self, replacements: Vec<Replacement>) -> Result<(), String> {
-        let forgets = |(_, old, new): &&Replacement| !new.is_needed() || new.former_keys.len() < old.former_keys.len();
+    async fn store(&self, replacements: Vec<HolderChange>) -> Result<(), String> {
+        let forgets = |(_, old, new): &&HolderChange| !new.is_needed() || new.former_keys.len() < old.former_keys.len();
         self.service
             .requeue(replacements.iter().filter(forgets).map(|(id, old, _)| (*id, old.since)).collect())
             .await?;
@@ -319,7 +323,7 @@ impl Pass<'_> {
 }
 
 struct HolderUpdate {
-    list: List,
+    list: SyncedList,
     store: Arc<SuppressionList>,
     now: Timestamp,
 }
@@ -331,7 +335,7 @@ impl HolderUpdate {
         records: &dyn Records,
         hasher: &ListHasher,
         member: SyncMember,
-    ) -> Result<Option<Replacement>, ReadRowError> {
+    ) -> Result<Option<HolderChange>, ReadRowError> {
         let target = &self.list.record.target;
         let Ok(customer) = CustomerId::new(&member.customer) else { return Ok(None) };
         let id = hasher.erasure_id(&customer);

@@ -1,41 +1,38 @@
-//! The start of a node, stage by stage: each needs only what the ones before it give.
+//! Starts a node in stages, each of which depends only on earlier ones: identity, the operators' HTTP server, free disk
+//! space, the disk, Raft, the system group, documents, the suppression list, shards, the other servers, and jobs.
 //!
-//! ```text
-//! identity ─▶ web ─▶ room ─▶ disk ─▶ Raft ─▶ system group ─▶ documents ─▶ suppression list ─▶ shards ─▶ servers ─▶ jobs
-//! ```
+//! The HTTP server comes early so that it responds to probes, because reading the log after a crash may take minutes.
 //!
-//! `web` is the HTTP server of those who run the node: it answers first, because reading the log after a crash may take minutes.
-//!
-//! What a node knows of the cluster when it starts is what its own rows say. The rest comes with its replica of the system group, and is
-//! followed from then on.
+//! At first, a node knows the cluster only from its own rows. Later changes arrive through its replica of the system
+//! group.
 
 mod api;
 mod clocks;
 mod disk;
+mod disk_space;
 mod free_ports;
 mod jobs;
 mod open_files;
+mod operator_http;
 mod raft;
-mod room;
 mod servers;
 mod shards;
 mod suppression_list;
 mod system_group;
-mod web;
 
 use std::sync::Arc;
 
 use baton_config::Config;
-use baton_config::address::Addresses;
+use baton_config::address::AdvertisedAddresses;
 use baton_control::access::NodeGatekeeper;
 use baton_control::definitions::DefinitionStore;
 use baton_control::membership::identity::NodeIdentity;
 use baton_control::peer_watch::PeerWatch;
 use baton_control::source_credentials::SourceCredentials;
 use baton_delivery::providers::Providers;
-use baton_jobs::archive::Target;
+use baton_jobs::archive::ArchiveTarget;
 use baton_model::ids::{ClusterId, NodeId};
-use baton_net::Certificates;
+use baton_net::NodeCertificates;
 use baton_ports::broker::{Broker, BrokerConnection, BrokerError};
 use baton_ports::clock::Clock;
 use baton_ports::routing::PeerNode;
@@ -44,52 +41,53 @@ use baton_source::BrokerKind;
 use baton_storage::records::NodeRecord;
 use baton_telemetry::Metrics;
 use baton_worker::health::readiness::NodeReadiness;
-use baton_worker::health::vitals::{Throughput, Vitals, watch_disk, watch_throughput};
+use baton_worker::health::vitals::{NodeVitals, Throughput, watch_disk, watch_throughput};
 use baton_worker::job_runner::{Job, JobRunner};
 use baton_worker::leadership::ShardLeadership;
 use tokio::sync::watch;
 
-use self::clocks::Clocks;
-use self::disk::Disk;
-use self::raft::Raft;
-use self::web::Web;
-use super::Node;
-use crate::birth;
-use crate::birth::Birth;
+use self::clocks::NodeClocks;
+use self::disk::NodeStorage;
+use self::operator_http::OperatorHttpServer;
+use self::raft::RaftRuntime;
+use super::RunningNode;
+use crate::bootstrap;
+use crate::bootstrap::BootstrapMode;
 use crate::certificates::load_certificates;
 use crate::start_error::StartError;
 
 pub(super) use self::raft::RaftThreads;
-pub(super) use self::servers::Servers;
+pub(super) use self::servers::RunningServers;
 
-/// Refuses what [`start`] would refuse of a configuration, as far as that needs no folder to be opened and no port.
+/// Rejects a configuration that [`start`] would reject, as far as that is possible without opening a directory or a
+/// port.
 pub(super) fn check(config: &Config) -> Result<(), StartError> {
     Providers::of(&config.delivery)?;
-    Target::of(&config.archive).map_err(StartError::Archive)?;
+    ArchiveTarget::from_config(&config.archive).map_err(StartError::Archive)?;
     SourceCredentials::from_config(config, broker_client)?;
     load_certificates(config)?;
-    birth::check(config)
+    bootstrap::check(config)
 }
 
 /// Starts a node and returns when its servers listen.
-pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, StartError> {
+pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<RunningNode, StartError> {
     let providers = Providers::of(&config.delivery)?;
-    let archive = Target::of(&config.archive).map_err(StartError::Archive)?;
+    let archive = ArchiveTarget::from_config(&config.archive).map_err(StartError::Archive)?;
     let credentials = SourceCredentials::from_config(&config, broker_client)?;
     let certificates = load_certificates(&config)?;
-    open_files::allow()?;
-    let _held_until_servers_listen = free_ports::hold(&mut config)?;
-    let identity = Box::pin(birth::identity(&config, birth, certificates.as_ref())).await?;
-    let context = Context::new(config, identity, certificates);
-    let web = Web::open(&context)?;
-    room::wait(&context.config.storage, &web).await?;
-    let disk = Disk::open(&context).await?;
-    let raft = Raft::start(&context, &disk)?;
+    open_files::raise_limit()?;
+    let _held_until_servers_listen = free_ports::reserve(&mut config)?;
+    let identity = Box::pin(bootstrap::load_or_create_identity(&config, mode, certificates.as_ref())).await?;
+    let context = StartContext::new(config, identity, certificates);
+    let web = OperatorHttpServer::open(&context)?;
+    disk_space::wait(&context.config.storage, &web).await?;
+    let disk = NodeStorage::open(&context).await?;
+    let raft = RaftRuntime::start(&context, &disk)?;
 
     let system = system_group::open(&context, &disk, &raft).await?;
     let peer_watch = Arc::clone(system.peers());
-    let clocks = context.clocks.compare(&system, &disk.readiness, &context.jobs);
-    context.clocks.follow(&system, &context.jobs);
+    let clocks = context.clocks.start_monitor(&system, &disk.readiness, &context.jobs);
+    context.clocks.follow_test_clock(&system, &context.jobs);
     let has_links = context.config.public.url.is_some();
     let definitions = DefinitionStore::new(
         Arc::clone(&system),
@@ -102,12 +100,17 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
 
     let list = suppression_list::open(&context, &disk, &raft, &system).await?;
     let started = shards::start(&context, &disk, &raft, &system, &definitions, &list, providers).await?;
-    let leadership =
-        ShardLeadership { system, list, shards: Arc::clone(&started.shards), clocks, peers: Arc::clone(&peer_watch) };
-    disk.readiness.started(leadership.clone());
+    let leadership = ShardLeadership {
+        system,
+        list,
+        shards: Arc::clone(&started.shards),
+        fitness: clocks,
+        peers: Arc::clone(&peer_watch),
+    };
+    disk.readiness.mark_started(leadership.clone());
 
-    let vitals = vitals(&context, &leadership, &disk.readiness, peer_watch);
-    let api = api::of(&context, (&disk, &raft), &started, vitals, credentials, archive);
+    let vitals = start_vitals(&context, &leadership, &disk.readiness, peer_watch);
+    let api = api::build(&context, (&disk, &raft), &started, vitals, credentials, archive);
     let asked = Arc::downgrade(&api.vitals);
     context.metrics.ask_node(move || Some(asked.upgrade()?.state()));
     let servers = servers::open(&context, &raft, &api, web)?;
@@ -119,11 +122,11 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
     let http = servers.http;
     let public = servers.public.map(tracing::field::display);
     tracing::info!(%cluster, %node, %grpc, %http, public, "the node is listening");
-    let Context { metrics, jobs, config, .. } = context;
-    let failures = disk.failures(&raft.groups);
+    let StartContext { metrics, jobs, config, .. } = context;
+    let failures = disk.fatal_error_sources(&raft.groups);
     let readiness = disk.readiness;
-    let Raft { threads, groups, .. } = raft;
-    Ok(Node {
+    let RaftRuntime { threads, groups, .. } = raft;
+    Ok(RunningNode {
         cluster,
         metrics,
         readiness,
@@ -134,7 +137,7 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
         servers,
         raft: threads,
         failures,
-        folder: config.storage.dir,
+        directory: config.storage.dir,
     })
 }
 
@@ -145,13 +148,13 @@ fn broker_client(kind: BrokerKind, connection: BrokerConnection) -> Result<Arc<d
     }
 }
 
-/// How the node is, from now on.
-fn vitals(
-    context: &Context,
+/// Starts the measurements from which the node's status is computed.
+fn start_vitals(
+    context: &StartContext,
     leadership: &ShardLeadership,
     readiness: &Arc<NodeReadiness>,
     peers: Arc<PeerWatch>,
-) -> Vitals {
+) -> NodeVitals {
     let storage = &context.config.storage;
     let clock = context.clock();
     let (looked, disk) = watch::channel(None);
@@ -167,7 +170,7 @@ fn vitals(
     let free_min_bytes = storage.free_min_mib << 20;
     let leadership = leadership.clone();
     let readiness = Arc::clone(readiness);
-    Vitals {
+    NodeVitals {
         clock,
         started,
         leadership,
@@ -181,20 +184,20 @@ fn vitals(
 }
 
 /// What every stage needs.
-struct Context {
+struct StartContext {
     config: Config,
     identity: NodeIdentity,
-    addresses: Addresses,
-    clocks: Clocks,
+    addresses: AdvertisedAddresses,
+    clocks: NodeClocks,
     metrics: Arc<Metrics>,
     guard: Arc<NodeGatekeeper>,
     jobs: JobRunner,
 }
 
-impl Context {
-    fn new(config: Config, identity: NodeIdentity, certificates: Option<Arc<Certificates>>) -> Self {
-        let addresses = Addresses::of(&config);
-        let clocks = Clocks::of(&config.clock);
+impl StartContext {
+    fn new(config: Config, identity: NodeIdentity, certificates: Option<Arc<NodeCertificates>>) -> Self {
+        let addresses = AdvertisedAddresses::from_config(&config);
+        let clocks = NodeClocks::from_config(&config.clock);
         let metrics = Arc::<Metrics>::default();
         let guard = NodeGatekeeper::new(
             &config.keys,
@@ -226,13 +229,13 @@ impl Context {
 
     /// This node, as others reach it.
     fn here(&self) -> PeerNode {
-        let Addresses { peer, grpc } = self.addresses.clone();
+        let AdvertisedAddresses { peer, grpc } = self.addresses.clone();
         PeerNode { node: self.node(), peer_address: peer, grpc_address: grpc }
     }
 
-    /// This node as the first row of a cluster that it founds.
+    /// Returns this node's record as the first node of a new cluster.
     fn first_node(&self) -> NodeRecord {
-        let Addresses { peer, grpc } = self.addresses.clone();
+        let AdvertisedAddresses { peer, grpc } = self.addresses.clone();
         NodeRecord {
             node: self.node(),
             system_replica: self.identity.system_replica(),

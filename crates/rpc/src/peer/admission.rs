@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use baton_model::ids::{ClusterId, NodeId};
-use baton_net::{Origin, Review};
+use baton_net::{ConnectionOrigin, ConnectionVerdict};
 use baton_ports::gatekeeper::{Gatekeeper, NodeListing};
 use tonic::codegen::http::HeaderMap;
 use tonic::metadata::MetadataMap;
@@ -58,7 +58,7 @@ pub enum PeerRefusal {
 
 impl PeerAdmission {
     /// Admits or refuses a call, and records the admitted node in `origin`, the state of its connection.
-    pub(crate) fn check(&self, origin: &Origin, path: &str, headers: &HeaderMap) -> Result<(), PeerRefusal> {
+    pub(crate) fn check(&self, origin: &ConnectionOrigin, path: &str, headers: &HeaderMap) -> Result<(), PeerRefusal> {
         let node = self.identify(origin, path, headers).inspect_err(|_| self.gatekeeper.count_refusal("peer"))?;
         if node != NodeId(0) {
             origin.admitted.get_or_init(|| Some(node));
@@ -67,17 +67,19 @@ impl PeerAdmission {
     }
 
     /// Decides whether an open connection must be closed, or stays open until the next review.
-    pub(crate) fn review(&self, origin: &Origin) -> Review {
+    pub(crate) fn review(&self, origin: &ConnectionOrigin) -> ConnectionVerdict {
         match (&origin.certificate, origin.admitted.get()) {
-            (None, _) if self.gatekeeper.is_secured() => Review::End("the cluster is secured and requires TLS"),
-            (Some(_), Some(Some(node))) if self.gatekeeper.node(*node) == NodeListing::Removed => {
-                Review::End("the node was removed")
+            (None, _) if self.gatekeeper.is_secured() => {
+                ConnectionVerdict::Close("the cluster is secured and requires TLS")
             }
-            _ => Review::Again,
+            (Some(_), Some(Some(node))) if self.gatekeeper.node(*node) == NodeListing::Removed => {
+                ConnectionVerdict::Close("the node was removed")
+            }
+            _ => ConnectionVerdict::CheckAgain,
         }
     }
 
-    fn identify(&self, origin: &Origin, path: &str, headers: &HeaderMap) -> Result<NodeId, PeerRefusal> {
+    fn identify(&self, origin: &ConnectionOrigin, path: &str, headers: &HeaderMap) -> Result<NodeId, PeerRefusal> {
         let header = |key| headers.get(key).map(|value| value.to_str().unwrap_or_default());
         let theirs = header(CLUSTER_KEY).ok_or(PeerRefusal::NotAPeer)?;
         if origin.certificate.is_none() && self.gatekeeper.is_secured() {
@@ -96,7 +98,7 @@ impl PeerAdmission {
             Some(NodeId(0)) if path == JOIN_PATH => Ok(NodeId(0)),
             Some(NodeId(0)) | None => Err(PeerRefusal::NotAMember),
             Some(node) => match self.gatekeeper.node(node) {
-                NodeListing::Member(address) if certificate.names(&address) => Ok(node),
+                NodeListing::Member(address) if certificate.matches_host(&address) => Ok(node),
                 NodeListing::Member(_) => Err(PeerRefusal::WrongCertificate),
                 NodeListing::Removed => Err(PeerRefusal::Removed),
                 NodeListing::Unknown => Err(PeerRefusal::NotAMember),

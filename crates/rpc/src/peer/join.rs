@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
-use baton_net::Origin;
+use baton_net::ConnectionOrigin;
 use baton_ports::errors::MembershipError;
 use baton_ports::routing::LeaderRoute;
 use baton_wire::pb::peer::v1 as pb;
@@ -120,8 +120,9 @@ pub async fn handle_join<F: Future<Output = Result<JoinResponse, MembershipError
 ) -> Result<pb::JoinResponse, RpcError> {
     let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
     let joining = is_joining(request.metadata());
-    let certificate = request.extensions().get::<Arc<Origin>>().and_then(|origin| origin.certificate.as_ref());
-    if joining && certificate.is_some_and(|presented| !presented.names(&request.get_ref().peer_address)) {
+    let certificate =
+        request.extensions().get::<Arc<ConnectionOrigin>>().and_then(|origin| origin.certificate.as_ref());
+    if joining && certificate.is_some_and(|presented| !presented.matches_host(&request.get_ref().peer_address)) {
         return Err(PeerRefusal::WrongCertificate.into());
     }
     let request = request.into_inner();

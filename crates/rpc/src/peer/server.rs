@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use baton_model::ids::ClusterId;
-use baton_net::Incoming;
+use baton_net::IncomingConnections;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use tokio::runtime::Handle;
@@ -35,7 +35,7 @@ pub struct PeerServices {
 
 /// Serves the peer port.
 pub struct PeerServer {
-    incoming: Incoming,
+    incoming: IncomingConnections,
     local: SocketAddr,
     services: PeerServices,
 }
@@ -70,7 +70,7 @@ impl PeerServer {
             let guard = AccessGuard::Peers(admission.clone());
             let incoming = self.incoming.map(move |connection| {
                 let admission = admission.clone();
-                connection.reviewed(move |origin| admission.review(origin))
+                connection.with_check(move |origin| admission.review(origin))
             });
             let serve = guard.serve(server, routes.routes(), incoming.boxed(), &drain);
             drain.run(serve, shutdown).await

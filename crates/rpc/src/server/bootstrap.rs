@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use baton_model::ids::ClusterId;
-use baton_net::Incoming;
+use baton_net::IncomingConnections;
 use baton_ports::errors::{ClusterError, MembershipError};
 use baton_wire::methods;
 use baton_wire::pb::admin::v1 as pb;
@@ -73,7 +73,7 @@ pub fn parse_init(mut request: Request<pb::InitRequest>) -> Result<BootstrapRequ
 
 /// Serves the API's address until the cluster is created, and then frees it for [`super::ApiServer`].
 pub struct BootstrapServer {
-    incoming: Incoming,
+    incoming: IncomingConnections,
     options: ServerOptions,
     local: SocketAddr,
     init_cluster: InitCluster,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use baton_model::access::{AccessError, AccessRequirement, CallerTransport, Principal, Role};
-use baton_net::{Incoming, Origin};
+use baton_net::{ConnectionOrigin, IncomingConnections};
 use baton_ports::gatekeeper::{FAILURE_DELAY, IncomingCall};
 
 use baton_wire::methods;
@@ -56,7 +56,7 @@ impl AccessGuard {
         self,
         server: tonic::transport::Server,
         routes: Routes,
-        incoming: Incoming,
+        incoming: IncomingConnections,
         shutdown: &GracefulShutdown,
     ) -> BoxFuture<'static, Result<(), RpcServerError>> {
         let server = server.accept_http1(matches!(self, Self::Clients(..)));
@@ -77,7 +77,7 @@ impl Service<Request<Body>> for GuardedRoutes {
     }
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
-        let origin: &Arc<Origin> = request.extensions().get().expect("each connection has an origin");
+        let origin: &Arc<ConnectionOrigin> = request.extensions().get().expect("each connection has an origin");
         let (options, streams) = match &*self.guard {
             AccessGuard::Peers(admission) => {
                 return match admission.check(origin, request.uri().path(), request.headers()) {
@@ -126,10 +126,10 @@ fn hides_links(need: AccessRequirement) -> bool {
 fn admit(
     options: &ServerOptions,
     streams: &Arc<Semaphore>,
-    origin: &Origin,
+    origin: &ConnectionOrigin,
     request: &Request<Body>,
 ) -> Result<AdmittedCall, AccessError> {
-    if origin.is_surplus {
+    if origin.is_over_limit {
         return Err(AccessError::Connections);
     }
     let gatekeeper = Arc::clone(&options.gatekeeper);

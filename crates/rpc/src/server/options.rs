@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::redaction::SignedLinks;
-use baton_net::{Certificates, Incoming, Listening, Protocol, listen_on_socket};
+use baton_net::{IncomingConnections, ListenerConfig, NodeCertificates, PortProtocol, listen_on_socket};
 use baton_ports::gatekeeper::Gatekeeper;
 use futures::StreamExt;
 
@@ -25,7 +25,7 @@ pub struct ServerOptions {
     /// Authenticates, authorises and rate-limits each call.
     pub gatekeeper: Arc<dyn Gatekeeper>,
     /// The TLS certificates. Without them, the ports accept only plaintext.
-    pub certificates: Option<Arc<Certificates>>,
+    pub certificates: Option<Arc<NodeCertificates>>,
     /// The path of a Unix socket that serves the API to the node's local operator.
     pub socket: Option<PathBuf>,
     /// The most client connections.
@@ -40,8 +40,8 @@ pub struct ServerOptions {
 
 impl ServerOptions {
     /// Listens for clients on `address` and on the Unix socket. Returns the connections and the bound address.
-    pub(crate) fn listen(&self, address: SocketAddr) -> Result<(Incoming, SocketAddr), RpcServerError> {
-        let (tcp, local) = self.listen_tcp(address, Protocol::Grpc, self.connections_max)?;
+    pub(crate) fn listen(&self, address: SocketAddr) -> Result<(IncomingConnections, SocketAddr), RpcServerError> {
+        let (tcp, local) = self.listen_tcp(address, PortProtocol::Grpc, self.connections_max)?;
         let Some(path) = &self.socket else { return Ok((tcp, local)) };
         match listen_on_socket(path) {
             Ok(socket) => Ok((futures::stream::select(tcp, socket).boxed(), local)),
@@ -56,21 +56,29 @@ impl ServerOptions {
     }
 
     /// Listens for other nodes. Returns the connections and the bound address.
-    pub(crate) fn listen_for_peers(&self, address: SocketAddr) -> Result<(Incoming, SocketAddr), RpcServerError> {
-        self.listen_tcp(address, Protocol::Peer, PEER_CONNECTIONS_MAX)
+    pub(crate) fn listen_for_peers(
+        &self,
+        address: SocketAddr,
+    ) -> Result<(IncomingConnections, SocketAddr), RpcServerError> {
+        self.listen_tcp(address, PortProtocol::Peer, PEER_CONNECTIONS_MAX)
     }
 
     fn listen_tcp(
         &self,
         address: SocketAddr,
-        protocol: Protocol,
+        protocol: PortProtocol,
         connections_max: usize,
-    ) -> Result<(Incoming, SocketAddr), RpcServerError> {
+    ) -> Result<(IncomingConnections, SocketAddr), RpcServerError> {
         let gatekeeper = Arc::clone(&self.gatekeeper);
         let certificates = self.certificates.clone();
         let count = Arc::new(move |reason| gatekeeper.count_refusal(reason));
-        let listening =
-            Listening { certificates, protocol, connections_max, greeting_max: self.request_timeout, count };
-        listening.on(address).map_err(|cause| RpcServerError::Bind { address, cause })
+        let listening = ListenerConfig {
+            certificates,
+            protocol,
+            connections_max,
+            handshake_timeout: self.request_timeout,
+            count_closed: count,
+        };
+        listening.bind(address).map_err(|cause| RpcServerError::Bind { address, cause })
     }
 }

@@ -1,8 +1,9 @@
-//! Whether this node's clock agrees with those of its cluster, and what follows: a node that does not agree leads no shard. Nor does
-//! one whose disk is almost full, and peers are told so in the same answer. They also say what they lead, for nodes that have no
-//! replica of it.
+//! Compares this node's clock with those of its peers. A node whose clock disagrees leads no shard.
 //!
-//! Only the peer port of the others is needed, and no group needs a leader: so nodes that start together find each other.
+//! The same poll reports whether a peer declines leadership, for example because its disk is almost full. It also
+//! reports the shards that the peer leads, for nodes without a replica of them.
+//!
+//! Polling needs only the peer ports and no Raft leader, so nodes that start together find each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,127 +22,146 @@ use tokio::sync::watch;
 
 use crate::health::readiness::NodeReadiness;
 
-/// How often the cluster is asked. A clock that steps is found in about this time.
-const ASK_EVERY: Duration = Duration::from_secs(1);
+/// How often the peers are polled. A clock step is detected in about this time.
+const POLL_EVERY: Duration = Duration::from_secs(1);
 
-/// How often it is asked before the first answer, since nothing is led before that.
-const ASK_FIRST_EVERY: Duration = Duration::from_millis(100);
+/// How often the peers are polled before the first response, because the node leads no shard until then.
+const INITIAL_POLL_EVERY: Duration = Duration::from_millis(100);
 
-/// How long a reading counts while its peer does not answer: clocks drift by some tens of milliseconds meanwhile. Without it
-/// one slow answer would leave this node and a wrong clock alone, and nobody knows which of two is right.
-const REMEMBERED: Duration = Duration::from_mins(10);
+/// How long a reading stays valid while its peer does not respond. Clocks drift by some tens of milliseconds in that
+/// time. Without this, one slow response could leave only this node's clock and a wrong one, with no majority to decide
+/// between them.
+const READING_VALID_FOR: Duration = Duration::from_mins(10);
 
-/// A peer whose clock has been right for this long has found that out itself, and takes leadership.
+/// A peer whose clock has been correct for this long has noticed that itself, and accepts leadership.
 const STEADY_AFTER: Duration = Duration::from_secs(2);
 
-/// How clocks stand, as far as this node knows.
+/// Which nodes are fit to lead shards, as far as this node knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fitness {
-    /// This node's own.
+pub struct LeadershipFitness {
+    /// Whether this node's clock agrees with the cluster's.
     pub(crate) verdict: ClockVerdict,
     /// Whether there is room on this node's disk.
-    pub(crate) has_room: bool,
-    /// Whether this node can do its part.
-    pub(crate) is_well: bool,
+    pub(crate) has_disk_space: bool,
+    /// Whether this node passes its own health checks.
+    pub(crate) is_healthy: bool,
     /// The peers that leadership may be transferred to; `None` if clocks are not compared and all may lead.
     pub(crate) steady: Option<BTreeSet<NodeId>>,
-    /// The peers that did not answer when they were asked last.
-    pub(crate) silent: BTreeSet<NodeId>,
-    /// The leader of each shard, as peers said last.
+    /// The peers that did not respond to the last poll.
+    pub(crate) unreachable: BTreeSet<NodeId>,
+    /// The leader of each shard, as the peers last reported.
     pub leaders: BTreeMap<ShardId, (Epoch, NodeId)>,
 }
 
-impl Fitness {
-    /// Of a cluster whose clocks are not compared, because customer time is not the wall clock's.
+impl LeadershipFitness {
+    /// Returns the state for a cluster whose clocks are not compared, because customer time does not follow the wall
+    /// clock.
     pub fn uncompared() -> Self {
         let steady = None;
         let silent = BTreeSet::new();
         let leaders = BTreeMap::new();
-        Self { verdict: ClockVerdict::Agrees, has_room: true, is_well: true, steady, silent, leaders }
+        Self {
+            verdict: ClockVerdict::Agrees,
+            has_disk_space: true,
+            is_healthy: true,
+            steady,
+            unreachable: silent,
+            leaders,
+        }
     }
 
     /// Whether this node may lead shards.
     pub(crate) fn may_lead(&self) -> bool {
-        self.verdict == ClockVerdict::Agrees && self.has_room && self.is_well
+        self.verdict == ClockVerdict::Agrees && self.has_disk_space && self.is_healthy
     }
 
     /// Whether leadership may be transferred to a peer.
-    pub(crate) fn may_take(&self, node: NodeId) -> bool {
+    pub(crate) fn may_transfer_to(&self, node: NodeId) -> bool {
         self.steady.as_ref().is_none_or(|steady| steady.contains(&node))
     }
 }
 
-/// What a peer said of its clock.
+/// The result of polling a peer's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Read {
+enum ClockReading {
     Clock {
-        /// What it showed.
+        /// The peer's wall-clock time.
         wall: Timestamp,
-        /// Its node takes no leadership, however right the clock is.
+        /// The peer declines leadership, even if its clock is correct.
         declines: bool,
     },
-    /// The round trip was too long to tell when it was read.
-    TooSlowly,
-    /// It was not reached.
-    Nothing,
+    /// The round trip took too long to tell when the clock was read.
+    TooSlow,
+    Unreachable,
 }
 
-impl Read {
+impl ClockReading {
     fn clock(self) -> Option<Timestamp> {
         match self {
             Self::Clock { wall, .. } => Some(wall),
-            Self::TooSlowly | Self::Nothing => None,
+            Self::TooSlow | Self::Unreachable => None,
         }
     }
 }
 
-/// Compares clocks and keeps what is known.
+/// Polls the peers' clocks and publishes the [`LeadershipFitness`].
 #[derive(Clone)]
-pub struct Agreement {
+pub struct ClockMonitor {
     clock: Arc<WallClock>,
     system: Arc<SystemGroup>,
     readiness: Arc<NodeReadiness>,
     /// What each peer's clock showed last, and when it was read.
     readings: BTreeMap<NodeId, (Timestamp, MachineTime)>,
     /// Since when each peer's clock has been right.
-    right_since: BTreeMap<NodeId, MachineTime>,
-    /// The peers that take no leadership, or did not answer: known also when too few answer to tell whose clock is right.
+    correct_since: BTreeMap<NodeId, MachineTime>,
+    /// The peers that decline leadership or did not respond. This is known even when too few respond to tell whose
+    /// clock is correct.
     declining: BTreeSet<NodeId>,
-    /// The peers that did not answer.
-    silent: BTreeSet<NodeId>,
+    /// The peers that did not respond.
+    unreachable: BTreeSet<NodeId>,
     /// The leader of each shard.
     leaders: BTreeMap<ShardId, (Epoch, NodeId)>,
-    fitness: watch::Sender<Fitness>,
+    fitness: watch::Sender<LeadershipFitness>,
 }
 
-impl Agreement {
-    /// What is known before any peer was asked. From now on this node leads shards only while its clock agrees.
+impl ClockMonitor {
+    /// Publishes the initial state, before any poll. From now on this node leads shards only while its clock agrees.
     pub fn new(
         clock: Arc<WallClock>,
         system: Arc<SystemGroup>,
         readiness: Arc<NodeReadiness>,
-        fitness: watch::Sender<Fitness>,
+        fitness: watch::Sender<LeadershipFitness>,
     ) -> Self {
         let readings = BTreeMap::new();
         let right_since = BTreeMap::new();
         let leaders = BTreeMap::new();
         let declining = BTreeSet::new();
         let silent = BTreeSet::new();
-        let agreement = Self { clock, system, readiness, readings, right_since, declining, silent, leaders, fitness };
+        let agreement = Self {
+            clock,
+            system,
+            readiness,
+            readings,
+            correct_since: right_since,
+            declining,
+            unreachable: silent,
+            leaders,
+            fitness,
+        };
         agreement.clock.set_reference(agreement.witness(&agreement.system.topology()));
-        agreement.conclude();
+        agreement.publish();
         agreement
     }
 
-    /// Asks the cluster again and again.
-    pub async fn keep(mut self) {
+    /// Polls the peers in a loop.
+    pub async fn run(mut self) {
         let mut topology = self.system.watch_topology();
         loop {
             let now = Arc::clone(&topology.borrow_and_update());
             self.compare(&now).await;
-            self.conclude();
+            self.publish();
             let first = self.clock.verdict() == ClockVerdict::NotCompared;
-            let wait = tokio::time::sleep(if first { ASK_FIRST_EVERY } else { ASK_EVERY });
+            let wait = tokio::time::sleep(if first { INITIAL_POLL_EVERY } else { POLL_EVERY });
             tokio::select! {
                 () = wait => {}
                 Ok(()) = topology.changed() => {}
@@ -156,16 +176,16 @@ impl Agreement {
     async fn compare(&mut self, topology: &Topology) {
         let witness = self.witness(topology);
         self.clock.set_reference(witness);
-        // A step that was made before is seen before the first is asked.
+        // Reading the clock detects any earlier step before the first peer is polled.
         self.clock.now();
         let began = self.clock.machine_now();
         self.system.peers().forget_removed(topology);
         let others = topology.current_nodes().filter(|node| node.node != self.system.node());
-        let answers = join_all(others.map(|node| self.read(node))).await;
-        let read: Vec<(NodeId, Read)> = answers.iter().map(|(node, read, _)| (*node, *read)).collect();
+        let responses = join_all(others.map(|node| self.read(node))).await;
+        let read: Vec<(NodeId, ClockReading)> = responses.iter().map(|(node, read, _)| (*node, *read)).collect();
         // The epochs of a rebuilt shard can be lower than that of its lost leader.
         self.leaders.retain(|shard, _| !topology.rebuilds.contains_key(shard));
-        for (node, _, led) in answers {
+        for (node, _, led) in responses {
             for (shard, epoch) in led {
                 let known = self.leaders.entry(shard).or_insert((epoch, node));
                 *known = (*known).max((epoch, node));
@@ -174,30 +194,36 @@ impl Agreement {
         let own = self.clock.reading();
         let nodes = topology.current_nodes().count();
         let answered: Vec<Timestamp> = read.iter().filter_map(|(_, read)| read.clock()).collect();
-        let known = self.remember(&read, topology);
+        let known = self.update_readings(&read, topology);
         let exchange = ClockComparison::from_readings(began.0, own, &answered, nodes);
         let exchange = exchange.and_then(|_| ClockComparison::from_readings(began.0, own, &known, nodes));
         if let Some(exchange) = exchange.filter(|_| witness == ClockReference::Peers) {
             self.clock.record_comparison(exchange);
-            self.judge(exchange, &read);
+            self.update_correct_since(exchange, &read);
         }
-        let declines = |read: &Read| matches!(read, Read::Nothing | Read::Clock { declines: true, .. });
-        self.silent = read.iter().filter(|(_, read)| *read == Read::Nothing).map(|(node, _)| *node).collect();
+        let declines = |read: &ClockReading| {
+            matches!(read, ClockReading::Unreachable | ClockReading::Clock { declines: true, .. })
+        };
+        self.unreachable =
+            read.iter().filter(|(_, read)| *read == ClockReading::Unreachable).map(|(node, _)| *node).collect();
         self.declining = read.into_iter().filter_map(|(node, read)| declines(&read).then_some(node)).collect();
     }
 
-    async fn read(&self, node: &NodeRecord) -> (NodeId, Read, Vec<(ShardId, Epoch)>) {
-        let asked = self.clock.machine_now();
-        let Some(response) = self.system.poll(node).await else { return (node.node, Read::Nothing, Vec::new()) };
-        let read = reading(asked.0, self.clock.machine_now().0, response.wall_clock);
+    async fn read(&self, node: &NodeRecord) -> (NodeId, ClockReading, Vec<(ShardId, Epoch)>) {
+        let sent_at = self.clock.machine_now();
+        let Some(response) = self.system.poll(node).await else {
+            return (node.node, ClockReading::Unreachable, Vec::new());
+        };
+        let read = reading(sent_at.0, self.clock.machine_now().0, response.wall_clock);
         let offset = read.map(|clock| clock.duration_since(self.clock.reading()));
         self.system.peers().record_response(node.node, offset, response.cannot_reach_caller);
-        let known = |wall| Read::Clock { wall, declines: response.declines_leadership };
-        (node.node, read.map_or(Read::TooSlowly, known), response.led_shards)
+        let known = |wall| ClockReading::Clock { wall, declines: response.declines_leadership };
+        (node.node, read.map_or(ClockReading::TooSlow, known), response.led_shards)
     }
 
-    /// What is known of the clocks of all peers: of those that did not answer now, what they showed before.
-    fn remember(&mut self, read: &[(NodeId, Read)], topology: &Topology) -> Vec<Timestamp> {
+    /// Stores the new readings and returns those of all peers, using an earlier reading for a peer that did not
+    /// respond.
+    fn update_readings(&mut self, read: &[(NodeId, ClockReading)], topology: &Topology) -> Vec<Timestamp> {
         let now = self.clock.machine_now();
         for (node, read) in read {
             if let Some(clock) = read.clock() {
@@ -205,40 +231,47 @@ impl Agreement {
             }
         }
         let is_current = |node: &NodeId| topology.current_nodes().any(|current| current.node == *node);
-        self.readings.retain(|node, (_, at)| is_current(node) && now.since(*at) < REMEMBERED);
+        self.readings.retain(|node, (_, at)| is_current(node) && now.since(*at) < READING_VALID_FOR);
         self.readings.values().map(|(clock, _)| *clock).collect()
     }
 
-    /// Notes since when the clocks of peers are right.
-    fn judge(&mut self, exchange: ClockComparison, read: &[(NodeId, Read)]) {
+    /// Records since when each peer's clock has been correct.
+    fn update_correct_since(&mut self, exchange: ClockComparison, read: &[(NodeId, ClockReading)]) {
         let now = self.clock.machine_now();
         for (node, read) in read {
             match read {
-                Read::Clock { wall, declines: false } if exchange.excessive_offset(*wall).is_none() => {
-                    self.right_since.entry(*node).or_insert(now);
+                ClockReading::Clock { wall, declines: false } if exchange.excessive_offset(*wall).is_none() => {
+                    self.correct_since.entry(*node).or_insert(now);
                 }
-                Read::TooSlowly => {}
-                Read::Clock { .. } | Read::Nothing => {
-                    self.right_since.remove(node);
+                ClockReading::TooSlow => {}
+                ClockReading::Clock { .. } | ClockReading::Unreachable => {
+                    self.correct_since.remove(node);
                 }
             }
         }
     }
 
-    /// Publishes what is known now.
-    fn conclude(&self) {
+    /// Publishes the current fitness, and allows or forbids this node to lead.
+    fn publish(&self) {
         let verdict = self.clock.verdict();
         let now = self.clock.machine_now();
-        let right = self.right_since.iter().filter(|(node, _)| !self.declining.contains(node));
+        let right = self.correct_since.iter().filter(|(node, _)| !self.declining.contains(node));
         let steady = right.filter(|(_, since)| now.since(**since) >= STEADY_AFTER);
         let steady = Some(steady.map(|(node, _)| *node).collect());
         let has_room = !self.readiness.disk_is_low();
-        let is_well = self.readiness.trouble().is_none();
-        let silent = self.silent.clone();
+        let is_well = self.readiness.unhealthy_reason().is_none();
+        let silent = self.unreachable.clone();
         let leaders = self.leaders.clone();
-        let fitness = Fitness { verdict, has_room, is_well, steady, silent, leaders };
-        // A node that stops transfers its shards by itself, and must not get them back. One that an operator keeps from leading is a
-        // candidate all the same: it may be the only one that can win, and transfers leadership a moment later.
+        let fitness = LeadershipFitness {
+            verdict,
+            has_disk_space: has_room,
+            is_healthy: is_well,
+            steady,
+            unreachable: silent,
+            leaders,
+        };
+        // A stopping node transfers its shards itself, and must not get them back. A node that an operator keeps from
+        // leading remains a candidate: it may be the only one that can win, and it transfers leadership a moment later.
         self.system.local().groups.allow_leading(fitness.may_lead() && !self.readiness.is_stopping());
         let before = self.fitness.send_replace(fitness).verdict;
         match (before, verdict) {

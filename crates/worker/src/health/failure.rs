@@ -1,5 +1,5 @@
-//! What a node does not survive: a disk of which nobody knows what it holds, a group that has stopped. Another process can go on; this one
-//! ends, so that whoever watches over it starts the next.
+//! Fatal errors, such as a disk whose contents are no longer known or a Raft group that has stopped. The process exits,
+//! so that its supervisor starts a new one, which can recover.
 
 use baton_consensus::group::failure::GroupFatalError;
 use baton_control::membership::incarnations::DiskConflictError;
@@ -7,9 +7,9 @@ use baton_storage::engine::fail_stop::StoreFailedError;
 use baton_storage::log::error::LogFailedError;
 use tokio::sync::watch;
 
-/// Why a node cannot go on.
+/// Why a node cannot continue.
 #[derive(Debug, Clone, thiserror::Error)]
-pub enum NodeFailure {
+pub enum FatalNodeError {
     /// The log cannot be written.
     #[error(transparent)]
     Log(#[from] LogFailedError),
@@ -19,14 +19,14 @@ pub enum NodeFailure {
     /// A group has stopped.
     #[error(transparent)]
     Group(#[from] GroupFatalError),
-    /// The disk and those of others do not fit together.
+    /// This disk does not match what the other nodes remember of it.
     #[error(transparent)]
     Disk(#[from] DiskConflictError),
 }
 
-/// Everybody who may tell of one.
+/// The components that can report a fatal error.
 #[derive(Clone)]
-pub struct Failures {
+pub struct FatalErrorSources {
     /// The Raft log.
     pub log: watch::Receiver<Option<LogFailedError>>,
     /// The store of the system group.
@@ -39,24 +39,24 @@ pub struct Failures {
     pub disk: watch::Receiver<Option<DiskConflictError>>,
 }
 
-impl Failures {
-    /// Returns the first failure. Groups stop with their disk, so that is asked first.
-    pub async fn first(mut self) -> NodeFailure {
+impl FatalErrorSources {
+    /// Waits for the first error. Storage is checked first, because a failed disk also stops the groups.
+    pub async fn first(mut self) -> FatalNodeError {
         tokio::select! {
             biased;
-            failed = told(&mut self.log) => failed.into(),
-            failed = told(&mut self.system) => failed.into(),
-            failed = told(&mut self.customers) => failed.into(),
-            failed = told(&mut self.disk) => failed.into(),
-            failed = told(&mut self.groups) => failed.into(),
+            failed = wait_for_error(&mut self.log) => failed.into(),
+            failed = wait_for_error(&mut self.system) => failed.into(),
+            failed = wait_for_error(&mut self.customers) => failed.into(),
+            failed = wait_for_error(&mut self.disk) => failed.into(),
+            failed = wait_for_error(&mut self.groups) => failed.into(),
         }
     }
 }
 
-async fn told<F: Clone>(failed: &mut watch::Receiver<Option<F>>) -> F {
+async fn wait_for_error<F: Clone>(failed: &mut watch::Receiver<Option<F>>) -> F {
     match failed.wait_for(Option::is_some).await.map(|failed| failed.clone()) {
         Ok(Some(failed)) => failed,
-        // What has ended in order does not fail any more.
+        // A component that has shut down gracefully can no longer fail.
         Ok(None) | Err(_) => std::future::pending().await,
     }
 }

@@ -16,10 +16,10 @@ use tokio::sync::watch;
 use crate::job_runner::{Job, JobRegistry, JobRunner};
 use crate::leadership::ShardLeadership;
 
-/// How often the disk is asked for its free space.
-const DISK_LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How often the free disk space is checked.
+const DISK_CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// What stands in the way of a node.
+/// Tracks the reasons why this node is not ready for traffic.
 pub struct NodeReadiness {
     log: RaftLog,
     /// The background jobs of this node.
@@ -28,18 +28,18 @@ pub struct NodeReadiness {
     /// Set once this node knows the cluster.
     leadership: OnceLock<ShardLeadership>,
     stopping: AtomicBool,
-    /// Why this node gives away what it leads.
-    trouble: Mutex<Option<String>>,
-    /// Why others refuse its certificate.
+    /// Set while this node is unhealthy and gives up its leadership.
+    unhealthy_reason: Mutex<Option<String>>,
+    /// Why other nodes reject this node's certificate, if they do.
     certificate_fault: watch::Sender<Option<String>>,
 }
 
 impl NodeReadiness {
-    /// Looks at the disk now, and from then on every second.
+    /// Checks the disk now, and then every second.
     pub fn new(log: RaftLog, guard: DiskGuard, jobs: &JobRunner) -> io::Result<Arc<Self>> {
-        let (looked, disk) = watch::channel(guard.check()?);
+        let (sender, disk) = watch::channel(guard.check()?);
         jobs.spawn(
-            Job::continuous("disk-guard", &(Arc::new(guard), looked), |(guard, looked)| watch_disk(guard, looked))
+            Job::continuous("disk-guard", &(Arc::new(guard), sender), |(guard, sender)| watch_disk(guard, sender))
                 .essential(),
         );
         Ok(Arc::new(Self {
@@ -48,41 +48,40 @@ impl NodeReadiness {
             disk,
             leadership: OnceLock::new(),
             stopping: AtomicBool::new(false),
-            trouble: Mutex::default(),
+            unhealthy_reason: Mutex::default(),
             certificate_fault: watch::Sender::default(),
         }))
     }
 
-    /// This node knows the cluster, and starts its shards.
-    pub fn started(&self, leadership: ShardLeadership) {
+    /// Records that this node knows the cluster and is starting its shards.
+    pub fn mark_started(&self, leadership: ShardLeadership) {
         if self.leadership.set(leadership).is_err() {
             tracing::error!("the node was started twice");
         }
     }
 
-    /// The node is about to stop: traffic should go elsewhere.
+    /// Records that the node is about to stop, so that traffic goes elsewhere.
     pub fn stopping(&self) {
         self.stopping.store(true, Ordering::Relaxed);
     }
 
-    /// Whether it is.
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Relaxed)
     }
 
-    /// This node cannot do its part, for this reason; or it can again.
-    pub(crate) fn set_trouble(&self, trouble: Option<String>) {
-        *self.trouble.lock().unwrap_or_else(PoisonError::into_inner) = trouble;
+    /// Marks this node as unhealthy for a reason, or as healthy with `None`.
+    pub(crate) fn set_unhealthy_reason(&self, reason: Option<String>) {
+        *self.unhealthy_reason.lock().unwrap_or_else(PoisonError::into_inner) = reason;
     }
 
-    /// Others refuse the certificate of this node, for this reason; or they do not.
+    /// Records why other nodes reject this node's certificate, or `None` if they accept it.
     pub fn set_certificate_fault(&self, fault: Option<String>) {
         self.certificate_fault.send_replace(fault);
     }
 
-    /// Why it cannot do its part, if it cannot.
-    pub(crate) fn trouble(&self) -> Option<String> {
-        self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    /// Returns why this node is unhealthy, if it is.
+    pub(crate) fn unhealthy_reason(&self) -> Option<String> {
+        self.unhealthy_reason.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Whether leadership should not be transferred to this node: it would have to transfer it again.
@@ -93,7 +92,7 @@ impl NodeReadiness {
         self.disk_is_low()
             || self.is_stopping()
             || self.certificate_fault.borrow().is_some()
-            || self.trouble().is_some()
+            || self.unhealthy_reason().is_some()
             || self.leadership.get().is_some_and(is_kept)
     }
 
@@ -108,9 +107,9 @@ impl NodeReadiness {
     }
 }
 
-async fn watch_disk(guard: Arc<DiskGuard>, looked: watch::Sender<DiskSpace>) {
+async fn watch_disk(guard: Arc<DiskGuard>, sender: watch::Sender<DiskSpace>) {
     loop {
-        tokio::time::sleep(DISK_LOOK_EVERY).await;
+        tokio::time::sleep(DISK_CHECK_EVERY).await;
         let looking = Arc::clone(&guard);
         let space = match tokio::task::spawn_blocking(move || looking.check()).await {
             Ok(Ok(space)) => space,
@@ -120,7 +119,7 @@ async fn watch_disk(guard: Arc<DiskGuard>, looked: watch::Sender<DiskSpace>) {
             }
             Err(_) => return,
         };
-        let was_low = matches!(looked.send_replace(space), DiskSpace::Low { .. });
+        let was_low = matches!(sender.send_replace(space), DiskSpace::Low { .. });
         match space {
             DiskSpace::Low { free_bytes, missing_bytes } if !was_low => {
                 tracing::error!(free_bytes, missing_bytes, "the disk is almost full: rejecting writes");
@@ -144,11 +143,11 @@ impl Readiness for NodeReadiness {
             obstacles.push(ReadinessBlocker { reason: "log_failed", detail });
         }
         if let DiskSpace::Low { free_bytes, missing_bytes } = *self.disk.borrow() {
-            obstacles.push(ReadinessBlocker { reason: "disk_full", detail: low_disk(free_bytes, missing_bytes) });
+            obstacles
+                .push(ReadinessBlocker { reason: "disk_full", detail: low_disk_message(free_bytes, missing_bytes) });
         }
-        if let Some(trouble) = self.trouble() {
-            let detail =
-                format!("{trouble}; other nodes lead this node's shards until it has been healthy for a while");
+        if let Some(reason) = self.unhealthy_reason() {
+            let detail = format!("{reason}; other nodes lead this node's shards until it has been healthy for a while");
             obstacles.push(ReadinessBlocker { reason: "sick", detail });
         }
         obstacles.extend(
@@ -160,7 +159,7 @@ impl Readiness for NodeReadiness {
         match self.leadership.get() {
             None => obstacles.push(ReadinessBlocker { reason: "starting", detail: "the node is starting".to_owned() }),
             Some(known) => {
-                obstacles.extend(clock_obstacle(known.clocks.borrow().verdict));
+                obstacles.extend(clock_obstacle(known.fitness.borrow().verdict));
                 obstacles.extend(cluster::obstacles(known));
             }
         }
@@ -168,8 +167,8 @@ impl Readiness for NodeReadiness {
     }
 }
 
-/// How much is to be freed, in full MiB.
-fn low_disk(free_bytes: u64, missing_bytes: u64) -> String {
+/// Tells the operator how much disk space to free, in whole MiB.
+fn low_disk_message(free_bytes: u64, missing_bytes: u64) -> String {
     if missing_bytes == 0 {
         return "cannot determine the free disk space (see the log); writes are rejected in the meantime".to_owned();
     }
@@ -181,7 +180,7 @@ fn low_disk(free_bytes: u64, missing_bytes: u64) -> String {
     )
 }
 
-/// What is wrong with the clock.
+/// Describes the problem with the clock, if there is one.
 fn clock_obstacle(verdict: ClockVerdict) -> Option<ReadinessBlocker> {
     let detail = match verdict {
         ClockVerdict::Agrees => return None,

@@ -1,4 +1,4 @@
-//! How this node is, for metrics and for `baton cluster status`: looked at when somebody asks.
+//! The status of this node, computed on demand for metrics and for `baton cluster status`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -22,25 +22,25 @@ use tokio::time::sleep;
 use crate::health::readiness::NodeReadiness;
 use crate::leadership::ShardLeadership;
 
-/// How often the size of the disk is looked at.
-const DISK_LOOK_EVERY: Duration = Duration::from_secs(5);
+/// How often the size of the disk is measured.
+const DISK_CHECK_EVERY: Duration = Duration::from_secs(5);
 
 /// Over how many seconds throughput is measured.
 const THROUGHPUT_SECONDS: usize = 10;
 
-/// What a node has done within some time.
+/// The work that a node has done in a recent window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Throughput {
     /// Events that it accepted.
     pub events: u32,
-    /// Messages that providers took.
+    /// Messages that providers accepted.
     pub messages: u32,
-    /// The time.
-    pub within: Duration,
+    /// The duration of the window.
+    pub window: Duration,
 }
 
-/// What knows how this node is.
-pub struct Vitals {
+/// The sources from which this node's status is computed.
+pub struct NodeVitals {
     /// The node's clock.
     pub clock: Arc<dyn Clock>,
     /// When the node started.
@@ -61,13 +61,13 @@ pub struct Vitals {
     pub throughput: watch::Receiver<Throughput>,
 }
 
-impl Vitals {
+impl NodeVitals {
     /// For how long the node has run.
     pub fn uptime(&self) -> Duration {
         self.clock.machine_now().since(self.started)
     }
 
-    /// Log entries that each other node has not got yet, of what this one leads.
+    /// Returns how many log entries each other node lacks, in the groups that this node leads.
     pub fn lags(&self) -> BTreeMap<NodeId, u64> {
         let mut lags = BTreeMap::new();
         let shards = self.leadership.shards.all();
@@ -79,7 +79,8 @@ impl Vitals {
         lags
     }
 
-    /// The age of the newest restorable moment, or the time without one. `None` unless the cluster is meant to be archiving.
+    /// The age of the newest restorable moment, or the time without one. `None` unless the cluster is meant to be
+    /// archiving.
     pub fn archive_age(&self) -> Option<Duration> {
         let system = &self.leadership.system;
         let since = system.topology().archive.as_ref().map(|status| status.restorable_at.unwrap_or(status.since));
@@ -88,7 +89,7 @@ impl Vitals {
         (self.has_archive && system.may_archive()).then_some(age)
     }
 
-    /// Everything that is a metric.
+    /// Returns the values that are exported as metrics.
     pub fn state(&self) -> NodeState {
         let ShardLeadership { system, shards, .. } = &self.leadership;
         let topology = system.topology();
@@ -129,7 +130,8 @@ impl Vitals {
         }
     }
 
-    /// Replicas on their way by state, each state there from the start; and for how long the slowest is in its state.
+    /// Returns the number of running replica moves in each state, including zeros, and the most seconds that any move
+    /// has spent in its current state.
     fn moves(&self, topology: &Topology) -> (BTreeMap<&'static str, u64>, f64) {
         let states = MoveState::ALL.into_iter().filter(|state| !state.is_finished());
         let mut moves: BTreeMap<_, _> = states.map(|state| (state.as_str(), 0)).collect();
@@ -151,7 +153,7 @@ fn peer(peer: PeerHealth, lag: Option<u64>) -> PeerState {
     }
 }
 
-/// What the other members of a group lack of its log; nothing if this node does not lead it.
+/// Returns how many log entries each other member of a group lacks. Empty unless this node leads the group.
 fn lags_of(group: &GroupHandle) -> Vec<(NodeId, u64)> {
     let length = |last: Option<u64>| last.map_or(0, |last| last + 1);
     let members = group.members();
@@ -163,20 +165,20 @@ fn lags_of(group: &GroupHandle) -> Vec<(NodeId, u64)> {
     others.filter_map(lag).collect()
 }
 
-/// Looks at the disk of a folder again and again.
-pub async fn watch_disk(folder: PathBuf, looked: watch::Sender<Option<DiskSize>>) {
+/// Periodically measures the disk that holds `directory`.
+pub async fn watch_disk(directory: PathBuf, sender: watch::Sender<Option<DiskSize>>) {
     loop {
-        let folder = folder.clone();
-        match spawn_blocking(move || DiskSize::for_directory(&folder)).await {
-            Ok(size) => looked.send_replace(size.ok()),
+        let directory = directory.clone();
+        match spawn_blocking(move || DiskSize::for_directory(&directory)).await {
+            Ok(size) => sender.send_replace(size.ok()),
             Err(_) => return,
         };
-        sleep(DISK_LOOK_EVERY).await;
+        sleep(DISK_CHECK_EVERY).await;
     }
 }
 
-/// Looks each second at how much was accepted.
-pub async fn watch_throughput(metrics: Arc<Metrics>, clock: Arc<dyn Clock>, looked: watch::Sender<Throughput>) {
+/// Measures the accepted events and messages every second.
+pub async fn watch_throughput(metrics: Arc<Metrics>, clock: Arc<dyn Clock>, sender: watch::Sender<Throughput>) {
     let mut looks = VecDeque::new();
     loop {
         let now = clock.machine_now();
@@ -185,7 +187,7 @@ pub async fn watch_throughput(metrics: Arc<Metrics>, clock: Arc<dyn Clock>, look
         if let Some(&(then, events_then, messages_then)) = looks.front() {
             let [events, messages] =
                 [events - events_then, messages - messages_then].map(|more: u64| more.try_into().unwrap_or(u32::MAX));
-            looked.send_replace(Throughput { events, messages, within: now.since(then) });
+            sender.send_replace(Throughput { events, messages, window: now.since(then) });
         }
         if looks.len() == THROUGHPUT_SECONDS {
             looks.pop_front();

@@ -13,28 +13,28 @@ use crate::customers::LocalCustomers;
 use crate::shards::ServedShard;
 
 /// Starts one attempt.
-pub(super) type Start = Box<dyn Fn() -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
+pub(super) type StartFn = Box<dyn Fn() -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
 /// The term in which this node leads, if it does.
-pub(super) type Term = Box<dyn Fn() -> Option<u64> + Send + Sync>;
+pub(super) type TermFn = Box<dyn Fn() -> Option<u64> + Send + Sync>;
 
 /// The instances of a scheduled job for which this node is responsible at the moment.
-pub(super) type Instances = Box<dyn Fn() -> Vec<Instance> + Send + Sync>;
+pub(super) type InstancesFn = Box<dyn Fn() -> Vec<JobInstance> + Send + Sync>;
 
 /// Background work for the [runner](super::JobRunner).
 #[must_use]
 pub struct Job {
     pub(super) name: &'static str,
     pub(super) instance: String,
-    pub(super) scope: Scope,
+    pub(super) scope: JobScope,
     pub(super) policy: FailurePolicy,
-    pub(super) work: Work,
+    pub(super) work: JobKind,
 }
 
 /// Which nodes run a job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Scope {
-    /// All of them.
+pub enum JobScope {
+    /// Every node.
     Node,
     /// The leader of the system group.
     Controller,
@@ -47,36 +47,37 @@ pub enum Scope {
 /// What the failure of a job causes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FailurePolicy {
-    /// It is started again.
+    /// The job is restarted.
     Retry,
-    /// In addition, the node is not ready until then.
+    /// The job is restarted, and the node is not ready until then.
     Unready,
 }
 
-pub(super) enum Work {
-    Continuous { term: Option<Term>, start: Start },
-    Scheduled { system: Arc<SystemGroup>, poll_every: Duration, instances: Instances },
+pub(super) enum JobKind {
+    Continuous { term: Option<TermFn>, start: StartFn },
+    Scheduled { system: Arc<SystemGroup>, poll_every: Duration, instances: InstancesFn },
 }
 
-pub(super) struct Instance {
+/// One instance of a scheduled job, such as that of one shard. It runs once for each new `occasion`.
+pub(super) struct JobInstance {
     pub name: String,
     pub occasion: Option<String>,
-    pub start: Start,
+    pub start: StartFn,
 }
 
 /// What the function of a job can return.
-pub trait Outcome: 'static {
-    /// The error is for operators.
+pub trait IntoJobResult: 'static {
+    /// Converts the value to a result whose error is shown to operators.
     fn into_result(self) -> Result<(), String>;
 }
 
-impl Outcome for () {
+impl IntoJobResult for () {
     fn into_result(self) -> Result<(), String> {
         Ok(())
     }
 }
 
-impl<E: Display + 'static> Outcome for Result<(), E> {
+impl<E: Display + 'static> IntoJobResult for Result<(), E> {
     fn into_result(self) -> Result<(), String> {
         self.map_err(|error| error.to_string())
     }
@@ -87,10 +88,10 @@ impl Job {
     pub fn continuous<S, F>(name: &'static str, state: &S, run: fn(S) -> F) -> Self
     where
         S: Clone + Send + Sync + 'static,
-        F: Future<Output: Outcome> + Send + 'static,
+        F: Future<Output: IntoJobResult> + Send + 'static,
     {
         let state = state.clone();
-        Self::new(name, Scope::Node, Work::Continuous { term: None, start: starter(move || run(state.clone())) })
+        Self::new(name, JobScope::Node, JobKind::Continuous { term: None, start: starter(move || run(state.clone())) })
     }
 
     /// A job that the controller runs once for each `occasion`, such as a date. It is not due while that is `None`.
@@ -104,20 +105,20 @@ impl Job {
     ) -> Self
     where
         S: Send + Sync + 'static,
-        F: Future<Output: Outcome> + Send + 'static,
+        F: Future<Output: IntoJobResult> + Send + 'static,
     {
         let state = Arc::clone(state);
         let controller = Arc::clone(system);
         let instances = Box::new(move || {
             let state = Arc::clone(&state);
-            let instance = |_| Instance {
+            let instance = |_| JobInstance {
                 name: String::new(),
                 occasion: occasion(&state),
                 start: starter(move || run(Arc::clone(&state))),
             };
             controller.leader_term().map(instance).into_iter().collect()
         });
-        Self::new(name, Scope::Controller, Work::Scheduled { system: Arc::clone(system), poll_every, instances })
+        Self::new(name, JobScope::Controller, JobKind::Scheduled { system: Arc::clone(system), poll_every, instances })
     }
 
     /// Like [`Self::scheduled`], for each shard on its leader.
@@ -131,13 +132,13 @@ impl Job {
     ) -> Self
     where
         S: Send + Sync + 'static,
-        F: Future<Output: Outcome> + Send + 'static,
+        F: Future<Output: IntoJobResult> + Send + 'static,
     {
         let state = Arc::clone(state);
         let shards = Arc::clone(&customers.shards);
         let instance = move |served: Arc<ServedShard>| {
             let state = Arc::clone(&state);
-            Instance {
+            JobInstance {
                 name: Self::shard_instance(served.shard),
                 occasion: occasion(&state, &served),
                 start: starter(move || run(Arc::clone(&state), Arc::clone(&served))),
@@ -147,8 +148,8 @@ impl Job {
         let instances = Box::new(move || shards.all().into_iter().filter(is_led).map(&instance).collect());
         Self::new(
             name,
-            Scope::ShardLeader,
-            Work::Scheduled { system: Arc::clone(&customers.system), poll_every, instances },
+            JobScope::ShardLeader,
+            JobKind::Scheduled { system: Arc::clone(&customers.system), poll_every, instances },
         )
     }
 
@@ -157,9 +158,9 @@ impl Job {
         format!("shard {shard}")
     }
 
-    /// Runs a continuous job only while `current` returns a term, and starts it anew in each.
-    pub fn while_leading(mut self, scope: Scope, current: impl Fn() -> Option<u64> + Send + Sync + 'static) -> Self {
-        if let Work::Continuous { term, .. } = &mut self.work {
+    /// Runs a continuous job only while `current` returns a term, and restarts it in each term.
+    pub fn while_leading(mut self, scope: JobScope, current: impl Fn() -> Option<u64> + Send + Sync + 'static) -> Self {
+        if let JobKind::Continuous { term, .. } = &mut self.work {
             *term = Some(Box::new(current));
         }
         Self { scope, ..self }
@@ -168,11 +169,11 @@ impl Job {
     /// Runs a continuous job only on the leader of the system group.
     pub fn on_controller(self, system: &Arc<SystemGroup>) -> Self {
         let system = Arc::clone(system);
-        self.while_leading(Scope::Controller, move || system.leader_term().map(|(term, _)| term))
+        self.while_leading(JobScope::Controller, move || system.leader_term().map(|(term, _)| term))
     }
 
     /// Names one of several continuous jobs that a job of that scope starts.
-    pub fn instance(self, scope: Scope, instance: String) -> Self {
+    pub fn instance(self, scope: JobScope, instance: String) -> Self {
         Self { instance, scope, ..self }
     }
 
@@ -181,11 +182,13 @@ impl Job {
         Self { policy: FailurePolicy::Unready, ..self }
     }
 
-    fn new(name: &'static str, scope: Scope, work: Work) -> Self {
+    fn new(name: &'static str, scope: JobScope, work: JobKind) -> Self {
         Self { name, instance: String::new(), scope, policy: FailurePolicy::Retry, work }
     }
 }
 
-fn starter<F: Future<Output: Outcome> + Send + 'static>(start: impl Fn() -> F + Send + Sync + 'static) -> Start {
-    Box::new(move || start().map(Outcome::into_result).boxed())
+fn starter<F: Future<Output: IntoJobResult> + Send + 'static>(
+    start: impl Fn() -> F + Send + Sync + 'static,
+) -> StartFn {
+    Box::new(move || start().map(IntoJobResult::into_result).boxed())
 }

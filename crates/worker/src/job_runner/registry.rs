@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
 
-use super::{FailurePolicy, Job, Scope};
+use super::{FailurePolicy, Job, JobScope};
 
 /// From this many consecutive failures on, a job makes the cluster unhealthy. Fewer can be caused by an election.
 const FAILING_FROM: u32 = 3;
@@ -29,7 +29,7 @@ pub struct JobStatus {
     /// What it works on, if a node can have several of it.
     pub instance: String,
     /// Which nodes run it.
-    pub scope: Scope,
+    pub scope: JobScope,
     /// What its failure causes.
     pub policy: FailurePolicy,
     /// What it is doing.
@@ -38,7 +38,7 @@ pub struct JobStatus {
     pub started: Option<Instant>,
     /// Its consecutive failures.
     pub failures: u32,
-    /// The last of them.
+    /// The message of its last failure.
     pub error: String,
     /// It has panicked, or keeps failing.
     pub is_failing: bool,
@@ -49,19 +49,19 @@ pub struct JobStatus {
 pub enum JobState {
     /// It is not due.
     Waiting,
-    /// It works.
+    /// It is running.
     Running,
     /// It pauses after a failure.
     Retrying,
 }
 
-pub(super) struct Failure {
+pub(super) struct JobFailure {
     pub message: String,
     pub is_panic: bool,
 }
 
 /// A job's entry in the registry, which is removed when this is dropped.
-pub(super) struct Registration {
+pub(super) struct JobRegistration {
     registry: JobRegistry,
     id: u64,
 }
@@ -86,7 +86,7 @@ impl JobRegistry {
         self.lock().failure_totals.clone()
     }
 
-    pub(super) fn register(&self, job: &Job, instance: &str) -> Registration {
+    pub(super) fn register(&self, job: &Job, instance: &str) -> JobRegistration {
         let status = JobStatus {
             name: job.name,
             instance: instance.to_owned(),
@@ -103,7 +103,7 @@ impl JobRegistry {
         let id = entries.last_id;
         entries.jobs.insert(id, status);
         entries.failure_totals.entry(job.name).or_default();
-        Registration { registry: self.clone(), id }
+        JobRegistration { registry: self.clone(), id }
     }
 
     fn lock(&self) -> MutexGuard<'_, Entries> {
@@ -119,7 +119,7 @@ impl JobStatus {
     }
 }
 
-impl Registration {
+impl JobRegistration {
     pub(super) fn started(&self) {
         self.update(|job| {
             job.state = JobState::Running;
@@ -137,7 +137,7 @@ impl Registration {
     }
 
     /// Returns the number of consecutive failures.
-    pub(super) fn failed(&self, failure: Failure) -> u32 {
+    pub(super) fn failed(&self, failure: JobFailure) -> u32 {
         let job = self.update(|job| {
             job.state = JobState::Retrying;
             job.failures = job.failures.saturating_add(1);
@@ -155,7 +155,7 @@ impl Registration {
     }
 }
 
-impl Drop for Registration {
+impl Drop for JobRegistration {
     fn drop(&mut self) {
         self.registry.lock().jobs.remove(&self.id);
     }

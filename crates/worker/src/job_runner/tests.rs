@@ -44,7 +44,7 @@ async fn a_failing_job_backs_off_and_runs_only_on_the_leader() {
     let began = Instant::now();
     let (term, current) = tokio::sync::watch::channel(Some(1));
     let broken = Job::continuous("broken", &(), |()| async { Err("no luck") });
-    runner.spawn(broken.while_leading(Scope::Controller, move || *current.borrow()));
+    runner.spawn(broken.while_leading(JobScope::Controller, move || *current.borrow()));
     until(|| failing(&runner) == ["broken"]).await;
     assert_eq!(runner.registry().failure_totals()["broken"], 3);
     assert!(began.elapsed() >= 3 * BACKOFF_MIN);

@@ -1,5 +1,5 @@
-//! One leadership transfer: attempts at messages end, the shard stops deciding, what is in flight is applied, and then the successor
-//! stands for election.
+//! One leadership transfer: delivery attempts finish, the shard stops deciding, the batches in flight are applied, and
+//! then the successor starts an election.
 
 use std::time::Duration;
 
@@ -9,12 +9,15 @@ use tokio::time::{Instant, sleep};
 
 use crate::shards::ServedShard;
 
-/// How long this node waits to hear that its successor decides: it is needed for that, so it does not end before.
+/// How long this node waits for its successor to activate the shard. The activation needs this node, so it must not
+/// exit earlier.
 const ACTIVATION_WAIT_MAX: Duration = Duration::from_millis(500);
-const ACTIVATION_LOOK_EVERY: Duration = Duration::from_millis(5);
+const ACTIVATION_POLL_EVERY: Duration = Duration::from_millis(5);
 
-/// Transfers the leadership of one shard. The successor is chosen last: only then all logs are as long as they will be. Returns
-/// whether another node leads, once that one decides.
+/// Transfers the leadership of one shard, and waits for the new leader to activate it. Returns whether another node
+/// leads.
+///
+/// The successor is chosen last, because only then have the replicas' logs reached their final length.
 pub(super) async fn transfer(
     served: &ServedShard,
     attempts_end_within: Duration,
@@ -22,7 +25,7 @@ pub(super) async fn transfer(
 ) -> bool {
     let shard = served.shard;
     if !served.handle.status().leading {
-        return transfer_undecided(served, successor).await;
+        return transfer_inactive(served, successor).await;
     }
     let Some(rest) = served.handle.pause_delivery(attempts_end_within).await else {
         tracing::info!(%shard, "leadership transfer skipped: the shard is too busy");
@@ -36,7 +39,7 @@ pub(super) async fn transfer(
     });
     match transferred.await {
         Some(Some((to, Ok(())))) => {
-            activated_elsewhere(&served.group, epoch).await;
+            wait_for_next_epoch(&served.group, epoch).await;
             let stood_ms = began.elapsed().as_millis();
             tracing::info!(%shard, replica = %to, stood_ms, "leadership of a shard was transferred");
             return true;
@@ -48,8 +51,8 @@ pub(super) async fn transfer(
     false
 }
 
-/// Where nothing is decided, nothing has to end before.
-async fn transfer_undecided(served: &ServedShard, successor: impl FnOnce() -> Option<ReplicaId>) -> bool {
+/// Transfers a shard that is making no decisions, and so has nothing to drain.
+async fn transfer_inactive(served: &ServedShard, successor: impl FnOnce() -> Option<ReplicaId>) -> bool {
     let (shard, Some(to)) = (served.shard, successor()) else { return false };
     let transferred = served.group.transfer_leadership(to).await;
     match &transferred {
@@ -61,10 +64,10 @@ async fn transfer_undecided(served: &ServedShard, successor: impl FnOnce() -> Op
     transferred.is_ok()
 }
 
-/// Waits until an epoch after that one has begun.
-async fn activated_elsewhere(group: &GroupHandle, epoch: Epoch) {
+/// Waits until a leader has activated the shard with an epoch after `epoch`.
+async fn wait_for_next_epoch(group: &GroupHandle, epoch: Epoch) {
     let began = Instant::now();
     while group.gate().epoch <= epoch && began.elapsed() < ACTIVATION_WAIT_MAX {
-        sleep(ACTIVATION_LOOK_EVERY).await;
+        sleep(ACTIVATION_POLL_EVERY).await;
     }
 }

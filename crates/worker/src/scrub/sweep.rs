@@ -1,4 +1,5 @@
-//! What the leader of a shard writes for a scrub. All writes of one sweep are in one epoch.
+//! The writes of a shard's leader during a scrub, which removes erased customers from disk. All writes of one sweep are
+//! in one leader epoch.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -102,7 +103,8 @@ async fn redact_feed(
     }
 }
 
-/// A source that was paused or deleted within a batch has saved whom its addresses belong to. If it resumes, it looks them up again.
+/// Clears the customer ids that a source saved for its addresses when it was paused or deleted within a batch. If it
+/// resumes, it looks them up again.
 fn forget_lookups(partitions: Vec<PartitionProgress>, documents: &Definitions) -> Vec<RowWrite> {
     let mut writes = Vec::new();
     for mut progress in partitions {
@@ -118,7 +120,7 @@ fn forget_lookups(partitions: Vec<PartitionProgress>, documents: &Definitions) -
 async fn run(served: &ServedShard, epoch: Epoch, pass: SweepPass) -> Result<(), String> {
     let mut after = None;
     loop {
-        let page = served.walk(move |records| pass.page(records, after)).await;
+        let page = served.scan(move |records| pass.page(records, after)).await;
         let SweepPage { writes, next } = page.map_err(|error| error.to_string())?;
         if !writes.is_empty() {
             write(served, epoch, writes.clone()).await?;
@@ -145,7 +147,7 @@ mod tests {
     use super::{forget_lookups, progress_write};
 
     #[test]
-    fn a_deleted_source_forgets_whom_it_found_but_not_where_it_was() {
+    fn a_deleted_source_loses_its_lookups_but_keeps_its_offset() {
         let progress = |found| PartitionProgress {
             partition: PartitionId { source: "orders".parse().unwrap(), topic: "orders".to_owned(), number: 0 },
             next: 7,

@@ -1,4 +1,5 @@
-//! What an erasure reads from the suppression list: the records to conceal, and the opt-outs that follow the person if they return.
+//! What an erasure reads from the suppression list: the records to conceal, and the opt-outs that follow the person if
+//! they return.
 
 use baton_control::suppression::BY_ERASURE;
 use baton_governance::destination;
@@ -12,12 +13,12 @@ use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::suppression_list::{ListKey, record};
 
-use super::found::Found;
+use super::inventory::ErasureInventory;
 use crate::customers::CustomerService;
 
 impl CustomerService {
     /// The keys of the customer's current addresses, and of all their others that are listed.
-    pub(super) async fn hashed_addresses(&self, found: &Found) -> Result<Vec<HashedAddress>, ClusterError> {
+    pub(super) async fn hashed_addresses(&self, found: &ErasureInventory) -> Result<Vec<HashedAddress>, ClusterError> {
         let country = found.profile.trusted().traits;
         let destination = |address @ (kind, written): &(ChannelKind, String)| {
             let is_current = found.current.values().any(|current| current == address);
@@ -44,7 +45,8 @@ impl CustomerService {
         Ok(hashed)
     }
 
-    /// The listed opt-outs that the profile lacks. It will no longer name the addresses that have them.
+    /// Returns the opt-outs that the list has and the profile lacks. After the erasure, no profile links the person to
+    /// the listed addresses.
     pub(super) async fn listed_opt_outs(
         &self,
         id: &CustomerId,
@@ -71,7 +73,8 @@ impl CustomerService {
         Ok(kept)
     }
 
-    /// The keys of the listed addresses that another customer has too. Exports of the list must keep that customer's opt-outs.
+    /// The keys of the listed addresses that another customer has too. Exports of the list must keep that customer's
+    /// opt-outs.
     pub(super) async fn shared_addresses(
         &self,
         customer: &CustomerId,
@@ -81,7 +84,7 @@ impl CustomerService {
         let readable = self.list.read(move |records, _| {
             let mut readable = Vec::new();
             for key in keys {
-                let address = record(records, ListKey(key))?.and_then(|record| indexed(&record.address?));
+                let address = record(records, ListKey(key))?.and_then(|record| to_lookup_address(&record.address?));
                 readable.extend(address.map(|address| (key, address)));
             }
             Ok(readable)
@@ -95,8 +98,8 @@ impl CustomerService {
     }
 }
 
-/// The address as customers are found by it. Chat ids are not indexed.
-fn indexed(address: &CanonicalAddress) -> Option<LookupAddress> {
+/// Converts an address to the form in the customer index. Chat ids are not indexed.
+fn to_lookup_address(address: &CanonicalAddress) -> Option<LookupAddress> {
     match address.kind {
         ChannelKind::Email => LookupAddress::new(AddressKind::Email, &address.text),
         ChannelKind::Sms | ChannelKind::Whatsapp => LookupAddress::new(AddressKind::Phone, &address.text),

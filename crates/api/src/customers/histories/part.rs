@@ -18,7 +18,7 @@ use jiff::Timestamp;
 use super::state::{StateReader, TouchedMessages};
 use super::{PAGE_BYTES, rows};
 
-/// What each of several parts may read at least.
+/// The least that each shard may read when several shards share a page.
 const PART_BYTES_MIN: usize = 128 << 10;
 const PART_CUSTOMERS_MIN: usize = 16;
 
@@ -97,7 +97,7 @@ impl PartReader<'_> {
             && let Some(customer) = load_customer_lazily(self.records, id)?
         {
             for (dataset, row) in state.rows(&customer, &touched, &mut position)? {
-                // With this time, the row of an erasure applies to it as to the history.
+                // With this timestamp, an erasure's row covers the state row just as it covers the history.
                 let line = rows::finish(row, id, position.revision, from_millis(input_time_ms), self.links);
                 *room = room.saturating_sub(line.len());
                 history.rows.entry(dataset.to_owned()).or_default().push_str(&line);

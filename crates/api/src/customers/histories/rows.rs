@@ -18,7 +18,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 /// The name of a dataset, and the columns that only it has.
-type Row = (&'static str, Value);
+type DatasetRow = (&'static str, Value);
 
 /// The dataset and the line of an entry. Timers, attempts and other internal inputs have none.
 pub(super) fn line(
@@ -30,8 +30,8 @@ pub(super) fn line(
     let ((dataset, row), number, at) = match entry {
         UnreadEntry::Erased(last) => (change("erased", "", 0, 0), last.input, from_millis(last.input_time_ms)),
         UnreadEntry::Gap { inputs, records } => (change("gap", "", *inputs, *records), 0, now),
-        UnreadEntry::Input(row) => (of_input(row)?, row.number.0, row.at),
-        UnreadEntry::Record(record) => (of_record(record), record.number, record.at),
+        UnreadEntry::Input(row) => (input_row(row)?, row.number.0, row.at),
+        UnreadEntry::Record(record) => (decision_row(record), record.number, record.at),
     };
     Some((dataset, finish(row, customer, number, at, links)))
 }
@@ -53,7 +53,8 @@ pub(super) fn finish(mut row: Value, customer: &CustomerId, number: u64, at: Tim
     row.to_string() + "\n"
 }
 
-/// The filter on all responses would miss a link that is wrapped over two lines, once that is escaped as JSON.
+/// Hides the signed links in a value. The filter on all responses would miss a link that is wrapped over two lines,
+/// once that is escaped as JSON.
 fn hide_links(value: &mut Value, links: &SignedLinks) {
     match value {
         Value::String(text) if links.may_be_in(text.as_bytes()) => links.hide(text),
@@ -63,14 +64,14 @@ fn hide_links(value: &mut Value, links: &SignedLinks) {
     }
 }
 
-fn of_input(row: &HistoryRow) -> Option<Row> {
+fn input_row(row: &HistoryRow) -> Option<DatasetRow> {
     if let Some(report) = row.report() {
         return Some(outcome(report));
     }
     Some(match &row.input {
-        HistoryInput::Event { event, traits, .. } => of_event(event, traits, "received"),
-        HistoryInput::Emitted { event } => of_event(event, &Fields::new(), "emitted"),
-        HistoryInput::SetAside { event: Some(event), .. } => of_event(event, &Fields::new(), "set_aside"),
+        HistoryInput::Event { event, traits, .. } => event_row(event, traits, "received"),
+        HistoryInput::Emitted { event } => event_row(event, &Fields::new(), "emitted"),
+        HistoryInput::SetAside { event: Some(event), .. } => event_row(event, &Fields::new(), "set_aside"),
 
         HistoryInput::Merge(step) => match &**step {
             MergeStep::Absorb(piece) if piece.state.is_some() => change("merged", piece.secondary.as_str(), 0, 0),
@@ -78,7 +79,7 @@ fn of_input(row: &HistoryRow) -> Option<Row> {
         },
         // The original is in `events`, unless it expired before it was exported.
         HistoryInput::Absorbed { event, traits } => {
-            let (_, mut row) = of_event(event, traits, "merged");
+            let (_, mut row) = event_row(event, traits, "merged");
             row["alias"] = baton_model::identity::merged_from(&event.context).unwrap_or_default().into();
             ("merged_events", row)
         }
@@ -86,7 +87,7 @@ fn of_input(row: &HistoryRow) -> Option<Row> {
     })
 }
 
-fn of_event(event: &StoredEvent, traits: &Fields, origin: &str) -> Row {
+fn event_row(event: &StoredEvent, traits: &Fields, origin: &str) -> DatasetRow {
     // Empty `Fields` by themselves would be written as an array.
     let object = baton_model::value::Value::Map;
     let row = json!({
@@ -103,7 +104,7 @@ fn of_event(event: &StoredEvent, traits: &Fields, origin: &str) -> Row {
     ("events", row)
 }
 
-fn of_record(record: &DecisionRecord) -> Row {
+fn decision_row(record: &DecisionRecord) -> DatasetRow {
     let value = if let DecisionOutcome::GoalReached { value, .. } = &record.verdict { value.as_ref() } else { None };
     let record = decision::to_pb(record);
     let check = |check: &pb::Check| json!({"name": check.name, "passed": check.passed, "detail": check.detail});
@@ -129,7 +130,7 @@ fn of_record(record: &DecisionRecord) -> Row {
     ("decisions", row)
 }
 
-fn outcome(report: MessageReport<'_>) -> Row {
+fn outcome(report: MessageReport<'_>) -> DatasetRow {
     let row = json!({
         "message_id": report.send.to_string(),
         "status": report.status.name(),
@@ -140,7 +141,7 @@ fn outcome(report: MessageReport<'_>) -> Row {
     ("outcomes", row)
 }
 
-fn change(kind: &str, alias: &str, entries: u64, decisions: u64) -> Row {
+fn change(kind: &str, alias: &str, entries: u64, decisions: u64) -> DatasetRow {
     ("changes", json!({"kind": kind, "alias": alias, "missed_entries": entries, "missed_decisions": decisions}))
 }
 

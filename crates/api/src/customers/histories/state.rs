@@ -86,8 +86,8 @@ impl StateReader<'_> {
         Ok(rows)
     }
 
-    /// One row for each channel on which the customer has an address. There is always one for email, so that a customer who loses all
-    /// addresses has a row that replaces the earlier ones.
+    /// One row for each channel on which the customer has an address. There is always one for email, so that a customer
+    /// who loses all addresses has a row that replaces the earlier ones.
     fn permissions(&self, customer: &Customer, tags: &mut BTreeSet<u32>) -> Result<Vec<Value>, ReadRowError> {
         let profile = customer.sections().profile;
         let pb::Customer { consents, subscriptions, .. } = baton_wire::profile::to_pb(profile);
@@ -145,7 +145,7 @@ fn profile(customer: &Customer) -> Value {
     json!({
         "traits": baton_model::value::Value::Map(sections.profile.traits.clone()),
         "segments": sections.segments.members.keys().map(SegmentId::as_str).collect::<Value>(),
-        "merged_into": crate::text(sections.identity.seal.as_ref().map(|seal| &seal.into)),
+        "merged_into": crate::string_or_empty(sections.identity.seal.as_ref().map(|seal| &seal.into)),
     })
 }
 
@@ -160,8 +160,8 @@ fn message(customer: &CustomerId, send: &OutboundMessage) -> Value {
         "channel": message.channel,
         "template": message.template,
         "category": message.category,
-        "topic": crate::text(send.kind.topic.as_ref()),
-        "purpose": crate::text(send.kind.purpose.as_ref()),
+        "topic": crate::string_or_empty(send.kind.topic.as_ref()),
+        "purpose": crate::string_or_empty(send.kind.purpose.as_ref()),
         "decided_at": time(send.decided_at),
         "state": message.state,
         "reason": message.refused_by,

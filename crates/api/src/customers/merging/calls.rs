@@ -1,4 +1,5 @@
-//! The calls from the shard of a primary to the shard of another id, and how that shard answers them.
+//! The calls that the shard of a merge's primary (the surviving customer) makes to the shard of the other id, and their
+//! handlers.
 
 use std::sync::Arc;
 
@@ -25,14 +26,14 @@ impl CustomerService {
     /// Sends a call to the leader of that id's shard.
     pub(super) async fn call(&self, id: &CustomerId, call: &MergeCall) -> Result<MergeReply, RpcError> {
         let request = Request::new(pb::MergeCall { customer_id: id.to_string(), call: call.encode() });
-        let here = |request, _| self.answer_call(request);
+        let here = |request, _| self.handle_merge_call(request);
         let there = method!(PeerServiceClient::merge);
         let reply = self.forwarder.for_new_call().serve_on_customer_leader(id.clone(), request, here, there).await;
         let reply = reply.map_err(|status| PeerError::Remote(Box::new(status)))?;
         Ok(MergeReply::decode(&reply.get_ref().reply).map_err(QueryError::internal)?)
     }
 
-    pub(crate) async fn answer_call(&self, request: pb::MergeCall) -> Result<pb::MergeReply, RpcError> {
+    pub(crate) async fn handle_merge_call(&self, request: pb::MergeCall) -> Result<pb::MergeReply, RpcError> {
         let id = parse_customer_id(&request.customer_id)?;
         let reply = match MergeCall::decode(&request.call).map_err(|error| invalid_field("call", error))? {
             MergeCall::Seal { into, claim: Some(claim), from } => self.seal(id, into, claim, from).await?,
@@ -43,7 +44,7 @@ impl CustomerService {
                 Err(error) => return Err(error.into()),
             },
             MergeCall::Confirm => {
-                self.customers.done(id, CustomerCommand::Merge(Box::new(MergeStep::Confirm))).await?;
+                self.customers.execute(id, CustomerCommand::Merge(Box::new(MergeStep::Confirm))).await?;
                 MergeReply::Done
             }
             MergeCall::Forget { tombstone, unless_not_of } => {
@@ -66,7 +67,7 @@ impl CustomerService {
     ) -> Result<MergeReply, QueryError> {
         if self.primary_of(&id).await?.as_ref() != Some(&into) {
             let visitors = Some(id.clone()).into_iter().filter(CustomerId::is_visitor).collect();
-            match self.events.inherit_from_plain_ids(&*self.customers.shard_with(&id)?, visitors).await.remove(&id) {
+            match self.events.inherit_from_plain_ids(&*self.customers.served_for(&id)?, visitors).await.remove(&id) {
                 Some(EventOutcome::Rejected { reason, .. }) => return Ok(MergeReply::Refused(reason.code)),
                 Some(_) => {
                     return Err(QueryError::FailedPrecondition {
@@ -86,7 +87,7 @@ impl CustomerService {
                 answer => drop(answer?),
             }
         }
-        let served = self.customers.shard_with(&id)?;
+        let served = self.customers.served_for(&id)?;
         let read = move |records: &dyn Records| {
             // It may have been erased since.
             let seal = identity_of(records, &id)?.seal.filter(|seal| seal.into == into);
@@ -95,9 +96,9 @@ impl CustomerService {
         served.read(read).await?.ok_or(QueryError::Unknown)
     }
 
-    /// The piece that the customer would give if it were sealed now.
+    /// Reads the data that the customer would hand over if it were sealed for a merge now.
     async fn read_unsealed(&self, id: CustomerId, from: Option<MergeCursor>) -> Result<MergeReply, QueryError> {
-        let served = self.customers.shard_with(&id)?;
+        let served = self.customers.served_for(&id)?;
         let now = self.clock.now();
         let missing = no_customer(&id);
         let read = move |records: &dyn Records| match load_customer_lazily(records, &id)? {
@@ -109,7 +110,7 @@ impl CustomerService {
     }
 
     async fn primary_of(&self, id: &CustomerId) -> Result<Option<CustomerId>, QueryError> {
-        let served = self.customers.shard_with(id)?;
+        let served = self.customers.served_for(id)?;
         let id = id.clone();
         Ok(served.read(move |records| merged_into(records, &id)).await?.map(|(primary, _)| primary))
     }

@@ -34,7 +34,7 @@ impl CustomerService {
         let mut result = Ok(());
         let mut after = None;
         loop {
-            let page = served.walk(move |records| {
+            let page = served.scan(move |records| {
                 let mut scan = CustomerScan::new(records, after.as_ref(), ScanDetail::State).with_aliases();
                 let mut requests = Vec::new();
                 for customer in scan.by_ref().take(PAGE) {

@@ -1,6 +1,7 @@
 //! Carries out the requests of the shards that this node leads, and reports how merges end.
 //!
-//! `testkit/src/simulation/merges/driver.rs` repeats these steps, and those of `calls.rs` and `erasing.rs`. Change it along with them.
+//! `testkit/src/simulation/merges/driver.rs` repeats these steps, and those of `calls.rs` and `erasing.rs`. Change it
+//! along with them.
 
 use std::sync::Arc;
 
@@ -38,12 +39,12 @@ impl Merger {
     /// Runs until the node stops.
     pub(crate) async fn run(&self, work: &mut Receiver<MergeWork>) {
         let work = stream::poll_fn(|context| work.poll_recv(context));
-        work.for_each_concurrent(None, |work| Box::pin(self.take(work))).await;
+        work.for_each_concurrent(None, |work| Box::pin(self.handle_work(work))).await;
     }
 
-    async fn take(&self, work: MergeWork) {
+    async fn handle_work(&self, work: MergeWork) {
         match work {
-            MergeWork::Run(request, done) => match self.carry_out(&request).await {
+            MergeWork::Run(request, done) => match self.execute(&request).await {
                 // The shard may have lost its leadership.
                 Ok(()) => done.send(()).unwrap_or_default(),
                 Err(failure) => self.report_delay(&request, &failure.into()),
@@ -53,7 +54,7 @@ impl Merger {
         }
     }
 
-    async fn carry_out(
+    async fn execute(
         &self,
         CrossCustomerRequest { customer, other, task }: &CrossCustomerRequest,
     ) -> Result<(), RpcError> {
@@ -118,7 +119,8 @@ impl Merger {
     fn report_refusal(&self, customer: &CustomerId, reason: ReasonCode) {
         self.metrics.refused_merge(reason.as_str());
         let message = format!("a merge was refused ({}): {}", reason.as_str(), explain_merge_refusal(reason));
-        self.warnings.show(&EventWarning::new("merge_refused", "anonymous_id", message), Some(customer));
+        self.warnings
+            .record_without_metric(&EventWarning::new("merge_refused", "anonymous_id", message), Some(customer));
     }
 
     fn report_delay(&self, request: &CrossCustomerRequest, status: &Status) {
@@ -128,7 +130,7 @@ impl Merger {
             let what = if is_erased { "the erasure of an alias" } else { "a merge" };
             let warning =
                 EventWarning::new("merge_delayed", "anonymous_id", format!("{what} is delayed: {}", status.message()));
-            self.warnings.show(&warning, Some(&request.customer).filter(|_| !is_erased));
+            self.warnings.record_without_metric(&warning, Some(&request.customer).filter(|_| !is_erased));
         }
     }
 }

@@ -33,7 +33,8 @@ pub(super) fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// The name and value of the newest event property that equals a folded text. Order numbers are written with or without `#`.
+/// The name and value of the newest event property that equals a folded text. Order numbers are written with or without
+/// `#`.
 pub(super) fn in_events(
     records: &dyn Records,
     customer: &CustomerId,

@@ -22,7 +22,7 @@ use crate::journeys::rows::add_counts;
 const PERIODS_MAX: usize = 400;
 
 /// What one customer's message needs from the budget.
-pub(super) struct Demand {
+pub(super) struct BudgetDemand {
     /// The start of the period of its attempt.
     from: Timestamp,
     /// The number of periods that can pay for it before it expires.
@@ -30,7 +30,7 @@ pub(super) struct Demand {
     pub cost: Money,
 }
 
-impl Demand {
+impl BudgetDemand {
     pub(super) fn new(budget: Budget, lifetime: Range<Timestamp>, zone: &TimeZone) -> Self {
         let from = budget.period(lifetime.start, zone).map_or(Timestamp::UNIX_EPOCH, |period| period.start);
         Self {
@@ -40,8 +40,8 @@ impl Demand {
         }
     }
 
-    /// The name under which it is counted, with the reason for which its message waits, which may be empty. `None` is
-    /// for an earlier step, which pays first and is not part of the result.
+    /// Encodes the demand as the name of a count. `held` is the reason for which the message waits, and may be empty.
+    /// It is `None` for an earlier step, which pays first and is not part of the result.
     pub(super) fn name(&self, held: Option<&str>) -> String {
         serde_json::json!([self.from.as_second(), self.periods, self.cost.0, held]).to_string()
     }
@@ -53,19 +53,20 @@ impl Demand {
 }
 
 impl JourneyService {
-    /// Moves the messages that the budget delays or does not cover to the reason `budget`. A sample gets its share of it.
+    /// Moves the messages that the budget delays or does not cover to the reason `budget`. A sample gets a proportional
+    /// share of the budget.
     pub(super) async fn apply_budget(
         &self,
         request: &pb::GetAudienceRequest,
         audience: &mut pb::Audience,
     ) -> Result<(), RpcError> {
         let mut demands: Vec<_> =
-            audience.charges.drain(..).filter_map(|it| Some((Demand::parse(&it.name)?, it.count))).collect();
+            audience.charges.drain(..).filter_map(|it| Some((BudgetDemand::parse(&it.name)?, it.count))).collect();
         if demands.is_empty() {
             return Ok(());
         }
         demands.sort_by_key(|((demand, held), _)| (demand.from, held.clone(), demand.periods, demand.cost));
-        let world = self.world_of(&request.files).await?;
+        let world = self.snapshot_for(&request.files).await?;
         let journey = world.library.current().journeys.get(request.journey.as_str());
         let Some((id, budget)) = journey.and_then(|journey| Some((&journey.id, journey.budget?))) else {
             return Ok(());
@@ -73,8 +74,10 @@ impl JourneyService {
         let sample = audience.sample.unwrap_or_default();
         let mut customers = sample.customers.max(1);
         if sample.is_partial {
-            let stats =
-                self.stats_of_all(CallDeadline::after(CALL_TIMEOUT_MAX), &pb::StatsRequest::default()).boxed().await?;
+            let stats = self
+                .stats_across_shards(CallDeadline::after(CALL_TIMEOUT_MAX), &pb::StatsRequest::default())
+                .boxed()
+                .await?;
             customers = customers.max(stats.customers);
         }
         let zone = &world.settings.fallback_zone;
@@ -95,11 +98,11 @@ impl JourneyService {
                 *balance -= paid * demand.cost.0;
                 unpaid -= paid;
                 if start > demand.from {
-                    let delayed = take(audience, held.as_deref(), paid);
+                    let delayed = subtract_messages(audience, held.as_deref(), paid);
                     add_counts(&mut audience.held, delayed);
                 }
             }
-            let expired = take(audience, held.as_deref(), unpaid);
+            let expired = subtract_messages(audience, held.as_deref(), unpaid);
             add_counts(&mut audience.not_sent, expired);
         }
         Ok(())
@@ -110,8 +113,8 @@ fn period_starts(budget: Budget, from: Timestamp, zone: &TimeZone) -> impl Itera
     std::iter::successors(Some(from), move |start| Some(budget.period(*start, zone)?.end)).take(PERIODS_MAX)
 }
 
-/// Removes messages from their count. It is unknown whose they are, so that count loses its examples.
-fn take(audience: &mut pb::Audience, held: Option<&str>, count: u64) -> Option<pb::Count> {
+/// Removes messages from their count. Their customers are unknown, so the count loses its examples.
+fn subtract_messages(audience: &mut pb::Audience, held: Option<&str>, count: u64) -> Option<pb::Count> {
     let held = held?;
     let counts = if held.is_empty() { &mut audience.sent } else { &mut audience.held };
     let known = counts.iter_mut().find(|known| known.name == held && count > 0)?;

@@ -1,4 +1,5 @@
-//! Plays the sender for the forecasts of one page: reads catalog items, renders, and checks the suppression list.
+//! Simulates delivery for one page of an audience: reads catalog items, renders messages, and checks the suppression
+//! list.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,10 +22,10 @@ use baton_ports::items::ItemsError;
 use baton_ports::record_store::Records;
 use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_templates::TemplateSet;
-use baton_worker::customers::World;
+use baton_worker::customers::EnvironmentSnapshot;
 use futures::future::join_all;
 
-use super::budget::Demand;
+use super::budget::BudgetDemand;
 use super::{AudiencePage, CHARGES, HELD, KEPT_OUT, MISSING, NOT_SENT, SENT};
 use crate::journeys::JourneyService;
 use crate::{blocking, page_budget};
@@ -36,15 +37,15 @@ const MESSAGES_MAX: usize = 128;
 const LOOKUPS_MAX: usize = 16;
 
 /// A customer whose message has reached an attempt.
-struct Pending {
+struct PendingAttempt {
     forecast: CustomerForecast,
     attempt: DeliveryPermit,
-    demand: Option<Demand>,
+    demand: Option<BudgetDemand>,
     missing: BTreeSet<String>,
 }
 
-struct Sender {
-    world: World,
+struct SimulatedSender {
+    snapshot: EnvironmentSnapshot,
     journey: Arc<Journey>,
     links: Links,
     is_paused: bool,
@@ -57,15 +58,15 @@ impl JourneyService {
         &self,
         shard: ShardId,
         after: Option<CustomerId>,
-        mut world: World,
+        mut snapshot: EnvironmentSnapshot,
         journey: Arc<Journey>,
         step: Option<StepId>,
     ) -> Result<AudiencePage, QueryError> {
         // The author of a correction wants to know what resuming would send.
-        let hold = journey.entry.broadcast().and_then(|_| world.settings.journey_pauses.remove(&journey.id));
-        let is_paused = hold.is_some_and(|hold| hold.until.is_none_or(|until| world.at < until));
-        let mut sender = Sender {
-            world,
+        let hold = journey.entry.broadcast().and_then(|_| snapshot.settings.journey_pauses.remove(&journey.id));
+        let is_paused = hold.is_some_and(|hold| hold.until.is_none_or(|until| snapshot.at < until));
+        let mut sender = SimulatedSender {
+            snapshot,
             journey,
             links: self.links.clone(),
             is_paused,
@@ -81,7 +82,7 @@ impl JourneyService {
             let mut pending = Vec::new();
             for customer in &mut scan {
                 let forecast =
-                    CustomerForecast::new(customer?, &sender.journey, step.as_ref(), &sender.world.environment());
+                    CustomerForecast::new(customer?, &sender.journey, step.as_ref(), &sender.snapshot.environment());
                 if let Some(next) = sender.advance(forecast, None, BTreeSet::new()) {
                     is_full.set(pending.len() + 1 >= if next.attempt.lacks_items { LOOKUPS_MAX } else { MESSAGES_MAX });
                     pending.push(next);
@@ -90,9 +91,9 @@ impl JourneyService {
             sender.page.after = scan.into_cursor();
             Ok((sender, pending))
         };
-        let (mut sender, mut pending) = self.customers.served(shard)?.walk(walk).await?;
+        let (mut sender, mut pending) = self.customers.served(shard)?.scan(walk).await?;
         while !pending.is_empty() {
-            let library = &sender.world.library;
+            let library = &sender.snapshot.library;
             let addresses = pending
                 .iter()
                 .map(|it| {
@@ -125,16 +126,16 @@ impl JourneyService {
     }
 }
 
-impl Sender {
+impl SimulatedSender {
     /// Runs a forecast up to its next attempt, or else counts its result.
     fn advance(
         &mut self,
         mut forecast: CustomerForecast,
-        demand: Option<Demand>,
+        demand: Option<BudgetDemand>,
         missing: BTreeSet<String>,
-    ) -> Option<Pending> {
-        if let Some(attempt) = forecast.next_attempt(&self.world.environment()) {
-            return Some(Pending { forecast, attempt, demand, missing });
+    ) -> Option<PendingAttempt> {
+        if let Some(attempt) = forecast.next_attempt(&self.snapshot.environment()) {
+            return Some(PendingAttempt { forecast, attempt, demand, missing });
         }
         let (field, reason) = match forecast.result() {
             PredictedOutcome::Sent if self.is_paused => (HELD, ReasonCode::Paused.as_str().to_owned()),
@@ -144,7 +145,7 @@ impl Sender {
             PredictedOutcome::NotEntered(reason) => (KEPT_OUT, reason),
         };
         let earlier = forecast.other_charges().iter().map(|(at, charge)| {
-            let mut demand = Demand::new(charge.budget, *at..*at, &self.world.settings.fallback_zone);
+            let mut demand = BudgetDemand::new(charge.budget, *at..*at, &self.snapshot.settings.fallback_zone);
             demand.cost = charge.cost;
             demand.name(None)
         });
@@ -160,19 +161,19 @@ impl Sender {
 
     fn attempt(
         &mut self,
-        mut pending: Pending,
+        mut pending: PendingAttempt,
         prepared: Option<AttemptOutcome>,
         listed: &RecipientSuppressions,
-    ) -> Option<Pending> {
+    ) -> Option<PendingAttempt> {
         let outcome = prepared.unwrap_or_else(|| self.deliver(&mut pending, listed));
-        let Pending { mut forecast, attempt, demand, missing } = pending;
-        forecast.settle(&attempt, outcome, &self.world.environment());
+        let PendingAttempt { mut forecast, attempt, demand, missing } = pending;
+        forecast.settle(&attempt, outcome, &self.snapshot.environment());
         self.advance(forecast, demand, missing)
     }
 
     fn deliver(
         &mut self,
-        Pending { forecast, attempt, demand, missing }: &mut Pending,
+        PendingAttempt { forecast, attempt, demand, missing }: &mut PendingAttempt,
         listed: &RecipientSuppressions,
     ) -> AttemptOutcome {
         let customer = forecast.customer();
@@ -188,7 +189,7 @@ impl Sender {
         };
         let contact = ContactIntent { category: attempt.category, purpose: None, topic: attempt.topic.clone() };
         let person = Some(CustomerRecipient { id: customer.id(), profile: customer.sections().profile });
-        let taxonomy = &self.world.library.current().taxonomy;
+        let taxonomy = &self.snapshot.library.current().taxonomy;
         if attempt.is_to_customer()
             && let Err(reason) = may_contact(
                 &contact,
@@ -206,10 +207,10 @@ impl Sender {
                 }
                 _ => 0,
             };
-            let zone = &self.world.settings.fallback_zone;
+            let zone = &self.snapshot.settings.fallback_zone;
             let since = customer.sections().ledger.get(attempt.send).map_or(attempt.at, |send| send.defer_base);
             let demand = demand.get_or_insert_with(|| {
-                Demand::new(charge.budget, attempt.at..self.journey.max_defer.after(since, zone), zone)
+                BudgetDemand::new(charge.budget, attempt.at..self.journey.max_defer.after(since, zone), zone)
             });
             demand.cost = demand.cost.plus(charge.cost).plus(channel.cost.times(extra_parts));
         }
@@ -223,7 +224,7 @@ impl Sender {
         attempt: &DeliveryPermit,
         kind: ChannelKind,
     ) -> Result<Option<RenderedMessage>, Vec<String>> {
-        let library = &self.world.library;
+        let library = &self.snapshot.library;
         let templates = self.templates.entry((attempt.version, attempt.template.clone())).or_insert_with(|| {
             TemplateSet::for_template(&attempt.template, &|id| template_source(library.version(attempt.version)?, id))
         });
@@ -245,7 +246,7 @@ impl Sender {
     }
 
     fn channel(&self, attempt: &DeliveryPermit) -> Channel {
-        self.world
+        self.snapshot
             .library
             .channel(&attempt.channel, attempt.version)
             .cloned()

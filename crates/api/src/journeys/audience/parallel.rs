@@ -1,7 +1,7 @@
 //! A page of an audience continues several shards at once, each on its leader.
 //!
-//! The counts are a random sample whenever `searched_shards` grows, so shards are finished in groups. The first is a group by itself,
-//! which gives the first estimate soon.
+//! The counts are a random sample whenever `searched_shards` grows, so shards are finished in groups. The first is a
+//! group by itself, which gives the first estimate soon.
 
 use baton_model::format::DataFormat;
 use baton_model::slots::SlotTable;
@@ -14,14 +14,15 @@ use futures::future::try_join_all;
 use serde_json::json;
 use tonic::{Request, Response, Status};
 
-use super::{Found, Totals, add_counts, for_token, from_token, list_name, parse, response};
+use super::{AudienceTotals, TokenCounts, add_counts, for_token, from_token, list_name, parse, response};
 use crate::journeys::JourneyService;
 
-/// The token has a customer id for each.
+/// Limited because the page token has a customer id for each shard in progress.
 const SHARDS_AT_ONCE: u32 = 8;
 
-/// The positions of the shards in progress with their last customers, the first shard of their group, and the counts so far.
-type Token = (Vec<(u32, Option<CustomerId>)>, u32, Found);
+/// The positions of the shards in progress with their last customers, the first shard of their group, and the counts so
+/// far.
+type ParallelToken = (Vec<(u32, Option<CustomerId>)>, u32, TokenCounts);
 
 impl JourneyService {
     pub(super) async fn audience_of_shards(
@@ -39,7 +40,7 @@ impl JourneyService {
 
         let pages = try_join_all(open.iter().map(|(shard, after)| {
             let page_token =
-                page::encode_token(&list, &json!([shard, after, for_token(&Totals::default())]).to_string());
+                page::encode_token(&list, &json!([shard, after, for_token(&AudienceTotals::default())]).to_string());
             let request = pb::GetAudienceRequest { page_token, ..request.clone() };
             self.audience_of_one_shard(slots, Request::from_parts(metadata.clone(), extensions.clone(), request))
         }))
@@ -73,11 +74,11 @@ impl JourneyService {
     }
 }
 
-/// Also reads the token of one shard.
-fn read_token(request: &pb::GetAudienceRequest, slots: &SlotTable) -> Result<Token, RpcError> {
+/// Parses a page token. Also accepts the token of a single-shard scan.
+fn read_token(request: &pb::GetAudienceRequest, slots: &SlotTable) -> Result<ParallelToken, RpcError> {
     let list = list_name(request, slots);
     let shard_count = slots.count();
-    match serde_json::from_str::<Token>(&page::decode_token(&list, &request.page_token)?.unwrap_or_default()) {
+    match serde_json::from_str::<ParallelToken>(&page::decode_token(&list, &request.page_token)?.unwrap_or_default()) {
         Ok(token) if token.0.len() <= SHARDS_AT_ONCE as usize && token.1 < shard_count => Ok(token),
         _ => {
             let (one, found) = parse(request, &list, slots)?;

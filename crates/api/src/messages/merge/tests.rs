@@ -1,4 +1,4 @@
-//! Pages of several nodes become one without gaps, read through to the end.
+//! Tests that merging several nodes' pages of messages leaves no gaps or duplicates.
 
 use baton_rpc::page;
 
@@ -10,14 +10,14 @@ fn message(shard: u32, customer: &str, id: u128) -> pb::Message {
     pb::Message { shard: Some(shard), customer_id, id, ..pb::Message::default() }
 }
 
-/// The page of one node: of its sends, in order, at most `limit` after the place of `token`.
+/// Simulates one node's page: at most `limit` of its sends, in order, after the cursor in `token`.
 fn node_page(sends: &[pb::Message], token: &str, limit: usize) -> pb::ListMessagesResponse {
     let after = page::decode_token("all", token).unwrap().map(|text| sharded_list::parse_cursor(&text).unwrap());
-    let rest = sends.iter().filter(|send| after.as_ref().is_none_or(|after| place_of(send).unwrap() > *after));
+    let rest = sends.iter().filter(|send| after.as_ref().is_none_or(|after| cursor_of(send).unwrap() > *after));
     let mut messages: Vec<_> = rest.take(limit + 1).cloned().collect();
     let more = messages.len() > limit;
     messages.truncate(limit);
-    let last = messages.last().filter(|_| more).map(|last| place_of(last).unwrap());
+    let last = messages.last().filter(|_| more).map(|last| cursor_of(last).unwrap());
     let next_page_token =
         last.map(|last| page::encode_token("all", &sharded_list::format_cursor(&last))).unwrap_or_default();
     pb::ListMessagesResponse { messages, next_page_token }
@@ -49,12 +49,12 @@ fn reading_page_by_page_gives_every_send_once_in_order() {
 }
 
 #[test]
-fn a_node_that_stops_early_holds_the_page_back() {
+fn a_merged_page_ends_where_a_node_stopped_early() {
     let early = pb::ListMessagesResponse {
         messages: vec![message(0, "a", 1)],
         next_page_token: page::encode_token(
             "all",
-            &sharded_list::format_cursor(&place_of(&message(0, "a", 1)).unwrap()),
+            &sharded_list::format_cursor(&cursor_of(&message(0, "a", 1)).unwrap()),
         ),
     };
     let whole = pb::ListMessagesResponse { messages: vec![message(1, "b", 1)], next_page_token: String::new() };
@@ -68,12 +68,12 @@ fn messages_with_many_attempts_come_on_more_pages() {
     let messages = (1..=3).map(|id| pb::Message { attempts: attempts.clone(), ..message(0, "a", id) });
     let whole = pb::ListMessagesResponse { messages: messages.collect(), next_page_token: String::new() };
     let merged = pages("all", 10, vec![whole]).unwrap();
-    let end = sharded_list::format_cursor(&place_of(&merged.messages[1]).unwrap());
+    let end = sharded_list::format_cursor(&cursor_of(&merged.messages[1]).unwrap());
     assert_eq!((merged.messages.len(), merged.next_page_token), (2, page::encode_token("all", &end)));
 }
 
 #[test]
-fn a_page_that_cannot_be_read_is_a_fault_and_not_an_empty_list() {
+fn a_malformed_page_is_an_error() {
     for broken in
         [pb::Message { shard: None, ..message(0, "a", 1) }, pb::Message { id: "x".to_owned(), ..message(0, "a", 1) }]
     {
@@ -83,7 +83,7 @@ fn a_page_that_cannot_be_read_is_a_fault_and_not_an_empty_list() {
 }
 
 #[test]
-fn a_send_that_two_nodes_tell_while_leadership_moves_is_shown_once() {
+fn a_send_reported_by_two_leaders_is_listed_once() {
     let told = || pb::ListMessagesResponse {
         messages: vec![message(0, "a", 1), message(0, "b", 2)],
         next_page_token: String::new(),

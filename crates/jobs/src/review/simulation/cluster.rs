@@ -19,14 +19,14 @@ use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use crate::results::activity::Activity;
+use crate::results::activity::JourneyActivity;
 use crate::results::earnings::journey_insight;
-use crate::results::participants::{Participants, selection};
+use crate::results::participants::{ParticipantCounts, selection};
 use crate::results::{experiments, verdicts};
-use crate::review::findings::{self, Finding, JourneyResults};
+use crate::review::findings::{self, JourneyResults, ProposedFinding};
 
 #[derive(Default)]
-pub(super) struct Cluster {
+pub(super) struct InMemoryCluster {
     pub now: Timestamp,
     /// All documents but the journey `offer`.
     pub common: String,
@@ -38,7 +38,7 @@ pub(super) struct Cluster {
     events: u64,
 }
 
-impl Cluster {
+impl InMemoryCluster {
     pub fn compile(&self, journey: &str) -> Definitions {
         let documents =
             baton_journey::parse(&SourceText::new("shop.yaml", &format!("{}\n---\n{journey}", self.common))).unwrap();
@@ -103,12 +103,12 @@ impl Cluster {
     }
 
     /// The journey's experiment, and what the review finds.
-    pub fn review(&self) -> (pb::Experiment, Vec<Finding>) {
+    pub fn review(&self) -> (pb::Experiment, Vec<ProposedFinding>) {
         let calendar = Calendar { zone: TimeZone::UTC, now: self.now };
         let journey = Arc::clone(&self.library.current().journeys["offer"]);
         let version = self.library.last_changed(&journey.id, self.library.current().version);
         let selection = selection(Some(&journey), None, &calendar);
-        let mut participants = Participants::default();
+        let mut participants = ParticipantCounts::default();
         let mut days = Vec::new();
         for (page, counts) in pages(&self.journal, Depth::Steps, &calendar) {
             if matches!(page.period, Period::Hour(_)) {
@@ -142,14 +142,14 @@ impl Cluster {
         let experiment = experiments[0].clone();
         let results = JourneyResults {
             insight: journey_insight(&ever, &experiments, pb::Attribution::LastTouch),
-            activity: Activity::of(days.iter(), self.now),
+            activity: JourneyActivity::from_rows(days.iter(), self.now),
             quarter: ever.clone(),
             month: ever.clone(),
             awaits_fit: false,
             budget: None,
             journey,
             document,
-            ever,
+            all_time: ever,
             experiments,
         };
         (experiment, findings::find(&[results], &[], &calendar))

@@ -1,5 +1,5 @@
-//! One shop with a weekly offer, which is tested against a hold-out or against a silent variant. What each customer would order with and
-//! without the offer is drawn together, so its true effect is known.
+//! One shop with a weekly offer, which is tested against a hold-out or against a silent variant. What each customer
+//! would order with and without the offer is drawn together, so its true effect is known.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use baton_testkit::seeded::Seeded;
 use baton_wire::pb::v1 as pb;
 use jiff::{SignedDuration, Timestamp};
 
-use super::cluster::Cluster;
+use super::cluster::InMemoryCluster;
 
 /// The effect, in standard errors, at which a two-sided test at 5 % has a power of 99 %.
 const DETECTABLE: f64 = 4.29;
@@ -23,7 +23,7 @@ const REFUNDED_ONE_IN: usize = 8;
 const GUESTS_ONE_IN: usize = 8;
 
 #[derive(Debug, Default)]
-pub(super) struct Report {
+pub(super) struct ShopReport {
     /// Whether the final intervals contain the truth, if there are any.
     pub is_covered: Option<bool>,
     /// Some weekly review proposed a change that lowers the profit.
@@ -35,9 +35,9 @@ pub(super) struct Report {
 pub(super) struct Shop {
     seed: u64,
     random: Seeded,
-    cluster: Cluster,
-    people: Vec<Person>,
-    /// The share of the hold-out, or else the offer is a variant.
+    cluster: InMemoryCluster,
+    people: Vec<Shopper>,
+    /// The share of the hold-out. `None` if the offer is tested as a variant.
     holdout: Option<f64>,
     margin: f64,
     /// The exponent of order values. From 0.5 on, they have no variance.
@@ -46,7 +46,7 @@ pub(super) struct Shop {
     rate: f64,
     offer: Offer,
     /// What fails after the first two weeks of the final offer.
-    failure: Option<Failure>,
+    failure: Option<TrackingFailure>,
     /// Events by the hour of their arrival.
     arriving: BTreeMap<i64, Vec<Arrival>>,
 }
@@ -59,13 +59,13 @@ struct Offer {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Failure {
+enum TrackingFailure {
     NoOrders,
     NoValues,
 }
 
 #[derive(Default)]
-struct Person {
+struct Shopper {
     /// Their chance of an order, relative to the mean.
     loyalty: f64,
     /// The number of final offers that they got, or would have got.
@@ -86,7 +86,7 @@ impl Shop {
     pub fn new(seed: u64) -> Self {
         let mut random = Seeded::new(seed);
         let people = (0..1_000 + random.below(800))
-            .map(|_| Person { loyalty: between(&mut random, 0.2, 1.8), ..Person::default() })
+            .map(|_| Shopper { loyalty: between(&mut random, 0.2, 1.8), ..Shopper::default() })
             .collect();
         Self {
             seed,
@@ -95,20 +95,21 @@ impl Shop {
             margin: between(&mut random, 0.3, 1.0),
             tail: between(&mut random, 0.3, 0.6),
             rate: between(&mut random, 0.08, 0.2),
-            failure: [Failure::NoOrders, Failure::NoValues].get(random.below(20)).copied(),
+            failure: [TrackingFailure::NoOrders, TrackingFailure::NoValues].get(random.below(20)).copied(),
             offer: Offer::default(),
-            cluster: Cluster::default(),
+            cluster: InMemoryCluster::default(),
             arriving: BTreeMap::new(),
             random,
         }
     }
 
-    /// Every third shop ends with a harmful offer. Every fourth begins with one of the opposite kind, and all correct a text.
-    pub fn run(mut self) -> Report {
+    /// Every third shop ends with a harmful offer. Every fourth begins with one of the opposite kind, and all correct a
+    /// text.
+    pub fn run(mut self) -> ShopReport {
         let is_harmful = self.seed.is_multiple_of(3);
         let edited = if self.random.once_in(4) { 2 } else { 0 };
         let weeks = edited + [1, 4, 5, 6][self.random.below(4)];
-        let mut report = Report::default();
+        let mut report = ShopReport::default();
         let mut is_improved = false;
         let mut experiment = pb::Experiment::default();
         for week in 0..weeks + 2 {
@@ -118,7 +119,7 @@ impl Shop {
             self.publish(week > edited + 1);
             self.cluster.now = instant(168 * week);
             if week < weeks {
-                (0..self.people.len()).for_each(|person| self.mail(person, week, week - edited));
+                (0..self.people.len()).for_each(|person| self.send_offer(person, week, week - edited));
             }
             self.deliver_until(168 * week + 167);
             let findings;
@@ -173,7 +174,7 @@ impl Shop {
     }
 
     /// `age` counts the weeks of the final offer, and is negative before it.
-    fn mail(&mut self, number: usize, week: i64, age: i64) {
+    fn send_offer(&mut self, number: usize, week: i64, age: i64) {
         let is_guest = number.is_multiple_of(GUESTS_ONE_IN);
         if is_guest && age != 0 {
             return;
@@ -193,7 +194,7 @@ impl Shop {
             }
         }
         let failure = self.failure.filter(|_| age >= 2);
-        if !orders[usize::from(is_treated)] || failure == Some(Failure::NoOrders) {
+        if !orders[usize::from(is_treated)] || failure == Some(TrackingFailure::NoOrders) {
             return;
         }
         // Every other guest has an account that takes part itself.
@@ -251,7 +252,7 @@ impl Shop {
         (share - (1.0 - self.holdout.unwrap_or(0.5))) * self.profit()
     }
 
-    /// For a test of the difference of means, with complete data.
+    /// Returns the true effect in the standard errors of a test of the difference of means, with complete data.
     fn effect_in_standard_errors(&self) -> f64 {
         let variance_of_mean = |arm: usize| {
             let average = mean(self.people.iter().map(|it| it.totals[arm]));

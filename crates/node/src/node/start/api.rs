@@ -2,31 +2,31 @@
 
 use std::sync::Arc;
 
-use baton_api::Api;
+use baton_api::NodeApi;
 use baton_api::events::warnings::EventWarnings;
 use baton_control::source_credentials::SourceCredentials;
-use baton_jobs::archive::{Archiver, Target};
-use baton_jobs::embeddings::Embeddings;
+use baton_jobs::archive::{ArchiveTarget, Archiver};
+use baton_jobs::embeddings::EmbeddingsEndpoint;
 use baton_rpc::peer::clock::AdvertisedConfig;
 use baton_worker::customers::LocalCustomers;
-use baton_worker::health::vitals::Vitals;
+use baton_worker::health::vitals::NodeVitals;
 use baton_worker::observer::CallsObserver;
-use baton_worker::routing::Routes;
+use baton_worker::routing::NodeRouting;
 use baton_worker::scrub::Scrubber;
 
-use super::Context;
-use super::disk::Disk;
-use super::raft::Raft;
+use super::StartContext;
+use super::disk::NodeStorage;
+use super::raft::RaftRuntime;
 use super::shards::StartedShards;
 
-pub(super) fn of(
-    context: &Context,
-    (disk, raft): (&Disk, &Raft),
+pub(super) fn build(
+    context: &StartContext,
+    (disk, raft): (&NodeStorage, &RaftRuntime),
     started: &StartedShards,
-    vitals: Vitals,
+    vitals: NodeVitals,
     credentials: Arc<SourceCredentials>,
-    archive: Option<Target>,
-) -> Arc<Api> {
+    archive: Option<ArchiveTarget>,
+) -> Arc<NodeApi> {
     let here = context.here();
     let config = &context.config;
     let parts = &started.courier.0;
@@ -40,7 +40,7 @@ pub(super) fn of(
         clock: context.clock(),
         readiness: Arc::clone(&disk.readiness),
     });
-    Arc::new(Api {
+    Arc::new(NodeApi {
         config: Arc::new(config.clone()),
         configured: AdvertisedConfig {
             grpc_address: here.grpc_address.clone(),
@@ -48,7 +48,7 @@ pub(super) fn of(
             capacity: config.node.capacity,
         },
         guard: Arc::clone(&context.guard),
-        routing: Arc::new(Routes::of(here, &vitals.leadership)),
+        routing: Arc::new(NodeRouting::new(here, &vitals.leadership)),
         peers: raft.peers.clone(),
         inbox: Arc::new(raft.groups.inbox()),
         system: Arc::clone(&customers.system),
@@ -70,7 +70,7 @@ pub(super) fn of(
         sync_progress: Arc::default(),
         feed_progress: Arc::default(),
         conversations: Arc::default(),
-        embeddings: Arc::new(Embeddings::new(&config.embeddings, Arc::clone(&parts.definitions))),
+        embeddings: Arc::new(EmbeddingsEndpoint::new(&config.embeddings, Arc::clone(&parts.definitions))),
         list: Arc::clone(&parts.list),
         courier: started.courier.clone(),
         providers: Arc::clone(&parts.providers),

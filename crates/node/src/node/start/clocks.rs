@@ -1,4 +1,5 @@
-//! The clock of a node, as configured, and who keeps it right.
+//! Creates the configured clock, and starts the jobs that keep it in line with the cluster. *Customer time* is the time
+//! of rules and timers.
 
 use std::sync::Arc;
 
@@ -6,22 +7,22 @@ use baton_config::ClockConfig;
 use baton_control::clock::{ClockReference, ScaledClock, SystemClock, TestClock, WallClock};
 use baton_control::system::SystemGroup;
 use baton_ports::clock::Clock;
-use baton_worker::health::clock_agreement::{Agreement, Fitness};
+use baton_worker::health::clock_agreement::{ClockMonitor, LeadershipFitness};
 use baton_worker::health::readiness::NodeReadiness;
 use baton_worker::job_runner::{Job, JobRunner};
 use tokio::sync::watch;
 
 /// A node's clock.
-pub(super) struct Clocks {
+pub(super) struct NodeClocks {
     pub(super) clock: Arc<dyn Clock>,
-    /// The same, if customer time stands still until it is stepped.
+    /// The same clock, if customer time moves only when it is stepped.
     pub(super) test_clock: Option<Arc<TestClock>>,
-    /// The same, if customer time is the wall clock's.
+    /// The same clock, if customer time follows the wall clock.
     wall_clock: Option<Arc<WallClock>>,
 }
 
-impl Clocks {
-    pub(super) fn of(config: &ClockConfig) -> Self {
+impl NodeClocks {
+    pub(super) fn from_config(config: &ClockConfig) -> Self {
         if let Some(start) = config.test_start {
             let clock = Arc::new(TestClock::new(start));
             return Self { clock: Arc::clone(&clock) as _, test_clock: Some(clock), wall_clock: None };
@@ -35,8 +36,8 @@ impl Clocks {
         Self { clock: Arc::clone(&clock) as _, test_clock: None, wall_clock: Some(clock) }
     }
 
-    /// In development, customer time stands where the cluster's does.
-    pub(super) fn follow(&self, system: &Arc<SystemGroup>, jobs: &JobRunner) {
+    /// Keeps a test clock at the time that the cluster has stored.
+    pub(super) fn follow_test_clock(&self, system: &Arc<SystemGroup>, jobs: &JobRunner) {
         if let Some(clock) = self.test_clock.clone() {
             jobs.spawn(Job::continuous("test-clock", &(Arc::clone(system), clock), |(system, clock)| {
                 system.sync_test_clock(clock)
@@ -44,19 +45,19 @@ impl Clocks {
         }
     }
 
-    /// How clocks stand, before any peer is asked. Where customer time is the wall clock's, peers are asked from now on, and this node
-    /// leads no shard before they agree.
-    pub(super) fn compare(
+    /// Returns a watch of which nodes are fit to lead. With a wall clock, this starts polling the peers, and the node
+    /// leads no shard until their clocks agree with its own.
+    pub(super) fn start_monitor(
         &self,
         system: &Arc<SystemGroup>,
 
         readiness: &Arc<NodeReadiness>,
         jobs: &JobRunner,
-    ) -> watch::Receiver<Fitness> {
-        let (told, fitness) = watch::channel(Fitness::uncompared());
+    ) -> watch::Receiver<LeadershipFitness> {
+        let (told, fitness) = watch::channel(LeadershipFitness::uncompared());
         let job = if let Some(clock) = &self.wall_clock {
-            let agreement = Agreement::new(Arc::clone(clock), Arc::clone(system), Arc::clone(readiness), told);
-            Job::continuous("peers", &agreement, Agreement::keep)
+            let agreement = ClockMonitor::new(Arc::clone(clock), Arc::clone(system), Arc::clone(readiness), told);
+            Job::continuous("peers", &agreement, ClockMonitor::run)
         } else {
             Job::continuous("peers", system, SystemGroup::run_peer_polling)
         };

@@ -16,19 +16,19 @@ use baton_storage::log::config::RaftLogConfig;
 use baton_storage::log::disk::DirectoryDisk;
 use baton_storage::log::disk_guard::{DiskGuard, DiskGuardConfig};
 use baton_telemetry::{Metrics, memory_limit};
-use baton_worker::health::failure::Failures;
+use baton_worker::health::failure::FatalErrorSources;
 use baton_worker::health::readiness::NodeReadiness;
 use tokio::sync::watch;
 
-use super::Context;
+use super::StartContext;
 use crate::start_error::StartError;
 use crate::timed_disk::TimedDisk;
 
 /// The cache of the system group's record store.
 const SYSTEM_CACHE_BYTES: u64 = 8 << 20;
 
-/// What is open on the disk.
-pub(super) struct Disk {
+/// The node's open log and record stores.
+pub(super) struct NodeStorage {
     pub(super) log: RaftLog,
     /// The records of the system group: few, and in a small store.
     pub(super) system: Arc<ReplicaStore>,
@@ -36,28 +36,27 @@ pub(super) struct Disk {
     pub(super) customers: Arc<ReplicaStore>,
     /// Watches the log and the free space.
     pub(super) readiness: Arc<NodeReadiness>,
-    /// What this node remembers of its disk and of others'.
+    /// What this node remembers about its own disk and those of its peers, to detect an outdated disk.
     pub(super) incarnations: Arc<IncarnationTracker>,
     system_failed: watch::Receiver<Option<StoreFailedError>>,
     customers_failed: watch::Receiver<Option<StoreFailedError>>,
 }
 
-impl Disk {
-    pub(super) async fn open(context: &Context) -> Result<Self, StartError> {
+impl NodeStorage {
+    pub(super) async fn open(context: &StartContext) -> Result<Self, StartError> {
         let config = &context.config.storage;
-        // First of all, as nobody else can open it.
+        // Open the log first, because only one process can have it open.
         let log = open_log(&config.dir, context.clock(), Arc::clone(&context.metrics)).await?;
         let incarnations = begin_incarnation(context).await?;
-        let folder = |source| StartError::Folder { folder: config.dir.clone(), source };
-        let guard = disk_guard(config).map_err(folder)?;
-        let readiness = NodeReadiness::new(log.clone(), guard, &context.jobs).map_err(folder)?;
+        let directory = |source| StartError::Directory { folder: config.dir.clone(), source };
+        let guard = disk_guard(config).map_err(directory)?;
+        let readiness = NodeReadiness::new(log.clone(), guard, &context.jobs).map_err(directory)?;
         let ((system, system_failed), (customers, customers_failed)) = open_records(config).await?;
         Ok(Self { log, system, customers, readiness, incarnations, system_failed, customers_failed })
     }
 
-    /// Whoever may tell that this node cannot go on.
-    pub(super) fn failures(&self, groups: &RaftGroups) -> Failures {
-        Failures {
+    pub(super) fn fatal_error_sources(&self, groups: &RaftGroups) -> FatalErrorSources {
+        FatalErrorSources {
             log: self.log.failed(),
             system: self.system_failed.clone(),
             customers: self.customers_failed.clone(),
@@ -67,8 +66,8 @@ impl Disk {
     }
 }
 
-/// Before a group begins: a disk that is older than it was must not take part.
-async fn begin_incarnation(context: &Context) -> Result<Arc<IncarnationTracker>, StartError> {
+/// Checks that the disk has not been rolled back to an older state. This must happen before any Raft group starts.
+async fn begin_incarnation(context: &StartContext) -> Result<Arc<IncarnationTracker>, StartError> {
     let config = &context.config;
     let start = IncarnationConfig {
         directory: config.storage.dir.clone(),
@@ -88,30 +87,30 @@ pub(super) fn disk_guard(config: &StorageConfig) -> std::io::Result<DiskGuard> {
     DiskGuard::new(DiskGuardConfig { watermark_bytes, ..DiskGuardConfig::new(config.dir.clone()) })
 }
 
-async fn open_log(folder: &Path, clock: Arc<dyn Clock>, metrics: Arc<Metrics>) -> Result<RaftLog, StartError> {
-    let folder = folder.join("log");
+async fn open_log(directory: &Path, clock: Arc<dyn Clock>, metrics: Arc<Metrics>) -> Result<RaftLog, StartError> {
+    let directory = directory.join("log");
     let open = move || {
-        let failed = |source| StartError::Folder { folder: folder.clone(), source };
-        std::fs::create_dir_all(&folder).map_err(failed)?;
-        let disk = DirectoryDisk::open(&folder).map_err(failed)?;
+        let failed = |source| StartError::Directory { folder: directory.clone(), source };
+        std::fs::create_dir_all(&directory).map_err(failed)?;
+        let disk = DirectoryDisk::open(&directory).map_err(failed)?;
         Ok(RaftLog::open(RaftLogConfig::default(), Arc::new(TimedDisk::new(disk, clock, metrics)))?)
     };
     blocking(open).await
 }
 
-/// A record store, and whether it failed.
-type Records = (Arc<ReplicaStore>, watch::Receiver<Option<StoreFailedError>>);
+/// A record store, and the channel on which it reports a failure.
+type OpenedStore = (Arc<ReplicaStore>, watch::Receiver<Option<StoreFailedError>>);
 
 /// The record stores of the system group and of the customers.
-async fn open_records(config: &StorageConfig) -> Result<(Records, Records), StartError> {
+async fn open_records(config: &StorageConfig) -> Result<(OpenedStore, OpenedStore), StartError> {
     let engine = match config.customers {
         RecordEngine::Fjall => StorageEngine::Fjall,
         RecordEngine::Sled => StorageEngine::Sled,
     };
     let open = |engine: StorageEngine, name: &str, cache_bytes| {
-        let folder = config.dir.join(name);
+        let directory = config.dir.join(name);
         blocking(move || {
-            let store = FailStopStore::new(engine.open(&folder, cache_bytes)?);
+            let store = FailStopStore::new(engine.open(&directory, cache_bytes)?);
             let failed = store.failed();
             Ok((Arc::new(ReplicaStore::open(Arc::new(store))?), failed))
         })
@@ -124,9 +123,9 @@ async fn open_records(config: &StorageConfig) -> Result<(Records, Records), Star
     Ok((system?, customers?))
 }
 
-/// Runs what blocks on the disk off the async workers.
+/// Runs blocking disk I/O off the async workers.
 pub(super) async fn blocking<T: Send + 'static>(
     job: impl FnOnce() -> Result<T, StartError> + Send + 'static,
 ) -> Result<T, StartError> {
-    tokio::task::spawn_blocking(job).await.map_err(|error| StartError::Ended { reason: error.to_string() })?
+    tokio::task::spawn_blocking(job).await.map_err(|error| StartError::TaskFailed { reason: error.to_string() })?
 }

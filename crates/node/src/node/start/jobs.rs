@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_actors::MergeWork;
-use baton_api::Api;
+use baton_api::NodeApi;
 use baton_control::controller::balancer::balance;
 use baton_control::controller::operations::PlacementController;
 use baton_control::controller::{node_config, scrub, upgrade};
@@ -14,16 +14,16 @@ use baton_delivery::reputation;
 use baton_ingress::holders;
 use baton_model::format::DataFormat;
 use baton_worker::adoption::adopt_documents;
-use baton_worker::health::sickness::Watch;
+use baton_worker::health::watchdog::HealthWatchdog;
 use baton_worker::job_runner::Job;
 use baton_worker::leadership::ShardLeadership;
 use baton_worker::scrub::Scrubber;
 use tokio::sync::mpsc::Receiver;
 
-use super::Context;
-use crate::certificates::keep_certificates;
+use super::StartContext;
+use crate::certificates::watch_certificates;
 
-pub(super) fn spawn(context: &Context, api: &Arc<Api>, merges: Receiver<MergeWork>) {
+pub(super) fn spawn(context: &StartContext, api: &Arc<NodeApi>, merges: Receiver<MergeWork>) {
     let all = [
         membership(context, api),
         access(context, api),
@@ -35,8 +35,8 @@ pub(super) fn spawn(context: &Context, api: &Arc<Api>, merges: Receiver<MergeWor
     all.into_iter().flatten().for_each(|job| context.jobs.spawn(job));
 }
 
-/// What this node knows of the cluster, and the cluster of it.
-fn membership(context: &Context, api: &Arc<Api>) -> Vec<Job> {
+/// Returns the jobs that keep this node and the cluster informed about each other.
+fn membership(context: &StartContext, api: &Arc<NodeApi>) -> Vec<Job> {
     let mut jobs = vec![
         Job::continuous("topology", &api.system, SystemGroup::follow).essential(),
         Job::continuous("documents", &api.definitions, DefinitionStore::follow).essential(),
@@ -71,7 +71,7 @@ fn membership(context: &Context, api: &Arc<Api>) -> Vec<Job> {
     jobs
 }
 
-fn access(context: &Context, api: &Arc<Api>) -> Vec<Job> {
+fn access(context: &StartContext, api: &Arc<NodeApi>) -> Vec<Job> {
     let mut jobs = vec![
         Job::continuous("key-freshness", api, |api| api.guard.clone().watch_freshness(api.system.clone())).essential(),
         Job::continuous("secured-marker", &(api.clone(), context.identity.clone()), |(api, identity)| {
@@ -80,7 +80,7 @@ fn access(context: &Context, api: &Arc<Api>) -> Vec<Job> {
     ];
     if let Some(certificates) = context.guard.certificates.clone() {
         jobs.push(Job::continuous("certificates", &(api.clone(), certificates), |(api, certificates)| {
-            keep_certificates(certificates, api.metrics.clone(), api.readiness.clone())
+            watch_certificates(certificates, api.metrics.clone(), api.readiness.clone())
         }));
         jobs.push(Job::continuous("unknown-peers", api, |api| {
             api.guard.clone().resolve_unknown_nodes(api.peers.clone(), api.config.cluster.seeds.clone())
@@ -89,9 +89,9 @@ fn access(context: &Context, api: &Arc<Api>) -> Vec<Job> {
     jobs
 }
 
-fn shards(api: &Arc<Api>) -> Vec<Job> {
+fn shards(api: &Arc<NodeApi>) -> Vec<Job> {
     vec![
-        Job::continuous("replicas", api, |api| api.shards.clone().follow(api.system.clone())),
+        Job::continuous("replicas", api, |api| api.shards.clone().follow_topology(api.system.clone())),
         Job::continuous("orphaned-learners", api, |api| api.shards.clone().remove_orphans(api.system.clone())),
         Job::continuous("adoption", api, |api| {
             adopt_documents(api.system.clone(), api.definitions.clone(), api.shards.clone())
@@ -103,13 +103,14 @@ fn shards(api: &Arc<Api>) -> Vec<Job> {
         }),
         Job::continuous("step-down", &api.vitals.leadership, ShardLeadership::step_down_while_unfit),
         Job::continuous("self-check", api, |api| {
-            Watch::new(api.vitals.leadership.clone(), api.readiness.clone(), api.config.storage.dir.clone()).keep()
+            HealthWatchdog::new(api.vitals.leadership.clone(), api.readiness.clone(), api.config.storage.dir.clone())
+                .run()
         }),
     ]
 }
 
-/// Providers, and what is learned about addresses and channels.
-fn delivery(api: &Arc<Api>) -> Vec<Job> {
+/// Returns the jobs for providers, and for the state of addresses and channels.
+fn delivery(api: &Arc<NodeApi>) -> Vec<Job> {
     vec![
         Job::continuous("profile-migration", api, |api| async move {
             api.list.clone().migrate_profiles(|| api.shards.led_replicas(), api.definitions.clone()).await;
@@ -122,18 +123,18 @@ fn delivery(api: &Arc<Api>) -> Vec<Job> {
             baton_jobs::rates::share(api.providers.clone(), api.customers.clone())
         }),
         Job::continuous("list-notices", api, |api| {
-            holders::keep_telling(api.list.clone(), api.own_calls(), api.definitions.clone())
+            holders::keep_telling(api.list.clone(), api.internal_client(), api.definitions.clone())
         }),
         Job::continuous("reputation", api, |api| async move {
-            let calls = api.own_calls();
-            let hold = |channel, by, reason, duration| calls.hold(channel, by, reason, duration);
+            let calls = api.internal_client();
+            let hold = |channel, by, reason, duration| calls.pause_channel(channel, by, reason, duration);
             let limits = api.config.delivery.clone();
             reputation::watch(api.providers.clone(), api.system.clone(), api.definitions.clone(), limits, hold).await;
         }),
     ]
 }
 
-fn controller(api: &Arc<Api>) -> Vec<Job> {
+fn controller(api: &Arc<NodeApi>) -> Vec<Job> {
     let moves = PlacementController {
         system: api.system.clone(),
         list: api.list.clone(),

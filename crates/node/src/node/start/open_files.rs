@@ -1,4 +1,5 @@
-//! The limit on open files, before anything is opened: a node that meets it later serves nobody, and takes its shards with it.
+//! Checks the limit on open files before anything is opened. A node that hits it later serves no requests, and makes
+//! its shards unavailable too.
 
 use baton_storage::open_files;
 
@@ -7,11 +8,11 @@ use crate::start_error::StartError;
 /// Below this a node cannot hold its log, its tables and a few hundred connections.
 const NEEDED: u64 = 512;
 
-/// Below this many clients at once may use them up.
+/// Below this limit, many concurrent clients may use up the file descriptors.
 const ADVISED: u64 = 4_096;
 
-/// Raises the limit as far as it goes. Refuses one with which the node would fail.
-pub(super) fn allow() -> Result<(), StartError> {
+/// Raises the limit as far as allowed, and fails if it is still too low.
+pub(super) fn raise_limit() -> Result<(), StartError> {
     let files = open_files::raise_limit();
     check(files)?;
     if files < ADVISED {

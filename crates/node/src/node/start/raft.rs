@@ -1,7 +1,7 @@
 //! Raft on threads of its own, with the connections to other nodes.
 //!
-//! A node that is busy with customers would otherwise be late with votes and heartbeats, lose leadership for it, and be busier still with
-//! reading customers again. Threads that seldom work get a processor at once.
+//! A node that is busy with customers would otherwise be late with votes and heartbeats, lose leadership for it, and be
+//! busier still with reading customers again. Threads that seldom work get a processor at once.
 
 use std::io;
 use std::sync::Arc;
@@ -14,26 +14,26 @@ use baton_rpc::peer::transport::PeerTransport;
 use baton_worker::observer::GroupsObserver;
 use tokio::runtime::{Builder, Handle, Runtime};
 
-use super::Context;
-use super::disk::Disk;
+use super::StartContext;
+use super::disk::NodeStorage;
 use crate::start_error::StartError;
 
-/// Raft takes about a fifth of what a node does.
-const SHARE_OF_PROCESSORS: usize = 4;
+/// Raft accounts for about a fifth of a node's work.
+const CORES_PER_THREAD: usize = 4;
 
 /// The least log between two local snapshots of a group: one segment, because the log is freed by whole segments.
 const SNAPSHOT_LOG_BYTES_MIN: u64 = 64 << 20;
 
-/// Raft without any group yet.
-pub(super) struct Raft {
+/// The threads and the registry of Raft groups, which starts empty.
+pub(super) struct RaftRuntime {
     pub(super) threads: RaftThreads,
     pub(super) groups: RaftGroups,
-    /// For everything but Raft, which has connections of its own.
+    /// The connections for everything but Raft, which has its own.
     pub(super) peers: PeerChannels,
 }
 
-impl Raft {
-    pub(super) fn start(context: &Context, disk: &Disk) -> Result<Self, StartError> {
+impl RaftRuntime {
+    pub(super) fn start(context: &StartContext, disk: &NodeStorage) -> Result<Self, StartError> {
         let threads = RaftThreads::start().map_err(StartError::Raft)?;
         let guard = Arc::clone(&context.guard);
         let transport =
@@ -45,7 +45,7 @@ impl Raft {
     }
 }
 
-fn group_config(context: &Context) -> GroupConfig {
+fn group_config(context: &StartContext) -> GroupConfig {
     let raft = &context.config.raft;
     let storage = &context.config.storage;
     // A node with peers fetches what it lost from them.
@@ -65,7 +65,7 @@ fn group_config(context: &Context) -> GroupConfig {
     }
 }
 
-/// The threads of Raft, and of what nodes say to each other. They end with this.
+/// The threads for Raft and for traffic between nodes. Dropping this stops them.
 pub(crate) struct RaftThreads {
     runtime: Option<Runtime>,
     handle: Handle,
@@ -74,13 +74,13 @@ pub(crate) struct RaftThreads {
 impl RaftThreads {
     fn start() -> io::Result<Self> {
         let processors = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let threads = processors.div_ceil(SHARE_OF_PROCESSORS);
+        let threads = processors.div_ceil(CORES_PER_THREAD);
         let runtime = Builder::new_multi_thread().worker_threads(threads).thread_name("raft").enable_all().build()?;
         let handle = runtime.handle().clone();
         Ok(Self { runtime: Some(runtime), handle })
     }
 
-    /// Where to spawn.
+    /// Returns the handle for spawning tasks on these threads.
     pub(super) fn handle(&self) -> &Handle {
         &self.handle
     }

@@ -1,12 +1,12 @@
-//! The servers of a node that serves: gRPC for services and operators, the peer port for other nodes, and, if it is configured, HTTP for
-//! the world. HTTP for load balancers and Prometheus ([`Web`]) answers before them.
+//! Starts a node's servers: gRPC for services and operators, the peer port for other nodes, and the public HTTP
+//! listener if it is configured. The [`OperatorHttpServer`] is already running by then.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_api::Api;
-use baton_http::{HttpServer, Public};
+use baton_api::NodeApi;
+use baton_http::{HttpServer, PublicHandlers};
 use baton_ingress::callbacks::ProviderCallbacks;
 use baton_ingress::intake::LibraryIntake;
 use baton_ingress::preferences::{CustomerPreferences, SignUpRate};
@@ -20,22 +20,27 @@ use baton_worker::job_runner::Job;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
-use super::Context;
-use super::raft::Raft;
-use super::web::{self, Web};
+use super::StartContext;
+use super::operator_http::{self, OperatorHttpServer};
+use super::raft::RaftRuntime;
 use crate::console::ConsoleNode;
 use crate::start_error::StartError;
 
-/// Servers that listen.
-pub(crate) struct Servers {
+/// The addresses and tasks of the servers.
+pub(crate) struct RunningServers {
     pub(crate) grpc: SocketAddr,
     pub(crate) http: SocketAddr,
     pub(crate) public: Option<SocketAddr>,
     pub(crate) running: Vec<JoinHandle<()>>,
 }
 
-/// Listens, and serves until the node stops; other nodes on the threads of Raft.
-pub(super) fn open(context: &Context, raft: &Raft, api: &Arc<Api>, web: Web) -> Result<Servers, StartError> {
+/// Binds the servers and runs them until the node stops. The peer port runs on the Raft threads.
+pub(super) fn open(
+    context: &StartContext,
+    raft: &RaftRuntime,
+    api: &Arc<NodeApi>,
+    web: OperatorHttpServer,
+) -> Result<RunningServers, StartError> {
     let config = &context.config.node;
     let jobs = &context.jobs;
     let all = Arc::clone(api);
@@ -46,7 +51,7 @@ pub(super) fn open(context: &Context, raft: &Raft, api: &Arc<Api>, web: Web) -> 
         observer: Arc::clone(&api.observer),
     };
     let sources = Sources::new(api);
-    let world = world(context, api, &sources)?;
+    let world = bind_public_listener(context, api, &sources)?;
     let public = world.as_ref().map(HttpServer::address);
     web.console.serve(ConsoleNode {
         api: InProcessApi::new(&services),
@@ -61,16 +66,20 @@ pub(super) fn open(context: &Context, raft: &Raft, api: &Arc<Api>, web: Web) -> 
     let peer = PeerServer::bind(config.peer, peer)?;
     let rpc = RpcServer::bind(config.grpc, services)?;
     let grpc = rpc.local_addr();
-    let peer = raft.threads.handle().spawn(ended("the peer server", peer.run(Box::pin(jobs.stopped()))));
-    let rpc = tokio::spawn(ended("the gRPC server", rpc.run(Box::pin(jobs.stopped()))));
-    let world = world.map(|world| tokio::spawn(web::run(world, jobs)));
+    let peer = raft.threads.handle().spawn(log_failure("the peer server", peer.run(Box::pin(jobs.stopped()))));
+    let rpc = tokio::spawn(log_failure("the gRPC server", rpc.run(Box::pin(jobs.stopped()))));
+    let world = world.map(|world| tokio::spawn(operator_http::run(world, jobs)));
     jobs.spawn(Job::continuous("sources", &sources, Sources::read_topics));
-    let (http, web) = web.serves(Arc::clone(&api.readiness));
-    Ok(Servers { grpc, http, public, running: [rpc, peer, web].into_iter().chain(world).collect() })
+    let (http, web) = web.finish_startup(Arc::clone(&api.readiness));
+    Ok(RunningServers { grpc, http, public, running: [rpc, peer, web].into_iter().chain(world).collect() })
 }
 
-/// The pages for customers, the Segment API and webhooks, if they are served here.
-fn world(context: &Context, api: &Api, sources: &Arc<Sources>) -> Result<Option<HttpServer>, StartError> {
+/// Binds the listener for recipient pages, the Segment API and webhooks, if it is configured.
+fn bind_public_listener(
+    context: &StartContext,
+    api: &NodeApi,
+    sources: &Arc<Sources>,
+) -> Result<Option<HttpServer>, StartError> {
     let public = &context.config.public;
     let Some(address) = public.listen else { return Ok(None) };
     let definitions = || Arc::clone(&api.definitions);
@@ -79,10 +88,10 @@ fn world(context: &Context, api: &Api, sources: &Arc<Sources>) -> Result<Option<
         links: api.links.clone(),
         list: Arc::clone(&api.list),
         definitions: definitions(),
-        calls: api.own_calls(),
+        calls: api.internal_client(),
         clock: context.clock(),
     };
-    let public = Public {
+    let public = PublicHandlers {
         url: public.url.clone(),
         path: public.path().to_owned(),
         request_max: Duration::from_secs(context.config.limits.request_seconds),
@@ -90,15 +99,15 @@ fn world(context: &Context, api: &Api, sources: &Arc<Sources>) -> Result<Option<
         surveys: Arc::new(SurveyAnswers {
             links: api.links.clone(),
             definitions: definitions(),
-            calls: api.own_calls(),
+            calls: api.internal_client(),
         }),
-        tracker: Arc::new(LinkTracker::new(api.links.clone(), api.own_calls())),
-        inboxes: Arc::new(api.own_calls()),
+        tracker: Arc::new(LinkTracker::new(api.links.clone(), api.internal_client())),
+        inboxes: Arc::new(api.internal_client()),
         intake: Arc::new(LibraryIntake {
             definitions: definitions(),
             clock: context.clock(),
             warnings: Arc::clone(&api.warnings),
-            calls: api.own_calls(),
+            calls: api.internal_client(),
         }),
         webhooks: Arc::clone(sources) as _,
         callbacks: Arc::new(ProviderCallbacks {
@@ -106,13 +115,13 @@ fn world(context: &Context, api: &Api, sources: &Arc<Sources>) -> Result<Option<
             list: Arc::clone(&api.list),
             definitions: definitions(),
             links: api.links.clone(),
-            calls: api.own_calls(),
+            calls: api.internal_client(),
         }),
     };
-    Ok(Some(HttpServer::bind_public(address, crate::http_entrance(&context.guard), public)?))
+    Ok(Some(HttpServer::bind_public(address, crate::http_access(&context.guard), public)?))
 }
 
-async fn ended(what: &'static str, server: impl Future<Output = Result<(), RpcServerError>>) {
+async fn log_failure(what: &'static str, server: impl Future<Output = Result<(), RpcServerError>>) {
     if let Err(error) = server.await {
         tracing::error!(%error, "{what} stopped with an error");
     }

@@ -1,4 +1,4 @@
-//! The shards that are placed on this node, and what their actors need from the world.
+//! Starts the shards that are placed on this node, and builds the ports (dependencies) of their actors.
 
 use std::sync::Arc;
 
@@ -24,22 +24,22 @@ use baton_ports::courier::Courier;
 use baton_ports::preferences::UnsubscribeLinks;
 use baton_telemetry::memory_limit;
 use baton_worker::job_runner::Job;
-use baton_worker::other_replicas::Neighbours;
-use baton_worker::shards::{ShardReplica, Shards, ShardsConfig};
+use baton_worker::other_replicas::ReplicaPeers;
+use baton_worker::shards::{LocalShards, ShardReplica, ShardsConfig};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
-use super::Context;
-use super::disk::Disk;
-use super::raft::Raft;
+use super::StartContext;
+use super::disk::NodeStorage;
+use super::raft::RaftRuntime;
 use crate::start_error::StartError;
 
-/// The requests and reports of shards that wait to be picked up. A request for which there is no room is tried again.
+/// The capacity of the queue of the shards' merge requests and reports. A request that does not fit is retried.
 const MERGE_WORK_MAX: usize = 4_096;
 
 /// The shards, and the threads of their actors.
 pub(super) struct StartedShards {
-    pub(super) shards: Arc<Shards>,
+    pub(super) shards: Arc<LocalShards>,
     pub(super) arbiters: Arc<Arbiters>,
     pub(super) settings: Arc<SettingsUpdater>,
     pub(super) items: Arc<CatalogItems>,
@@ -49,9 +49,9 @@ pub(super) struct StartedShards {
 }
 
 pub(super) async fn start(
-    context: &Context,
-    disk: &Disk,
-    raft: &Raft,
+    context: &StartContext,
+    disk: &NodeStorage,
+    raft: &RaftRuntime,
     system: &Arc<SystemGroup>,
     definitions: &Arc<DefinitionStore>,
     list: &Arc<SuppressionList>,
@@ -91,7 +91,7 @@ pub(super) async fn start(
     let (merge_work, merges) = channel(MERGE_WORK_MAX);
     let budgets = NodeBudgets::new(Arc::clone(system), raft.peers.clone());
     context.jobs.spawn(Job::continuous("budgets", &budgets, NodeBudgets::run_returns));
-    let world = World {
+    let shared_ports = SharedPorts {
         budgets: Arc::clone(&budgets),
         merge_work,
         node: context.node(),
@@ -105,9 +105,9 @@ pub(super) async fn start(
         list: Arc::clone(list),
         memory: Arc::new(CustomerMemory::new(context.config.actors.memory_bytes(memory_limit()))),
         traffic: Arc::default(),
-        neighbours: Neighbours { system: Arc::clone(system), peers: raft.peers.clone() },
+        replica_peers: ReplicaPeers { system: Arc::clone(system), peers: raft.peers.clone() },
     };
-    let shards = Shards::new(ShardsConfig {
+    let shards = LocalShards::new(ShardsConfig {
         node: context.node(),
         groups: raft.groups.clone(),
         records: Arc::clone(&disk.customers),
@@ -117,7 +117,7 @@ pub(super) async fn start(
         waiting: Arc::clone(&providers.waiting),
         rules: Arc::clone(&providers.rules),
         loads: Arc::clone(&system.local().loads),
-        world: Box::new(move |shard| world.ports(shard)),
+        make_ports: Box::new(move |shard| shared_ports.ports(shard)),
     });
     shards.match_topology(&system.topology()).await?;
     Ok(StartedShards { shards, arbiters, settings: keeper, items, budgets, courier, merges })
@@ -130,8 +130,8 @@ fn threads(config: &Config) -> usize {
     }
 }
 
-/// What the shards of a node have in common.
-struct World {
+/// The dependencies that all shards of a node share.
+struct SharedPorts {
     merge_work: Sender<MergeWork>,
     node: NodeId,
     cluster: ClusterId,
@@ -145,17 +145,17 @@ struct World {
     courier: Arc<dyn Courier>,
     memory: Arc<CustomerMemory>,
     traffic: Arc<IngestTraffic>,
-    neighbours: Neighbours,
+    replica_peers: ReplicaPeers,
 }
 
-impl World {
+impl SharedPorts {
     /// The ports of one shard. Call it on the runtime on which deliveries are to run.
     fn ports(&self, shard: ShardReplica) -> ShardPorts {
         ShardPorts {
             node: self.node,
             cluster: self.cluster,
             replica: shard.replica,
-            other_replicas: Arc::new(self.neighbours.of(shard.shard)),
+            other_replicas: Arc::new(self.replica_peers.for_shard(shard.shard)),
             clock: Arc::clone(&self.clock),
             renderer: self.definitions.templates(),
             items: Arc::clone(&self.items) as _,

@@ -1,4 +1,4 @@
-//! This node's replica of the suppression list, and what keeps it going.
+//! Starts this node's replica of the suppression list, and its background jobs.
 
 use std::sync::Arc;
 
@@ -6,20 +6,20 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_worker::job_runner::Job;
 
-use super::Context;
-use super::disk::Disk;
-use super::raft::Raft;
+use super::StartContext;
+use super::disk::NodeStorage;
+use super::raft::RaftRuntime;
 use crate::start_error::StartError;
 
 pub(super) async fn open(
-    context: &Context,
-    disk: &Disk,
-    raft: &Raft,
+    context: &StartContext,
+    disk: &NodeStorage,
+    raft: &RaftRuntime,
     system: &Arc<SystemGroup>,
 ) -> Result<Arc<SuppressionList>, StartError> {
     let default_country = context.config.delivery.default_country.clone();
     let list = SuppressionList::new(Arc::clone(system), context.peers(), context.clock(), default_country);
-    // Beside the shards, not the system group: it has millions of rows.
+    // The list uses the shards' record store instead of the system group's, because it can have millions of rows.
     list.start(&raft.groups, &disk.customers).await?;
     let jobs = &context.jobs;
     let state = (Arc::clone(&list), raft.groups.clone(), Arc::clone(&disk.customers));

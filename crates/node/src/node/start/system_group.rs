@@ -11,15 +11,19 @@ use baton_control::system::observing::LocalNode;
 use baton_control::system::reconcile::raft_member;
 use baton_model::format::DataFormat;
 
-use super::Context;
-use super::disk::Disk;
-use super::raft::Raft;
+use super::StartContext;
+use super::disk::NodeStorage;
+use super::raft::RaftRuntime;
 use crate::start_error::StartError;
 
 /// Shard *n* is group *n* + 1.
 const SYSTEM_GROUP: GroupId = GroupId(0);
 
-pub(super) async fn open(context: &Context, disk: &Disk, raft: &Raft) -> Result<Arc<SystemGroup>, StartError> {
+pub(super) async fn open(
+    context: &StartContext,
+    disk: &NodeStorage,
+    raft: &RaftRuntime,
+) -> Result<Arc<SystemGroup>, StartError> {
     let replica = context.identity.system_replica();
     let beginning = match context.identity.founding {
         Some(_) => ReplicaStartMode::Bootstrap {
@@ -29,7 +33,7 @@ pub(super) async fn open(context: &Context, disk: &Disk, raft: &Raft) -> Result<
         None => ReplicaStartMode::Join,
     };
     let records = Arc::clone(&disk.system);
-    // Who the peers are is known from this group: its leader must not wait for them to have compared their clocks.
+    // This group stores the list of peers, so its election must not wait until clocks have been compared with them.
     let group = SYSTEM_GROUP;
     let standing = LeaderEligibility::Always;
     let group = raft

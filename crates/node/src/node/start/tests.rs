@@ -1,4 +1,4 @@
-//! A node whose disk takes its time.
+//! Tests the HTTP probes of a real node whose start is slow or fails.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,21 +10,21 @@ use tokio::sync::oneshot;
 
 use super::*;
 
-/// As many threads read disks in these tests.
+/// The number of blocking threads, which a test occupies to stall disk access.
 const DISK_THREADS: usize = 2;
 
-fn config(folder: &std::path::Path) -> Config {
+fn config(directory: &std::path::Path) -> Config {
     let any: SocketAddr = ([127, 0, 0, 1], 0).into();
     Config {
         node: NodeConfig { grpc: any, peer: any, http: any, ..NodeConfig::default() },
         cluster: ClusterConfig { shard_count: 1, ..ClusterConfig::default() },
-        storage: StorageConfig { dir: folder.to_owned(), ..StorageConfig::default() },
+        storage: StorageConfig { dir: directory.to_owned(), ..StorageConfig::default() },
         ..Config::default()
     }
 }
 
-/// What the node says at `path`, as soon as anybody listens there.
-async fn ask(http: SocketAddr, path: &str) -> String {
+/// Returns the response for `path`, as soon as the port is open.
+async fn http_get(http: SocketAddr, path: &str) -> String {
     let mut stream = loop {
         match TcpStream::connect(http).await {
             Ok(stream) => break stream,
@@ -43,12 +43,12 @@ fn a_node_that_reads_its_disk_is_alive_and_not_ready() {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.max_blocking_threads(DISK_THREADS).enable_all().build().unwrap();
     runtime.block_on(async {
-        let folder = tempfile::tempdir().unwrap();
-        let mut config = config(folder.path());
-        let _held = free_ports::hold(&mut config).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let mut config = config(directory.path());
+        let _held = free_ports::reserve(&mut config).unwrap();
         let http = config.node.http;
 
-        // The disk stands still until these end.
+        // Disk access is blocked until these tasks end.
         let others: Vec<_> = (0..DISK_THREADS)
             .map(|_| {
                 let (release, released) = oneshot::channel::<()>();
@@ -56,10 +56,10 @@ fn a_node_that_reads_its_disk_is_alive_and_not_ready() {
                 release
             })
             .collect();
-        let starting = tokio::spawn(start(config, Birth::Alone));
-        let alive = ask(http, "/livez").await;
+        let starting = tokio::spawn(start(config, BootstrapMode::SingleNode));
+        let alive = http_get(http, "/livez").await;
         assert!(alive.starts_with("HTTP/1.1 200"), "{alive}");
-        let ready = ask(http, "/readyz").await;
+        let ready = http_get(http, "/readyz").await;
         assert!(ready.starts_with("HTTP/1.1 503") && ready.contains("starting"), "{ready}");
         assert!(!starting.is_finished());
 
@@ -67,19 +67,19 @@ fn a_node_that_reads_its_disk_is_alive_and_not_ready() {
         let node = starting.await.unwrap().unwrap();
         assert_eq!(node.http(), http);
         node.ready().await;
-        assert!(ask(http, "/readyz").await.starts_with("HTTP/1.1 200"));
+        assert!(http_get(http, "/readyz").await.starts_with("HTTP/1.1 200"));
         node.stop().await;
     });
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_start_that_fails_frees_its_port() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut config = config(folder.path());
-    let held = free_ports::hold(&mut config).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let mut config = config(directory.path());
+    let held = free_ports::reserve(&mut config).unwrap();
     let http = config.node.http;
-    std::fs::write(folder.path().join("log"), "no folder").unwrap();
-    assert!(start(config, Birth::Alone).await.is_err());
+    std::fs::write(directory.path().join("log"), "no folder").unwrap();
+    assert!(start(config, BootstrapMode::SingleNode).await.is_err());
     drop(held);
     let listens_again = async {
         while TcpListener::bind(http).await.is_err() {

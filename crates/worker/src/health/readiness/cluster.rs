@@ -1,6 +1,7 @@
-//! What is missing of the cluster, as a node sees it: whether it belongs to it, hears a leader, and has one for each of its shards.
+//! The readiness checks that concern the cluster: this node must be a member, and the system group and each of its
+//! shards must have a leader.
 //!
-//! A leader that nobody follows any more, and one that is not heard any more, are none.
+//! A leader that has lost its quorum, or that this node has lost contact with, does not count.
 
 use std::collections::BTreeSet;
 
@@ -17,20 +18,19 @@ use baton_storage::records::NodeRecord;
 use crate::leadership::ShardLeadership;
 use crate::shards::ServedShard;
 
-/// How a group stands, as its replica on this node knows.
+/// Whether a Raft group has a leader, according to its replica on this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Standing {
-    /// It has a leader that decides.
+enum LeaderStatus {
+    /// The group has an active leader.
     Led,
-    /// It has none.
     Leaderless,
     /// The replica has stopped.
     Stopped,
 }
 
-/// Everything that is missing.
-pub(super) fn obstacles(known: &ShardLeadership) -> Vec<ReadinessBlocker> {
-    let ShardLeadership { system, shards, clocks, .. } = known;
+/// Returns all cluster-related reasons why this node is not ready.
+pub(super) fn obstacles(leadership: &ShardLeadership) -> Vec<ReadinessBlocker> {
+    let ShardLeadership { system, shards, fitness: clocks, .. } = leadership;
     let topology = system.topology();
     if system.is_removed() {
         let detail = "this node was removed from the cluster and rejects all requests: stop it. To add it again, \
@@ -42,28 +42,29 @@ pub(super) fn obstacles(known: &ShardLeadership) -> Vec<ReadinessBlocker> {
         let detail = format!("waiting for nodes {}/{wanted}", topology.nodes.len());
         return vec![ReadinessBlocker { reason: "waiting_for_nodes", detail }];
     }
-    // One that moves here, or is about to go, knows no leader for a while.
+    // Skip replicas that are moving to or from this node, which know no leader for a while.
     let placed = topology.shards.keys().filter(|shard| topology.replica_on(**shard, system.node()).is_some());
     let observed = system.observed(&topology);
-    let standing = |shard: &ShardId| {
-        // One that is placed here and does not run yet has nobody to ask.
-        let standing = shards.get(*shard).map_or(Standing::Leaderless, |served| of_shard(&served));
+    let status = |shard: &ShardId| {
+        // A replica that is placed here but not running yet knows no leader.
+        let status = shards.get(*shard).map_or(LeaderStatus::Leaderless, |served| shard_status(&served));
         // No other node could serve that shard either, and this one still serves the rest.
         let is_lost_elsewhere = system.group().has_quorum() && observed.has_lost_majority(RaftGroup::Shard(*shard));
-        (standing != Standing::Leaderless || !is_lost_elsewhere).then_some(standing)
+        (status != LeaderStatus::Leaderless || !is_lost_elsewhere).then_some(status)
     };
-    let standings: Vec<Standing> = placed.filter_map(standing).collect();
-    let of_groups = told(of_group(system.group()), &standings, &clocks.borrow().silent);
-    let copies_list = known.list.is_being_copied().then(|| ReadinessBlocker {
+    let standings: Vec<LeaderStatus> = placed.filter_map(status).collect();
+    let of_groups = to_obstacles(group_status(system.group()), &standings, &clocks.borrow().unreachable);
+    let copies_list = leadership.list.is_being_copied().then(|| ReadinessBlocker {
         reason: "suppression_list",
         detail: "this node is still receiving the suppression list".to_owned(),
     });
     let of_node =
-        [unreachable(known, &topology), replacing(system, &topology), copies_list, catching_up(system, &observed)];
+        [unreachable(leadership, &topology), replacing(system, &topology), copies_list, catching_up(system, &observed)];
     of_node.into_iter().flatten().chain(of_groups).collect()
 }
 
-/// A voter that lags would not keep a quorum alive, so a rolling restart must wait for it. A replica that is moving here has no vote yet.
+/// A voter that lags would not keep a quorum alive, so a rolling restart must wait for it. A replica that is moving
+/// here has no vote yet.
 fn catching_up(system: &SystemGroup, observed: &ObservedState) -> Option<ReadinessBlocker> {
     let node = system.node();
     let led = system.local().groups.all().into_iter().filter(GroupHandle::has_quorum);
@@ -76,12 +77,12 @@ fn catching_up(system: &SystemGroup, observed: &ObservedState) -> Option<Readine
     (!behind.is_empty()).then_some(ReadinessBlocker { reason: "catching_up", detail })
 }
 
-fn unreachable(known: &ShardLeadership, topology: &Topology) -> Option<ReadinessBlocker> {
-    if !known.peers.is_unreachable_for_most() {
+fn unreachable(leadership: &ShardLeadership, topology: &Topology) -> Option<ReadinessBlocker> {
+    if !leadership.peers.is_unreachable_for_most() {
         return None;
     }
-    let nodes: Vec<String> = known.peers.unreachable_from().iter().map(|node| format!("node {node}")).collect();
-    let address = &topology.nodes.get(&known.system.node()).filter(|_| !nodes.is_empty())?.peer_address;
+    let nodes: Vec<String> = leadership.peers.unreachable_from().iter().map(|node| format!("node {node}")).collect();
+    let address = &topology.nodes.get(&leadership.system.node()).filter(|_| !nodes.is_empty())?.peer_address;
     let detail = format!(
         "{} cannot connect to this node at {address}, so it gives up its shards: check firewalls, DNS and node.peer",
         nodes.join(" and ")
@@ -89,7 +90,8 @@ fn unreachable(known: &ShardLeadership, topology: &Topology) -> Option<Readiness
     Some(ReadinessBlocker { reason: "unreachable", detail })
 }
 
-/// A replacement is not ready before it has its replicas, so that a rolling restart does not take the next node meanwhile.
+/// A replacement is not ready before it has its replicas, so that a rolling restart does not take the next node
+/// meanwhile.
 fn replacing(system: &SystemGroup, topology: &Topology) -> Option<ReadinessBlocker> {
     if !topology.nodes.contains_key(&system.node()) {
         return Some(ReadinessBlocker {
@@ -121,22 +123,22 @@ fn replacing(system: &SystemGroup, topology: &Topology) -> Option<ReadinessBlock
     Some(ReadinessBlocker { reason: "replacing", detail })
 }
 
-fn of_group(group: &GroupHandle) -> Standing {
+fn group_status(group: &GroupHandle) -> LeaderStatus {
     if *group.leadership().borrow() == GroupLeadership::Stopped {
-        return Standing::Stopped;
+        return LeaderStatus::Stopped;
     }
-    if group.has_quorum() { Standing::Led } else { Standing::Leaderless }
+    if group.has_quorum() { LeaderStatus::Led } else { LeaderStatus::Leaderless }
 }
 
-fn of_shard(served: &ServedShard) -> Standing {
+fn shard_status(served: &ServedShard) -> LeaderStatus {
     let leads_here = matches!(*served.group.leadership().borrow(), GroupLeadership::Leading { .. });
-    if leads_here && !served.handle.status().leading { Standing::Leaderless } else { of_group(&served.group) }
+    if leads_here && !served.handle.status().leading { LeaderStatus::Leaderless } else { group_status(&served.group) }
 }
 
-/// The same in words. `silent` are the nodes that do not answer.
-fn told(system: Standing, shards: &[Standing], silent: &BTreeSet<NodeId>) -> Vec<ReadinessBlocker> {
+/// Describes the groups that are leaderless or stopped. `silent` are the unreachable nodes.
+fn to_obstacles(system: LeaderStatus, shards: &[LeaderStatus], silent: &BTreeSet<NodeId>) -> Vec<ReadinessBlocker> {
     let mut obstacles = Vec::new();
-    if system == Standing::Leaderless {
+    if system == LeaderStatus::Leaderless {
         let silent: Vec<String> = silent.iter().map(ToString::to_string).collect();
         let silent = match silent.len() {
             0 => String::new(),
@@ -146,13 +148,13 @@ fn told(system: Standing, shards: &[Standing], silent: &BTreeSet<NodeId>) -> Vec
         let detail = format!("no cluster leader with a quorum is reachable{silent}");
         obstacles.push(ReadinessBlocker { reason: "no_quorum", detail });
     }
-    let count = |wanted| shards.iter().filter(|standing| **standing == wanted).count();
-    let stopped = count(Standing::Stopped) + usize::from(system == Standing::Stopped);
+    let count = |wanted| shards.iter().filter(|status| **status == wanted).count();
+    let stopped = count(LeaderStatus::Stopped) + usize::from(system == LeaderStatus::Stopped);
     if stopped > 0 {
         let detail = format!("{} stopped on this node (see the log): restart the node", counted(stopped, "Raft group"));
         obstacles.push(ReadinessBlocker { reason: "groups_stopped", detail });
     }
-    let leaderless = count(Standing::Leaderless);
+    let leaderless = count(LeaderStatus::Leaderless);
     if leaderless > 0 {
         let detail = format!("no active leader for {leaderless} of {}", counted(shards.len(), "shard"));
         obstacles.push(ReadinessBlocker { reason: "shards_without_leader", detail });
@@ -166,10 +168,10 @@ mod tests {
 
     #[test]
     fn every_group_is_counted_once() {
-        use Standing::{Leaderless, Led, Stopped};
-        let check = |system, shards: &[Standing], silent: &[u64], expected: &[(&str, &str)]| {
+        use LeaderStatus::{Leaderless, Led, Stopped};
+        let check = |system, shards: &[LeaderStatus], silent: &[u64], expected: &[(&str, &str)]| {
             let silent = silent.iter().copied().map(NodeId).collect();
-            let obstacles = told(system, shards, &silent);
+            let obstacles = to_obstacles(system, shards, &silent);
             let told: Vec<_> = obstacles.iter().map(|found| (found.reason, found.detail.as_str())).collect();
             assert_eq!(told, expected);
         };

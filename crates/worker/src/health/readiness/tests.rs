@@ -1,4 +1,4 @@
-//! What a node says of itself when it cannot lead.
+//! Tests what a node's readiness reports while it is stopping or low on disk space.
 
 use baton_storage::log::config::RaftLogConfig;
 use baton_storage::log::disk::DirectoryDisk;
@@ -6,29 +6,31 @@ use baton_storage::log::disk_guard::DiskGuardConfig;
 
 use super::*;
 
-/// A node on a disk that wants to have so much left.
-fn node(folder: &std::path::Path, watermark_bytes: u64) -> Arc<NodeReadiness> {
-    std::fs::create_dir_all(folder).unwrap();
-    let log = RaftLog::open(RaftLogConfig::default(), Arc::new(DirectoryDisk::open(folder).unwrap())).unwrap();
-    let guard = DiskGuardConfig { watermark_bytes, reserve_bytes: 4096, ..DiskGuardConfig::new(folder.to_owned()) };
+/// Creates the readiness of a node that requires `watermark_bytes` of free disk space.
+fn node(directory: &std::path::Path, watermark_bytes: u64) -> Arc<NodeReadiness> {
+    std::fs::create_dir_all(directory).unwrap();
+    let log = RaftLog::open(RaftLogConfig::default(), Arc::new(DirectoryDisk::open(directory).unwrap())).unwrap();
+    let guard = DiskGuardConfig { watermark_bytes, reserve_bytes: 4096, ..DiskGuardConfig::new(directory.to_owned()) };
     NodeReadiness::new(log, DiskGuard::new(guard).unwrap(), &JobRunner::default()).unwrap()
 }
 
 #[tokio::test]
-async fn a_node_that_stops_or_has_no_room_takes_no_leadership() {
-    let folder = tempfile::tempdir().unwrap();
-    let node_with_room = node(&folder.path().join("one"), 0);
+async fn a_stopping_or_full_node_declines_leadership() {
+    let directory = tempfile::tempdir().unwrap();
+    let node_with_room = node(&directory.path().join("one"), 0);
     assert!(!node_with_room.declines_leadership());
     node_with_room.stopping();
     assert!(node_with_room.declines_leadership());
-    assert!(node(&folder.path().join("other"), 1 << 60).declines_leadership());
+    assert!(node(&directory.path().join("other"), 1 << 60).declines_leadership());
 }
 
 #[tokio::test]
-async fn a_disk_that_is_low_says_how_much_is_to_be_freed() {
-    assert!(low_disk(120 << 20, (456 << 20) - 1).starts_with("the disk has 120 MiB free: free up 456 MiB more"));
-    let folder = tempfile::tempdir().unwrap();
-    let obstacles = node(folder.path(), 1 << 60).blockers();
+async fn a_low_disk_reports_how_much_to_free() {
+    assert!(
+        low_disk_message(120 << 20, (456 << 20) - 1).starts_with("the disk has 120 MiB free: free up 456 MiB more")
+    );
+    let directory = tempfile::tempdir().unwrap();
+    let obstacles = node(directory.path(), 1 << 60).blockers();
     let told = &obstacles.iter().find(|found| found.reason == "disk_full").unwrap().detail;
     let missing = told.split_once(": free up ").and_then(|(_, more)| more.split_once(" MiB more")).unwrap().0;
     assert!(missing.parse::<u64>().unwrap() > 1 << 30, "{told}");

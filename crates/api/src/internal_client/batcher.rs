@@ -9,25 +9,25 @@ use tokio::sync::{OnceCell, Semaphore};
 /// Further lookups wait, and share the next fetch.
 const FETCHES_AT_ONCE: usize = 2;
 
-pub(crate) struct Batcher<K, R> {
-    open: Mutex<Option<Arc<Batch<K, R>>>>,
+pub(crate) struct LookupBatcher<K, R> {
+    open: Mutex<Option<Arc<LookupBatch<K, R>>>>,
     fetches: Semaphore,
 }
 
-struct Batch<K, R> {
+struct LookupBatch<K, R> {
     keys: Mutex<BTreeSet<K>>,
     result: OnceCell<Arc<R>>,
 }
 
-impl<K, R> Default for Batcher<K, R> {
+impl<K, R> Default for LookupBatcher<K, R> {
     fn default() -> Self {
         Self { open: Mutex::default(), fetches: Semaphore::new(FETCHES_AT_ONCE) }
     }
 }
 
-impl<K: Ord + Clone, R> Batcher<K, R> {
-    /// The result of a fetch that has at least these keys, in order, and began after this call. If the caller who fetches goes away, another
-    /// one does it.
+impl<K: Ord + Clone, R> LookupBatcher<K, R> {
+    /// Returns the result of a fetch that began after this call and covers at least these keys. `fetch` gets the keys
+    /// sorted. If the fetching caller is cancelled, another caller takes over.
     pub(super) async fn get<F: Future<Output = R>>(&self, keys: Vec<K>, fetch: impl FnOnce(Vec<K>) -> F) -> Arc<R> {
         let batch = self.join(keys);
         let result = batch.result.get_or_init(|| async {
@@ -39,9 +39,10 @@ impl<K: Ord + Clone, R> Batcher<K, R> {
         Arc::clone(result.await)
     }
 
-    fn join(&self, more: Vec<K>) -> Arc<Batch<K, R>> {
+    fn join(&self, more: Vec<K>) -> Arc<LookupBatch<K, R>> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        let batch = open.take().unwrap_or_else(|| Arc::new(Batch { keys: Mutex::default(), result: OnceCell::new() }));
+        let batch =
+            open.take().unwrap_or_else(|| Arc::new(LookupBatch { keys: Mutex::default(), result: OnceCell::new() }));
         let mut keys = batch.keys.lock().unwrap_or_else(PoisonError::into_inner);
         keys.extend(more);
         *open = (keys.len() < PAGE_SIZE_MAX).then(|| Arc::clone(&batch));
@@ -55,7 +56,7 @@ mod tests {
 
     #[tokio::test]
     async fn lookups_that_wait_share_one_fetch() {
-        let batcher = Batcher::default();
+        let batcher = LookupBatcher::default();
         let fetch = async |keys| {
             tokio::task::yield_now().await;
             keys

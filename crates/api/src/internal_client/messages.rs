@@ -1,4 +1,4 @@
-//! What a node asks by itself when a provider calls back.
+//! The internal calls about messages and opt-outs, such as those for providers' webhooks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use baton_wire::pb::v1::message_service_server::MessageService as _;
 use baton_wire::{instant, message};
 use tonic::{Code, Request, Status};
 
-use super::{OwnCallError, OwnCalls};
+use super::{InternalCallError, InternalClient};
 use crate::messages::opt_outs::OptOutRequest;
 use crate::messages::reports::OutcomeReport;
 
@@ -40,14 +40,14 @@ pub struct SentMessage {
 
 /// The sends by provider and id, and why others may be missing.
 #[derive(Default)]
-pub(crate) struct FoundSends {
+pub(crate) struct ProviderIdMatches {
     sends: BTreeMap<(String, String), (CustomerId, SendId)>,
-    error: Option<OwnCallError>,
+    error: Option<InternalCallError>,
 }
 
-impl OwnCalls {
-    /// Takes a report; `false` if there is no such message that was sent.
-    pub async fn report(&self, report: OutcomeReport) -> Result<bool, OwnCallError> {
+impl InternalClient {
+    /// Records a delivery report. Returns `false` if no such message was sent.
+    pub async fn report(&self, report: OutcomeReport) -> Result<bool, InternalCallError> {
         let OutcomeReport { customer, send, status, at, detail, origin } = report;
         let Some((outcome, _)) = message::OUTCOMES.into_iter().find(|(_, known)| *known == status) else {
             return Ok(false);
@@ -66,7 +66,7 @@ impl OwnCalls {
             user_agent: origin.user_agent,
             machine: origin.is_machine,
         };
-        match self.messages.report_outcome(bounded(request)).await {
+        match self.messages.report_outcome(with_timeout(request)).await {
             Ok(_) => Ok(true),
             Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => Ok(false),
             Err(status) => Err(status.into()),
@@ -74,9 +74,9 @@ impl OwnCalls {
     }
 
     /// Whether the customer grants a purpose now.
-    pub async fn consents(&self, customer: &CustomerId, purpose: &PurposeId) -> Result<bool, OwnCallError> {
+    pub async fn has_consent(&self, customer: &CustomerId, purpose: &PurposeId) -> Result<bool, InternalCallError> {
         let request = pb::GetCustomerRequest { customer_id: customer.to_string(), ..Default::default() };
-        match self.customers.get(bounded(request)).await {
+        match self.customers.get(with_timeout(request)).await {
             Ok(known) => Ok(baton_wire::profile::grants(known.get_ref(), purpose)),
             Err(status) if status.code() == Code::NotFound => Ok(false),
             Err(status) => Err(status.into()),
@@ -88,7 +88,7 @@ impl OwnCalls {
         &self,
         provider: &str,
         ids: &[String],
-    ) -> Result<BTreeMap<String, (CustomerId, SendId)>, OwnCallError> {
+    ) -> Result<BTreeMap<String, (CustomerId, SendId)>, InternalCallError> {
         let mut all = BTreeMap::new();
         if ids.is_empty() {
             return Ok(all);
@@ -104,15 +104,15 @@ impl OwnCalls {
         Ok(all)
     }
 
-    async fn find_sends(&self, keys: Vec<(String, String)>) -> FoundSends {
-        let mut all = FoundSends::default();
+    async fn find_sends(&self, keys: Vec<(String, String)>) -> ProviderIdMatches {
+        let mut all = ProviderIdMatches::default();
         let pages: Vec<_> =
             keys.chunk_by(|one, next| one.0 == next.0).flat_map(|keys| keys.chunks(PAGE_SIZE_MAX)).collect();
         for page in pages {
             let provider_ids = page.iter().map(|(_, id)| id.clone()).collect();
             let request = pb::FindMessagesRequest { workspace: 0, provider: page[0].0.clone(), provider_ids };
             let (found, searched) = self.messages.find_reachable(&request).await;
-            all.error = all.error.or(searched.err().map(|error| OwnCallError { reason: error.to_string() }));
+            all.error = all.error.or(searched.err().map(|error| InternalCallError { reason: error.to_string() }));
             all.sends.extend(found.messages.into_iter().filter_map(|one| {
                 Some((
                     (request.provider.clone(), one.provider_id),
@@ -124,9 +124,9 @@ impl OwnCalls {
     }
 
     /// A customer's recent messages that have gone out, newest first. Empty if there is no such customer.
-    pub async fn sent_messages(&self, customer: &CustomerId) -> Result<Vec<SentMessage>, OwnCallError> {
+    pub async fn sent_messages(&self, customer: &CustomerId) -> Result<Vec<SentMessage>, InternalCallError> {
         let request = pb::ListMessagesRequest { customer_id: customer.to_string(), ..Default::default() };
-        let messages = match self.messages.list(bounded(request)).await {
+        let messages = match self.messages.list(with_timeout(request)).await {
             Ok(listed) => listed.into_inner().messages,
             Err(status) if status.code() == Code::NotFound => Vec::new(),
             Err(status) => return Err(status.into()),
@@ -136,13 +136,13 @@ impl OwnCalls {
     }
 
     /// The address to which a message went, if that is still known.
-    pub async fn recipient_of(&self, customer: &CustomerId, send: SendId) -> Result<Option<String>, OwnCallError> {
+    pub async fn recipient_of(&self, customer: &CustomerId, send: SendId) -> Result<Option<String>, InternalCallError> {
         let request = pb::GetMessageContentRequest {
             workspace: 0,
             customer_id: customer.to_string(),
             message_id: send.to_string(),
         };
-        match self.messages.get_content(bounded(request)).await {
+        match self.messages.get_content(with_timeout(request)).await {
             Ok(content) => Ok(Some(content.into_inner().to)),
             Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => Ok(None),
             Err(status) => Err(status.into()),
@@ -150,9 +150,9 @@ impl OwnCalls {
     }
 
     /// Whether the first page of a customer's timeline has the event.
-    pub async fn has_recent_event(&self, customer: &CustomerId, message_id: &str) -> Result<bool, OwnCallError> {
+    pub async fn has_recent_event(&self, customer: &CustomerId, message_id: &str) -> Result<bool, InternalCallError> {
         let request = pb::TimelineRequest { customer_id: customer.to_string(), ..Default::default() };
-        match self.customers.timeline(bounded(request)).await {
+        match self.customers.timeline(with_timeout(request)).await {
             Ok(timeline) => Ok(timeline
                 .into_inner()
                 .entries
@@ -165,10 +165,14 @@ impl OwnCalls {
     }
 
     /// The message of a link, if it is still kept. Its recipient can have it before its outcome is recorded.
-    pub async fn sent_message(&self, customer: &CustomerId, send: SendId) -> Result<Option<SentMessage>, OwnCallError> {
+    pub async fn sent_message(
+        &self,
+        customer: &CustomerId,
+        send: SendId,
+    ) -> Result<Option<SentMessage>, InternalCallError> {
         let mut request = pb::ListMessagesRequest { customer_id: customer.to_string(), ..Default::default() };
         loop {
-            let page = match self.messages.list(bounded(request.clone())).await {
+            let page = match self.messages.list(with_timeout(request.clone())).await {
                 Ok(listed) => listed.into_inner(),
                 Err(status) if status.code() == Code::NotFound => return Ok(None),
                 Err(status) => return Err(status.into()),
@@ -181,25 +185,25 @@ impl OwnCalls {
         }
     }
 
-    /// Says stop or start for a number; `true` if that turns it.
-    pub async fn set_opt_out(&self, request: OptOutRequest) -> Result<bool, OwnCallError> {
+    /// Records a STOP or a START for a number. Returns whether that changed the number's state.
+    pub async fn set_opt_out(&self, request: OptOutRequest) -> Result<bool, InternalCallError> {
         let OptOutRequest { number, is_stopped, at, by, id } = request;
         let opt_out = Some(pb::OptOut { stopped: is_stopped, time: at.map(instant::to_pb), by: by.to_string() });
-        // Whoever reads it takes the zeros away again, and none of the number itself.
+        // The parser strips the `00` again. Without the prefix, it could strip zeros of the number itself.
         let channel_type = number.kind().name().to_owned();
         let phone = format!("00{}", number.digits());
         let request = pb::SetOptOutRequest { workspace: 0, channel_type, phone, opt_out, id: id.unwrap_or_default() };
-        Ok(self.messages.set_opt_out(bounded(request)).await?.into_inner().changed)
+        Ok(self.messages.set_opt_out(with_timeout(request)).await?.into_inner().changed)
     }
 
     /// Turns the kill switch of a channel on.
-    pub async fn hold(
+    pub async fn pause_channel(
         &self,
         channel: ChannelId,
         by: &str,
         reason: String,
         duration: Duration,
-    ) -> Result<(), OwnCallError> {
+    ) -> Result<(), InternalCallError> {
         let scope = Some(admin::set_kill_switch_request::Scope::Channel(channel.to_string()));
         let duration_ms = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
         let request = admin::SetKillSwitchRequest {
@@ -210,17 +214,17 @@ impl OwnCalls {
             duration_ms,
             drop_before: None,
         };
-        Ok(self.cluster.set_kill_switch(bounded(request)).await.map(drop)?)
+        Ok(self.cluster.set_kill_switch(with_timeout(request)).await.map(drop)?)
     }
 }
 
-impl From<Status> for OwnCallError {
+impl From<Status> for InternalCallError {
     fn from(status: Status) -> Self {
         Self { reason: status.message().to_owned() }
     }
 }
 
-pub(super) fn bounded<T>(message: T) -> Request<T> {
+pub(super) fn with_timeout<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(CALL_MAX);
     request

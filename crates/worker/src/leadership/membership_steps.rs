@@ -1,4 +1,5 @@
-//! The steps of a move that the leader of a shard makes, when the controller asks for them.
+//! Carries out the steps of a replica move on the shard's leader, at the request of the controller (the leader of the
+//! system group).
 
 use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::controller::operations::MembershipExecutor;
@@ -38,7 +39,7 @@ impl MembershipExecutor for ShardLeadership {
                 definitions_version: served.group.gate().definitions_version,
                 customers_to_read: status.customers_to_read as u64,
                 standby_customers: status.standby_customers as u64,
-                group: self.seen(&served),
+                group: self.group_view(&served),
                 is_copied: false,
                 is_sealed: served.group.gate().is_sealed(),
             })
@@ -74,8 +75,9 @@ impl ShardLeadership {
         changed.map_err(|error| unavailable(error.to_string()))
     }
 
-    /// Nothing while the members are being written: the next leader might know other ones.
-    fn seen(&self, served: &ServedShard) -> Option<GroupView> {
+    /// Returns the leader's view of the group. `None` during a membership change, because the next leader might have
+    /// different members.
+    fn group_view(&self, served: &ServedShard) -> Option<GroupView> {
         let group = &served.group;
         let members = group.members();
         let GroupLeadership::Leading { term } = *group.leadership().borrow() else { return None };

@@ -1,4 +1,4 @@
-//! A template that a provider holds: `HeldTemplate` ⇄ `baton.v1.HeldTemplate`.
+//! Converts a reference to a template that is stored at a provider to and from protobuf.
 
 use baton_ports::channel::HostedTemplate;
 use baton_wire::pb::v1 as pb;

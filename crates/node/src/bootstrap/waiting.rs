@@ -1,4 +1,4 @@
-//! A node that belongs to no cluster yet: alive, not ready, and able to found one.
+//! The servers of a node that belongs to no cluster yet. It is alive but not ready, and can initialise a cluster.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -8,7 +8,7 @@ use baton_control::access::NodeGatekeeper;
 use baton_control::clock::WallClock;
 use baton_control::membership::identity::NodeIdentity;
 use baton_http::HttpServer;
-use baton_net::Certificates;
+use baton_net::NodeCertificates;
 use baton_ports::errors::MembershipError;
 use baton_ports::readiness::{Readiness, ReadinessBlocker};
 use baton_rpc::server::bootstrap::{BootstrapServer, InitCluster};
@@ -17,8 +17,12 @@ use tokio::sync::watch;
 
 use crate::start_error::StartError;
 
-/// Who is let in meanwhile. A node with a certificate is closed already and has no keys, so its cluster is founded over its socket.
-pub(super) fn guard(config: &Config, certificates: Option<&Arc<Certificates>>) -> Arc<NodeGatekeeper> {
+/// Log filters name this target, so it does not follow the path of the module.
+const LOG_TARGET: &str = "baton_node::birth::waiting";
+
+/// Creates the access guard for this phase. A node with a certificate is already secured but has no keys, so its
+/// cluster is initialised over its Unix socket.
+pub(super) fn guard(config: &Config, certificates: Option<&Arc<NodeCertificates>>) -> Arc<NodeGatekeeper> {
     NodeGatekeeper::new(
         &config.keys,
         certificates.cloned(),
@@ -28,29 +32,37 @@ pub(super) fn guard(config: &Config, certificates: Option<&Arc<Certificates>>) -
     )
 }
 
-/// Waits until an operator founds the cluster on this node.
-pub(super) async fn founded(config: &Config, guard: &Arc<NodeGatekeeper>) -> Result<NodeIdentity, StartError> {
-    let (born, mut birth) = watch::channel(None);
+/// Waits until an operator initialises the cluster on this node.
+pub(super) async fn wait_for_init(config: &Config, guard: &Arc<NodeGatekeeper>) -> Result<NodeIdentity, StartError> {
+    let (initialised, mut birth) = watch::channel(None);
     let folder = &config.storage.dir;
-    std::fs::create_dir_all(folder).map_err(|source| StartError::Folder { folder: folder.clone(), source })?;
-    let server =
-        BootstrapServer::bind(config.node.grpc, found_once(config.clone(), born), guard.server_access(config))?;
-    tracing::info!(grpc = %config.node.grpc, "this node is not part of a cluster: waiting for `baton cluster init`");
+    std::fs::create_dir_all(folder).map_err(|source| StartError::Directory { folder: folder.clone(), source })?;
+    let server = BootstrapServer::bind(
+        config.node.grpc,
+        init_handler(config.clone(), initialised),
+        guard.server_access(config),
+    )?;
+    tracing::info!(target: LOG_TARGET, grpc = %config.node.grpc, "this node is not part of a cluster: waiting for `baton cluster init`");
     let mut seen = birth.clone();
     let was_founded = Box::pin(async move {
-        // Ends as well when the server is gone.
+        // The wait also ends if the server has stopped.
         let _ = seen.wait_for(Option::is_some).await;
     });
     let detail = "this node is not part of a cluster: run `baton cluster init`, or configure cluster.id, \
                   cluster.join_token and cluster.seeds";
     let obstacle = ReadinessBlocker { reason: "no_cluster", detail: detail.to_owned() };
-    Box::pin(alive(config, guard, obstacle, async { server.run(was_founded).await.map_err(StartError::from) })).await?;
+    Box::pin(serve_probes_during(config, guard, obstacle, async {
+        server.run(was_founded).await.map_err(StartError::from)
+    }))
+    .await?;
     let identity = birth.borrow_and_update().clone();
-    identity.ok_or_else(|| StartError::Ended { reason: "the server stopped before cluster initialisation".to_owned() })
+    identity
+        .ok_or_else(|| StartError::TaskFailed { reason: "the server stopped before cluster initialisation".to_owned() })
 }
 
-/// Says over HTTP that this process lives and is not ready, and why, as long as `waiting` lasts.
-pub(super) async fn alive<T>(
+/// Serves the HTTP probes until `waiting` completes. They report that the process is alive, but not ready because of
+/// `obstacle`.
+pub(super) async fn serve_probes_during<T>(
     config: &Config,
     guard: &Arc<NodeGatekeeper>,
     obstacle: ReadinessBlocker,
@@ -61,8 +73,8 @@ pub(super) async fn alive<T>(
     metrics.ask_node(move || Some(NodeState { obstacles: vec![reason], ..NodeState::default() }));
     let web = HttpServer::bind(
         config.node.http,
-        crate::http_entrance(guard),
-        Arc::new(Waiting(obstacle)),
+        crate::http_access(guard),
+        Arc::new(NotReady(obstacle)),
         metrics,
         &Console::default(),
     )?;
@@ -73,30 +85,30 @@ pub(super) async fn alive<T>(
     let web = tokio::spawn(web.run(over));
     let result = waiting.await;
     done.send_replace(true);
-    // The port is needed again. What the server ended with no longer matters.
+    // Wait until the port is free, because it is needed again. The server's result no longer matters.
     let _ = web.await;
     result
 }
 
-/// Founds a cluster, once.
-fn found_once(config: Config, born: watch::Sender<Option<NodeIdentity>>) -> InitCluster {
+/// Returns the handler that initialises a cluster at most once.
+fn init_handler(config: Config, initialised: watch::Sender<Option<NodeIdentity>>) -> InitCluster {
     let founding = Mutex::new(());
     Arc::new(move |request| {
         let _founding = founding.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(cluster) = born.borrow().as_ref().and_then(NodeIdentity::cluster) {
+        if let Some(cluster) = initialised.borrow().as_ref().and_then(NodeIdentity::cluster) {
             return Err(MembershipError::AlreadyInitialised { cluster });
         }
         let (identity, founded) = super::initialise(&config, &request)
             .map_err(|error| MembershipError::Unavailable { reason: error.to_string() })?;
-        born.send_replace(Some(identity));
+        initialised.send_replace(Some(identity));
         Ok(founded)
     })
 }
 
-/// Why a node without a cluster gets no traffic.
-struct Waiting(ReadinessBlocker);
+/// A readiness that always reports the same reason for not being ready.
+struct NotReady(ReadinessBlocker);
 
-impl Readiness for Waiting {
+impl Readiness for NotReady {
     fn blockers(&self) -> Vec<ReadinessBlocker> {
         vec![self.0.clone()]
     }

@@ -21,10 +21,10 @@ use jiff::Timestamp;
 /// The events that are in memory at once while a customer's history is searched for addresses.
 const EVENTS_AT_ONCE: u16 = 256;
 
-/// What a shard has about one id.
+/// Everything that a shard stores about an id that is to be erased.
 #[derive(Default)]
-pub(super) struct Found {
-    /// Of an earlier erasure.
+pub(super) struct ErasureInventory {
+    /// The tombstone of an earlier erasure.
     pub tombstone: Option<Tombstone>,
     /// Empty if there is no customer.
     pub profile: Profile,
@@ -45,7 +45,7 @@ pub(super) struct Found {
     pub response: pb::EraseCustomerResponse,
 }
 
-impl Found {
+impl ErasureInventory {
     pub fn read(
         records: &dyn Records,
         customer: &CustomerId,
@@ -85,7 +85,7 @@ impl Found {
         let profile = sections.identity.handover().map_or(sections.profile, |state| &state.profile);
         self.profile = profile.clone();
         self.has_customer = true;
-        self.current = self.note(channels, profile.traits.clone(), &EncodedFields::default());
+        self.current = self.collect_addresses(channels, profile.traits.clone(), &EncodedFields::default());
         for token in profile.devices.keys() {
             self.add(ChannelKind::Push, token);
         }
@@ -114,7 +114,7 @@ impl Found {
             self.response.events += some.len() as u64;
             // The traits of a `group` event are a company's.
             for BacklogEvent { event, .. } in some.into_iter().filter(|stored| stored.event.kind != EventKind::Group) {
-                let stated = self.note(channels, event.traits, &event.context);
+                let stated = self.collect_addresses(channels, event.traits, &event.context);
                 self.current.extend(stated);
             }
         }
@@ -127,15 +127,16 @@ impl Found {
                 {
                     self.response.events += 1;
                     let traits = if event.kind == EventKind::Group { Fields::new() } else { traits };
-                    self.note(channels, traits, &event.context);
+                    self.collect_addresses(channels, traits, &event.context);
                 }
             }
         }
         Ok(())
     }
 
-    /// Adds the addresses in the traits and the token in the context. Returns the addresses by the position of their channel.
-    fn note(
+    /// Adds the addresses in the traits and the token in the context. Returns the addresses by the position of their
+    /// channel.
+    fn collect_addresses(
         &mut self,
         channels: &[Channel],
         traits: Fields,

@@ -1,4 +1,4 @@
-//! What a source would make of a payload. Nothing is taken or counted.
+//! Shows the events that a source would make from a payload. Nothing is ingested or counted.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,8 +18,8 @@ use baton_wire::event::CustomerEvent;
 use baton_wire::limits::PAYLOAD_BYTES_MAX;
 use baton_wire::pb::v1 as pb;
 
-use super::batch::{Addressed, Batch};
-use super::{SourceService, named};
+use super::batch::{ResolvedEvent, SourceBatch};
+use super::{SourceService, find_source};
 use crate::blocking;
 
 impl SourceService {
@@ -42,22 +42,22 @@ impl SourceService {
             self.definitions.compile_with_changes(None, &files).await?
         };
         let source = Arc::clone(match source {
-            Some(id) => named(&definitions, &id)?,
-            None => only_one(&definitions, &source_ids(&files))?,
+            Some(id) => find_source(&definitions, &id)?,
+            None => single_source(&definitions, &source_ids(&files))?,
         });
         let source = definitions.event_source(source.id.as_str()).unwrap_or(source);
         let name = Scheme::name_of(None, Signed { url: "", headers: &payload.headers, body: &payload.body });
         let id = source.id.clone();
         let mut waiting = VecDeque::from([SourcePayload { name, ..payload }]);
         let format = self.system.format();
-        let mut batch = blocking(move || Batch::map(&source, &mut waiting, u64::MAX, format)).await?;
+        let mut batch = blocking(move || SourceBatch::map(&source, &mut waiting, u64::MAX, format)).await?;
         batch
-            .address_with(&self.finder, &mut ResolvedCustomers::new())
+            .resolve_customers_with(&self.finder, &mut ResolvedCustomers::new())
             .await
             .map_err(|reason| QueryError::FailedPrecondition { reason })?;
-        let event = |Addressed { gaps, event: IngestEvent { customer, event }, .. }| {
+        let event = |ResolvedEvent { gaps, event: IngestEvent { customer, event }, .. }| {
             let left_out = gaps.into_iter().map(|gap: Gap| format!("{} is omitted: {}", gap.field, gap.reason));
-            let notes = left_out.chain(self.oddities(&event, &definitions)).collect();
+            let notes = left_out.chain(self.ingest_warnings(&event, &definitions)).collect();
             pb::TriedEvent { event: Some(CustomerEvent { customer, event }.into()), notes }
         };
         let leftover = |(_, Left { kind, reason, .. })| pb::Leftover {
@@ -68,12 +68,12 @@ impl SourceService {
         Ok(pb::TrySourceResponse {
             source: id.to_string(),
             events: batch.events.into_iter().map(event).collect(),
-            leftovers: batch.left.into_iter().map(leftover).collect(),
+            leftovers: batch.skipped.into_iter().map(leftover).collect(),
         })
     }
 
-    /// What the shard would say of an event if it came now.
-    fn oddities(&self, event: &Event, definitions: &Definitions) -> Vec<String> {
+    /// Returns the warnings that an event would get if it arrived now.
+    fn ingest_warnings(&self, event: &Event, definitions: &Definitions) -> Vec<String> {
         let settings = self.customers.settings();
         let age = event.timestamp.map(|timestamp| self.clock.now().duration_since(timestamp)).unwrap_or_default();
         let late = match age {
@@ -94,7 +94,7 @@ impl SourceService {
 }
 
 /// The only source among those ids, or among all if there are none.
-fn only_one<'a>(definitions: &'a Definitions, ids: &[String]) -> Result<&'a Arc<Source>, QueryError> {
+fn single_source<'a>(definitions: &'a Definitions, ids: &[String]) -> Result<&'a Arc<Source>, QueryError> {
     let is_meant = |source: &&Arc<Source>| ids.is_empty() || ids.iter().any(|id| id == source.id.as_str());
     let sources: Vec<&Arc<Source>> = definitions.event_sources.values().filter(is_meant).collect();
     let message = match sources[..] {

@@ -1,7 +1,7 @@
-//! What somebody wrote for a key, before its type is known, and where.
+//! Configuration values before their types are known, with their origins.
 //!
-//! A value is kept as its characters, because only its key says what they mean: `0123` is a number where one is wanted, and a password
-//! with all its digits where a text is.
+//! A scalar is kept as a string, because only its key determines its type: `0123` is a number for a numeric key, but
+//! keeps all its digits as a password.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,30 +10,30 @@ use std::sync::Arc;
 
 use super::inline;
 
-/// A value, and where it was written. It may be a secret, so it never prints.
+/// An untyped value and its origin. `Debug` omits the value, which may be a secret.
 #[derive(Clone)]
-pub(super) struct Written {
-    pub(super) place: Place,
-    pub(super) data: Data,
+pub(super) struct RawValue {
+    pub(super) origin: ValueOrigin,
+    pub(super) data: RawData,
 }
 
-/// What a value is made of.
+/// The contents of a [`RawValue`].
 #[derive(Clone)]
-pub(super) enum Data {
-    /// Characters; also those of a number or of a truth value.
+pub(super) enum RawData {
+    /// Any scalar, including numbers and booleans.
     Text(String),
-    List(Vec<Written>),
-    Table(BTreeMap<String, Written>),
+    List(Vec<RawValue>),
+    Table(BTreeMap<String, RawValue>),
 }
 
 /// Where a value was written.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
+pub enum ValueOrigin {
     /// In the configuration file.
     File {
         /// The file, as it was named.
         path: Arc<Path>,
-        /// From 1.
+        /// The line number, starting at 1.
         line: usize,
     },
     /// In a file that holds this secret alone.
@@ -48,63 +48,64 @@ pub enum Place {
     },
     /// On the command line.
     Flag,
-    /// Nowhere: the program has it from the start.
+    /// A built-in default.
     Default,
 }
 
-impl Written {
-    /// No key at all.
-    pub(super) fn nothing() -> Self {
-        Self { place: Place::Default, data: Data::Table(BTreeMap::new()) }
+impl RawValue {
+    /// Returns an empty table.
+    pub(super) fn empty() -> Self {
+        Self { origin: ValueOrigin::Default, data: RawData::Table(BTreeMap::new()) }
     }
 
-    /// A value of the program itself; `null` is nothing.
-    pub(super) fn from_json(value: &serde_json::Value, place: &Place) -> Self {
+    /// Converts a value that the program supplies. `null` counts as unset.
+    pub(super) fn from_json(value: &serde_json::Value, origin: &ValueOrigin) -> Self {
         let data = match value {
             serde_json::Value::Object(fields) => {
                 let fields = fields.iter().filter(|(_, value)| !value.is_null());
-                Data::Table(fields.map(|(name, value)| (name.clone(), Self::from_json(value, place))).collect())
+                RawData::Table(fields.map(|(name, value)| (name.clone(), Self::from_json(value, origin))).collect())
             }
             serde_json::Value::Array(items) => {
-                Data::List(items.iter().map(|item| Self::from_json(item, place)).collect())
+                RawData::List(items.iter().map(|item| Self::from_json(item, origin)).collect())
             }
-            serde_json::Value::String(text) => Data::Text(text.clone()),
-            other => Data::Text(other.to_string()),
+            serde_json::Value::String(text) => RawData::Text(text.clone()),
+            other => RawData::Text(other.to_string()),
         };
-        Self { place: place.clone(), data }
+        Self { origin: origin.clone(), data }
     }
 
-    /// This value as that of a key such as `node.grpc`.
-    pub(super) fn at(self, key: &str) -> Self {
+    /// Wraps this value in the tables of a dotted key such as `node.grpc`.
+    pub(super) fn nested_under(self, key: &str) -> Self {
         key.rsplit('.').fold(self, |value, name| Self {
-            place: value.place.clone(),
-            data: Data::Table(BTreeMap::from([(name.to_owned(), value)])),
+            origin: value.origin.clone(),
+            data: RawData::Table(BTreeMap::from([(name.to_owned(), value)])),
         })
     }
 
-    /// Takes what `over` says. Tables are merged, anything else is replaced.
-    pub(super) fn lay_over(&mut self, mut over: Self) {
-        if matches!(self.data, Data::Table(_)) || matches!(over.data, Data::Table(_)) {
-            inline::open_table(self);
-            inline::open_table(&mut over);
+    /// Applies a later layer. Tables are merged, and any other value is replaced.
+    pub(super) fn merge(&mut self, mut overrides: Self) {
+        if matches!(self.data, RawData::Table(_)) || matches!(overrides.data, RawData::Table(_)) {
+            inline::expand_table(self);
+            inline::expand_table(&mut overrides);
         }
-        match (&mut self.data, over.data) {
-            (Data::Table(fields), Data::Table(more)) => {
+        match (&mut self.data, overrides.data) {
+            (RawData::Table(fields), RawData::Table(more)) => {
                 for (name, value) in more {
-                    let name = known_name(fields, name);
+                    let name = match_existing_name(fields, name);
                     match fields.get_mut(&name) {
-                        Some(below) => below.lay_over(value),
+                        Some(below) => below.merge(value),
                         None => drop(fields.insert(name, value)),
                     }
                 }
             }
-            (_, data) => *self = Self { place: over.place, data },
+            (_, data) => *self = Self { origin: overrides.origin, data },
         }
     }
 
-    /// The value of a key such as `node.grpc`, or the one that holds it; `None` if nobody wrote it. Names may have dots.
+    /// Returns the value of a key such as `node.grpc`, or the value that contains it. `None` if it is unset. Names may
+    /// contain dots.
     pub(super) fn find(&self, key: &str) -> Option<&Self> {
-        let Data::Table(fields) = &self.data else { return Some(self) };
+        let RawData::Table(fields) = &self.data else { return Some(self) };
         fields.iter().find_map(|(name, value)| match key.strip_prefix(name.as_str())? {
             "" => Some(value),
             rest => value.find(rest.strip_prefix('.')?),
@@ -113,8 +114,8 @@ impl Written {
 
     /// Its fields, if it is a table or a string that is written as one.
     pub(super) fn table(&mut self) -> Option<&mut BTreeMap<String, Self>> {
-        inline::open_table(self);
-        if let Data::Table(fields) = &mut self.data { Some(fields) } else { None }
+        inline::expand_table(self);
+        if let RawData::Table(fields) = &mut self.data { Some(fields) } else { None }
     }
 
     /// Calls `action` for each table that may contain a key matching `pattern`, in which `*` matches any name. It gets
@@ -131,18 +132,19 @@ impl Written {
         matching.try_for_each(|(name, inner)| inner.visit(&format!("{prefix}{name}."), rest, action))
     }
 
-    /// The names of its keys; none if it is no table.
+    /// Returns the keys of a table, and nothing for any other value.
     pub(super) fn names(&self) -> impl Iterator<Item = &String> {
         let fields = match &self.data {
-            Data::Table(fields) => Some(fields),
-            Data::Text(_) | Data::List(_) => None,
+            RawData::Table(fields) => Some(fields),
+            RawData::Text(_) | RawData::List(_) => None,
         };
         fields.into_iter().flat_map(BTreeMap::keys)
     }
 }
 
-/// A variable of the environment has neither small letters nor hyphens: it means the provider `CRM-mail` with `CRM_MAIL`.
-fn known_name(fields: &BTreeMap<String, Written>, name: String) -> String {
+/// Returns the existing name that `name` refers to. Environment variables have no lower case or hyphens, so `CRM_MAIL`
+/// matches the provider `CRM-mail`.
+fn match_existing_name(fields: &BTreeMap<String, RawValue>, name: String) -> String {
     if fields.contains_key(&name) {
         return name;
     }
@@ -150,13 +152,13 @@ fn known_name(fields: &BTreeMap<String, Written>, name: String) -> String {
     fields.keys().find(|known| plain(known) == plain(&name)).cloned().unwrap_or(name)
 }
 
-impl fmt::Debug for Written {
+impl fmt::Debug for RawValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Written").field("place", &self.place).finish_non_exhaustive()
+        f.debug_struct("Written").field("place", &self.origin).finish_non_exhaustive()
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for ValueOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File { path, line } => write!(f, "{}:{line}", path.display()),

@@ -1,4 +1,5 @@
-//! Closing a cluster that runs: only when no node, no admin and no caller is locked out by it.
+//! Secures a running cluster, so that it requires TLS and an API key. First checks that this locks out no node, admin
+//! or client.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -20,21 +21,21 @@ use baton_wire::pb::admin::v1 as pb;
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 
-use super::keys::{KeyStore, Reports, with_uses};
+use super::keys::{AccessReports, KeyStore, with_uses};
 
 /// How long a handshake and a call to another node may take.
 const PROBE_MAX: Duration = Duration::from_secs(2);
 
-/// Whoever called without a key or without TLS within this time still does.
-const STILL_CALLS: SignedDuration = SignedDuration::from_mins(1);
+/// A client that called without a key or without TLS within this time is assumed to still do so.
+const RECENT_CALL_WINDOW: SignedDuration = SignedDuration::from_mins(1);
 
 impl KeyStore {
-    pub(super) async fn close(
+    pub(super) async fn secure_cluster(
         &self,
         request: pb::CloseClusterRequest,
         by: &AuditActor,
     ) -> Result<pb::Closing, RpcError> {
-        let reports = self.reports(true).await;
+        let reports = self.collect_reports(true).await;
         let topology = self.system.topology();
         let now = self.system.now();
         let mut callers: Vec<InsecureCaller> =
@@ -45,8 +46,8 @@ impl KeyStore {
         if topology.keyring.is_secured {
             return Ok(pb::Closing { closed: true, obstacles: Vec::new(), callers });
         }
-        let mut found = obstacles(&self.guard, &topology, &reports, now);
-        if !request.force && last_call.is_some_and(|last| now.duration_since(last) < STILL_CALLS) {
+        let mut found = lockout_reasons(&self.guard, &topology, &reports, now);
+        if !request.force && last_call.is_some_and(|last| now.duration_since(last) < RECENT_CALL_WINDOW) {
             found.push(
                 "a client called without an API key or without TLS in the last minute: configure it with both, or use \
                  --force to lock it out"
@@ -57,8 +58,8 @@ impl KeyStore {
             return Ok(pb::Closing { closed: false, obstacles: found, callers });
         }
         let close = |placing: &mut TopologyUpdate| {
-            // A node may have joined meanwhile, or the admin's key be gone.
-            if let Some(reason) = obstacles(&self.guard, &placing.topology, &reports, now).into_iter().next() {
+            // Check again: a node may have joined meanwhile, or the admin key may have been removed.
+            if let Some(reason) = lockout_reasons(&self.guard, &placing.topology, &reports, now).into_iter().next() {
                 return Err(ClusterError::Refused { reason });
             }
             placing.change_keyring(|keyring| {
@@ -67,11 +68,11 @@ impl KeyStore {
             })
         };
         self.system.administer(AuditedCall::new("close", by), close).await?;
-        self.spread().await;
+        self.wait_for_propagation().await;
         Ok(pb::Closing { closed: true, obstacles: Vec::new(), callers })
     }
 
-    /// Calls each other node as it would in a closed cluster, and says what fails.
+    /// Calls every other node over mutual TLS, as a secured cluster would, and describes each failure.
     pub(super) async fn probe_mutual_tls(&self) -> Vec<String> {
         let here = self.system.node();
         let Some(certificates) = self.guard.certificates.clone() else {
@@ -90,8 +91,13 @@ impl KeyStore {
     }
 }
 
-/// What would lock a node or the admins out.
-fn obstacles(guard: &NodeGatekeeper, topology: &Topology, reports: &Reports, now: Timestamp) -> Vec<String> {
+/// Returns the reasons why securing the cluster would lock out a node or the admins.
+fn lockout_reasons(
+    guard: &NodeGatekeeper,
+    topology: &Topology,
+    reports: &AccessReports,
+    now: Timestamp,
+) -> Vec<String> {
     let mut found = Vec::new();
     if topology.format() < Some(DataFormat::KEYS) {
         found.push(format!(

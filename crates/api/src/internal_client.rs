@@ -1,5 +1,5 @@
-//! What a node asks about customers by itself, for those who do not speak gRPC: as the public API, so the node that leads answers, and
-//! events that this node takes are counted here.
+//! The API for the node's own components that do not use gRPC, such as HTTP ingress. Calls are routed to shard leaders
+//! as on the public API, and ingested events are counted in this node's metrics.
 
 pub(crate) mod batcher;
 mod inboxes;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use batcher::Batcher;
+use batcher::LookupBatcher;
 use baton_model::address::LookupAddress;
 use baton_model::profile::{FormerAddress, StatedFact, Subscription};
 use baton_model::text_id::{CustomerId, TopicId};
@@ -30,35 +30,35 @@ use tonic::{Code, Request};
 
 use crate::cluster::ClusterService;
 use crate::customers::CustomerService;
-use crate::customers::addresses::Holders;
+use crate::customers::addresses::AddressHolders;
 use crate::inboxes::InboxService;
 use crate::messages::MessageService;
 
 pub use messages::SentMessage;
 
-/// Asks, here or at the node that leads the customer's shard.
-pub struct OwnCalls {
+/// Calls the API in process, and forwards to the leader of the customer's shard where needed.
+pub struct InternalClient {
     pub(crate) customers: CustomerService,
     pub(crate) messages: MessageService,
     pub(crate) inboxes: InboxService,
     pub(crate) cluster: ClusterService,
     pub(crate) events: EventRouter,
     pub(crate) observer: Arc<dyn RpcObserver>,
-    pub(crate) addresses: Batcher<LookupAddress, Result<BTreeMap<LookupAddress, Holders>, String>>,
-    pub(crate) provider_ids: Batcher<(String, String), messages::FoundSends>,
+    pub(crate) addresses: LookupBatcher<LookupAddress, Result<BTreeMap<LookupAddress, AddressHolders>, String>>,
+    pub(crate) provider_ids: LookupBatcher<(String, String), messages::ProviderIdMatches>,
 }
 
-/// Nobody could say.
+/// A call of the [`InternalClient`] failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
-pub struct OwnCallError {
-    /// Why.
+pub struct InternalCallError {
+    /// The error message.
     pub reason: String,
 }
 
-/// What decides whether a customer gets messages.
+/// The parts of a customer that determine whether they get messages.
 #[derive(Debug, Clone, Default)]
-pub struct KnownCustomer {
+pub struct CustomerContactState {
     /// The customer's id. For an alias, that of its primary.
     pub id: Option<CustomerId>,
     /// The traits, which include addresses and the country.
@@ -71,11 +71,11 @@ pub struct KnownCustomer {
     pub suppressed: Vec<String>,
     /// When the customer last registered each push token.
     pub devices: BTreeMap<String, Timestamp>,
-    /// Events may be stored for the customer that are not in this yet.
+    /// The customer's decisions are suspended, so stored events may not be reflected here yet.
     pub is_parked: bool,
 }
 
-impl From<pb::Customer> for KnownCustomer {
+impl From<pb::Customer> for CustomerContactState {
     fn from(customer: pb::Customer) -> Self {
         let traits = customer.traits.as_ref().and_then(|traits| fields::pack(traits).ok());
         Self {
@@ -94,11 +94,11 @@ impl From<pb::Customer> for KnownCustomer {
     }
 }
 
-impl OwnCalls {
-    /// The most events of one call: another node takes no more.
+impl InternalClient {
+    /// The most events of one call, because other nodes accept no more.
     pub const EVENTS_MAX: usize = BATCH_EVENTS_MAX;
 
-    /// Takes events. Those that are not answered in time may have been taken.
+    /// Ingests events. An event whose result does not arrive in time may still have been accepted.
     pub fn ingest(
         &self,
         events: Vec<IngestEvent>,
@@ -113,9 +113,9 @@ impl OwnCalls {
         ingest.boxed()
     }
 
-    /// Who has each of these addresses in the whole cluster, in their order. It sees every event that was answered before; the error says
-    /// why nobody can tell now.
-    pub fn find(&self, addresses: Vec<LookupAddress>) -> BoxFuture<'_, Result<Vec<Holders>, String>> {
+    /// Returns the customers who have each address, across the cluster and in the order of `addresses`. The result
+    /// reflects every event that was acknowledged before the call. An error explains why the lookup is unavailable.
+    pub fn find(&self, addresses: Vec<LookupAddress>) -> BoxFuture<'_, Result<Vec<AddressHolders>, String>> {
         let fetch = move |all: Vec<LookupAddress>| async move {
             Ok(all.clone().into_iter().zip(self.customers.find_all(all).await?).collect())
         };
@@ -135,24 +135,24 @@ impl OwnCalls {
         self.events.local.has_visitors()
     }
 
-    /// Counts the answer to an event that went to no shard.
+    /// Counts in the metrics the result of an event that went to no shard.
     pub fn count(&self, answer: &EventOutcome) {
         event_result::record_metrics(&*self.observer, std::slice::from_ref(answer));
     }
 
-    /// What is known of a customer; nothing if there is no such customer.
+    /// Reads a customer's contact state, which is empty if there is no such customer.
     pub fn customer(
         &self,
         customer: &CustomerId,
         within: Duration,
-    ) -> BoxFuture<'_, Result<KnownCustomer, OwnCallError>> {
+    ) -> BoxFuture<'_, Result<CustomerContactState, InternalCallError>> {
         let mut request =
             Request::new(pb::GetCustomerRequest { customer_id: customer.to_string(), ..Default::default() });
         request.set_timeout(within);
         let ask = async move {
             match self.customers.get(request).await {
-                Ok(customer) => Ok(KnownCustomer::from(customer.into_inner())),
-                Err(status) if status.code() == Code::NotFound => Ok(KnownCustomer::default()),
+                Ok(customer) => Ok(CustomerContactState::from(customer.into_inner())),
+                Err(status) if status.code() == Code::NotFound => Ok(CustomerContactState::default()),
                 Err(status) => Err(status.into()),
             }
         };

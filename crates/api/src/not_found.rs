@@ -1,6 +1,6 @@
 //! The errors for things that do not exist.
 
-use baton_jobs::unknown;
+use baton_jobs::unknown_id_error;
 use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::SendId;
 use baton_model::text_id::{JourneyId, SegmentId};
@@ -11,7 +11,7 @@ pub(crate) fn no_journey(library: &DefinitionsLibrary, journey: &JourneyId) -> Q
         return QueryError::Deleted { what: "journey", id: journey.to_string() };
     }
     let known: Vec<&str> = library.current().journeys.keys().map(JourneyId::as_str).collect();
-    unknown("journey", journey.as_str(), &known)
+    unknown_id_error("journey", journey.as_str(), &known)
 }
 
 pub(crate) fn no_message(send: SendId) -> QueryError {
@@ -20,5 +20,5 @@ pub(crate) fn no_message(send: SendId) -> QueryError {
 
 pub(crate) fn check_segment(library: &DefinitionsLibrary, segment: &SegmentId) -> Result<(), QueryError> {
     let known: Vec<&str> = library.current().segments.iter().map(|segment| segment.id.as_str()).collect();
-    if known.contains(&segment.as_str()) { Ok(()) } else { Err(unknown("segment", segment.as_str(), &known)) }
+    if known.contains(&segment.as_str()) { Ok(()) } else { Err(unknown_id_error("segment", segment.as_str(), &known)) }
 }

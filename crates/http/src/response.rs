@@ -1,4 +1,5 @@
-//! Answers to those who send events, in the form of Segment's. Libraries look at the status alone: they send again after 408, 429 and 5xx, and never after another 4xx.
+//! Responses to senders of events, in the format of the Segment API. Client libraries read only the status: they retry
+//! after 408, 429 and 5xx, and never after another 4xx.
 
 use std::time::Duration;
 
@@ -14,19 +15,19 @@ use serde_json::{Value, json};
 
 use crate::guard::status_of;
 
-/// When a request may come again, unless something says later.
-const COME_BACK_AFTER: Duration = Duration::from_secs(1);
+/// The wait before a retry, unless a longer one is required.
+const RETRY_AFTER_MIN: Duration = Duration::from_secs(1);
 
-/// A message repeats the value that is wrong; of a long one, so much.
+/// Error messages quote the invalid value, so they are cut to this length.
 const MESSAGE_CHARS_MAX: usize = 300;
 
-/// Why a request is not answered with 200.
+/// Why a request fails.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Refused {
+pub(crate) enum IngressError {
     #[error("unknown endpoint: POST to /v1/identify, track, page, screen, group, alias or batch")]
-    NoCall,
+    UnknownEndpoint,
     #[error("unknown provider: expected the name of a provider whose recipe defines `outcomes`")]
-    NoProvider,
+    UnknownProvider,
     #[error(transparent)]
     Access(#[from] AccessError),
     #[error(transparent)]
@@ -43,13 +44,14 @@ pub(crate) enum Refused {
     #[error("this node is handling too many large requests: retry the request")]
     Memory,
     #[error("some events have not been accepted yet ({reason}): retry the request; no event is processed twice")]
-    NotYet { reason: &'static str, after: Duration },
+    RetryLater { reason: &'static str, after: Duration },
 }
 
-/// The answer to a request whose calls came to this. A rejected call does not fail its request: it would be rejected again.
-pub(crate) fn of(answers: &[EventOutcome]) -> Result<Response, Refused> {
+/// Builds the response from the results of a request's events. A rejected event does not fail the request, because a
+/// retry would be rejected again.
+pub(crate) fn from_results(results: &[EventOutcome]) -> Result<Response, IngressError> {
     let mut rejected = Vec::new();
-    for (index, answer) in answers.iter().enumerate() {
+    for (index, answer) in results.iter().enumerate() {
         match answer {
             EventOutcome::Accepted(_) | EventOutcome::Duplicate => {}
             EventOutcome::Rejected { reason, field } => {
@@ -58,9 +60,11 @@ pub(crate) fn of(answers: &[EventOutcome]) -> Result<Response, Refused> {
                     .push(json!({"index": index, "reason": reason.code.as_str(), "field": field, "message": message}));
             }
             EventOutcome::Retry { reason, after } => {
-                return Err(Refused::NotYet { reason: reason.as_str(), after: *after });
+                return Err(IngressError::RetryLater { reason: reason.as_str(), after: *after });
             }
-            EventOutcome::Unknown => return Err(Refused::NotYet { reason: "unknown", after: COME_BACK_AFTER }),
+            EventOutcome::Unknown => {
+                return Err(IngressError::RetryLater { reason: "unknown", after: RETRY_AFTER_MIN });
+            }
         }
     }
     let body =
@@ -78,13 +82,14 @@ pub(crate) fn json_text(status: StatusCode, body: &str) -> Response {
     (status, headers, format!("{body}\n")).into_response()
 }
 
-impl Refused {
-    /// Its word among the refusals of the node. Events that are not taken yet are counted as events.
+impl IngressError {
+    /// Returns the label for the node's metric of refused requests. Events that must be retried are counted in the
+    /// event metrics instead.
     fn reason(&self) -> Option<&'static str> {
         match self {
-            Self::NoCall
-            | Self::NoProvider
-            | Self::NotYet { .. }
+            Self::UnknownEndpoint
+            | Self::UnknownProvider
+            | Self::RetryLater { .. }
             | Self::Webhook(WebhookError::NoSource | WebhookError::Unavailable(_)) => None,
             Self::Webhook(WebhookError::Unauthenticated(_)) => Some("signature"),
             Self::Access(refusal) => Some(refusal.reason()),
@@ -95,8 +100,8 @@ impl Refused {
         }
     }
 
-    /// Counts it, and answers.
-    pub(crate) async fn tell(self, gatekeeper: &dyn Gatekeeper) -> Response {
+    /// Counts the error in the metrics, and converts it to a response.
+    pub(crate) async fn count_and_respond(self, gatekeeper: &dyn Gatekeeper) -> Response {
         if let Some(reason) = self.reason() {
             gatekeeper.count_refusal(reason);
         }
@@ -108,7 +113,9 @@ impl Refused {
 
     fn into_response(self) -> Response {
         let status = match &self {
-            Self::NoCall | Self::NoProvider | Self::Webhook(WebhookError::NoSource) => StatusCode::NOT_FOUND,
+            Self::UnknownEndpoint | Self::UnknownProvider | Self::Webhook(WebhookError::NoSource) => {
+                StatusCode::NOT_FOUND
+            }
             Self::Webhook(WebhookError::Unauthenticated(_)) => StatusCode::UNAUTHORIZED,
             // After 429 Intercom sends nothing for up to two hours.
             Self::Webhook(WebhookError::Unavailable(_)) => StatusCode::SERVICE_UNAVAILABLE,
@@ -117,11 +124,11 @@ impl Refused {
                 StatusCode::BAD_REQUEST
             }
             Self::Encoding => StatusCode::UNSUPPORTED_MEDIA_TYPE,
-            Self::Memory | Self::NotYet { .. } => StatusCode::TOO_MANY_REQUESTS,
+            Self::Memory | Self::RetryLater { .. } => StatusCode::TOO_MANY_REQUESTS,
         };
         let (code, message) = match &self {
-            Self::NoCall => ("no_call", self.to_string()),
-            Self::NoProvider => ("no_provider", self.to_string()),
+            Self::UnknownEndpoint => ("no_call", self.to_string()),
+            Self::UnknownProvider => ("no_provider", self.to_string()),
             Self::Webhook(WebhookError::NoSource) => ("no_source", self.to_string()),
             Self::Access(AccessError::NoKey) => (
                 "no_key",
@@ -134,7 +141,7 @@ impl Refused {
         let mut response = json(status, &json!({"success": false, "code": code, "message": message}));
         if [StatusCode::TOO_MANY_REQUESTS, StatusCode::SERVICE_UNAVAILABLE].contains(&status) {
             let after =
-                if let Self::NotYet { after, .. } = self { after.max(COME_BACK_AFTER) } else { COME_BACK_AFTER };
+                if let Self::RetryLater { after, .. } = self { after.max(RETRY_AFTER_MIN) } else { RETRY_AFTER_MIN };
             response.headers_mut().insert(RETRY_AFTER, after.as_secs().into());
         }
         response

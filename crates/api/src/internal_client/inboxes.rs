@@ -1,4 +1,4 @@
-//! What a node asks by itself for a browser that shows an inbox.
+//! The internal call behind the HTTP inbox for browsers.
 
 use baton_ports::inbox::{InboxCalls, InboxChange, InboxError};
 use baton_wire::json;
@@ -8,17 +8,17 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tonic::Code;
 
-use super::OwnCalls;
-use super::messages::bounded;
+use super::InternalClient;
+use super::messages::with_timeout;
 
-impl InboxCalls for OwnCalls {
+impl InboxCalls for InternalClient {
     fn inbox(&self, inbox_key: String, change: InboxChange) -> BoxFuture<'_, Result<String, InboxError>> {
         let InboxChange { seen, clicked, dismissed } = change;
-        let updated = self.inboxes.update(bounded(pb::UpdateInboxRequest { inbox_key, seen, clicked, dismissed }));
+        let updated = self.inboxes.update(with_timeout(pb::UpdateInboxRequest { inbox_key, seen, clicked, dismissed }));
         let answer = updated.map(|answer| match answer {
             Ok(inbox) => {
                 let mut inbox = json::from_pb(inbox.get_ref());
-                // A page loops over it without asking.
+                // Always include the array, so that a page can loop over it without checking.
                 inbox["messages"] = inbox["messages"].as_array().cloned().unwrap_or_default().into();
                 Ok(inbox.to_string())
             }
