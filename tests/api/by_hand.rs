@@ -5,7 +5,7 @@ mod events_page;
 use std::path::Path;
 use std::process::Stdio;
 
-use baton_ctl::{Connection, Endpoints};
+use baton_ctl::{ClusterConnection, Endpoints};
 use serde_json::Value;
 use tempfile::TempDir;
 use tests::page;
@@ -122,7 +122,7 @@ impl Hands {
             }
         };
         let events = request["events"].as_array().unwrap().iter().map(event).collect();
-        let connection = Connection::open(&Endpoints { urls: vec![self.endpoint.clone()] }).await.unwrap();
+        let connection = ClusterConnection::open(&Endpoints { urls: vec![self.endpoint.clone()] }).await.unwrap();
         accepted(&connection, events).await;
     }
 }

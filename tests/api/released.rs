@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::sync::{LazyLock, Mutex};
 
-use baton_ctl::{Credentials, Endpoints, Exit, Surroundings, Verb};
+use baton_ctl::{CliExit, CredentialArgs, Endpoints, ProcessEnv, Verb};
 use clap::{Command, FromArgMatches as _, Subcommand as _};
 use serde_json::{Map, Value};
 use tempfile::TempDir;
@@ -151,9 +151,9 @@ async fn json_output(node: &Node, words: &[&str]) -> Value {
     let matches = PARSER.lock().unwrap().try_get_matches_from_mut(words).unwrap();
     let verb = Verb::from_arg_matches(&matches).unwrap();
     let endpoints = Endpoints { urls: vec![node.endpoint().to_owned()] };
-    let result = verb.run(&endpoints, &Credentials::default(), &Surroundings::default()).await;
+    let result = verb.run(&endpoints, &CredentialArgs::default(), &ProcessEnv::default()).await;
     let answer = result.unwrap_or_else(|failure| panic!("{words:?}: {failure}"));
-    assert_eq!(answer.exit, Exit::Done, "{words:?}");
+    assert_eq!(answer.exit, CliExit::Success, "{words:?}");
     answer.value
 }
 

@@ -214,7 +214,7 @@ async fn every_node_serves_the_links_of_all() {
         format!("telemetry = {{json = true}}\n{PUBLIC}{}", sinks.sections("app")).parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let endpoints = baton_ctl::Endpoints { urls: cluster.endpoints() };
-    let connection = baton_ctl::Connection::open(&endpoints).await.unwrap();
+    let connection = baton_ctl::ClusterConnection::open(&endpoints).await.unwrap();
     let request = pb::ApplyRequest { files: crate::harness::files(DOCUMENTS), ..Default::default() };
     connection.definitions().apply(request).await.unwrap();
     for number in 0..8 {

@@ -1,4 +1,4 @@
-//! Where backups lie, as people write it.
+//! The address of a backup location, as users write it.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -6,11 +6,11 @@ use std::str::FromStr;
 
 use object_store::path::Path;
 
-/// A folder, or a path in a bucket.
+/// A local directory, or a path in an S3 bucket.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Address {
+pub enum StoreAddress {
     /// A directory.
-    Folder(PathBuf),
+    Directory(PathBuf),
     /// A path in a bucket.
     Bucket {
         /// Its name.
@@ -20,10 +20,10 @@ pub enum Address {
     },
 }
 
-/// Why a text is no address.
+/// Why a string is not a valid address.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum AddressError {
-    /// The text is empty.
+pub enum StoreAddressError {
+    /// The string is empty.
     #[error("expected a directory or s3://bucket/path")]
     Empty,
     /// It is another kind of URL.
@@ -39,41 +39,41 @@ pub enum AddressError {
     Path(String),
 }
 
-impl Address {
-    /// The same, independent of the working directory.
+impl StoreAddress {
+    /// Makes the address independent of the working directory.
     #[must_use]
     pub fn absolute(self) -> Self {
         match self {
-            Self::Folder(folder) => Self::Folder(std::path::absolute(&folder).unwrap_or(folder)),
+            Self::Directory(directory) => Self::Directory(std::path::absolute(&directory).unwrap_or(directory)),
             bucket @ Self::Bucket { .. } => bucket,
         }
     }
 }
 
-impl FromStr for Address {
-    type Err = AddressError;
+impl FromStr for StoreAddress {
+    type Err = StoreAddressError;
 
-    fn from_str(text: &str) -> Result<Self, AddressError> {
+    fn from_str(text: &str) -> Result<Self, StoreAddressError> {
         let Some(rest) = text.strip_prefix("s3://") else {
             return match text {
-                "" => Err(AddressError::Empty),
-                _ if text.contains("://") => Err(AddressError::Scheme),
-                _ => Ok(Self::Folder(text.into())),
+                "" => Err(StoreAddressError::Empty),
+                _ if text.contains("://") => Err(StoreAddressError::Scheme),
+                _ => Ok(Self::Directory(text.into())),
             };
         };
         let (bucket, path) = rest.split_once('/').unwrap_or((rest, ""));
         if bucket.is_empty() {
-            return Err(AddressError::NoBucket);
+            return Err(StoreAddressError::NoBucket);
         }
-        let path = Path::parse(path).map_err(|error| AddressError::Path(error.to_string()))?;
+        let path = Path::parse(path).map_err(|error| StoreAddressError::Path(error.to_string()))?;
         Ok(Self::Bucket { bucket: bucket.to_owned(), path })
     }
 }
 
-impl fmt::Display for Address {
+impl fmt::Display for StoreAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Folder(folder) => folder.display().fmt(f),
+            Self::Directory(directory) => directory.display().fmt(f),
             Self::Bucket { bucket, path } if path.is_root() => write!(f, "s3://{bucket}"),
             Self::Bucket { bucket, path } => write!(f, "s3://{bucket}/{path}"),
         }
@@ -85,9 +85,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_or_a_bucket_is_named() {
+    fn directories_and_buckets_are_parsed() {
         let check = |text: &str, expected: Result<&str, &str>| {
-            let read = text.parse::<Address>().map(|address| address.to_string()).map_err(|error| error.to_string());
+            let read =
+                text.parse::<StoreAddress>().map(|address| address.to_string()).map_err(|error| error.to_string());
             match expected {
                 Ok(shown) => assert_eq!(read.as_deref(), Ok(shown), "{text}"),
                 Err(start) => assert!(read.as_ref().is_err_and(|error| error.starts_with(start)), "{text}: {read:?}"),

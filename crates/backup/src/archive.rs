@@ -1,4 +1,5 @@
-//! An archive: a base of each Raft group, and the rows that the group has written and deleted since, in numbered [rounds](Round).
+//! An archive: a base of each Raft group, and the rows that the group has written and deleted since, in numbered
+//! [rounds](Round).
 //!
 //! ```text
 //! archive-TIME-RANDOM/
@@ -24,83 +25,85 @@ use baton_placement::observed::RaftGroup;
 use futures::{StreamExt, TryStreamExt, stream};
 use jiff::Timestamp;
 
-pub use self::contents::Contents;
-pub use self::inspection::Inspection;
-pub use self::plan::Plan;
-pub use self::round::{Base, GroupState, LogFile, Position, Report, Round, Schedule};
+pub use self::contents::ArchiveContents;
+pub use self::inspection::ArchiveInspection;
+pub use self::plan::RestorePlan;
+pub use self::round::{
+    ArchiveBase, ArchiveLog, ArchiveRound, ArchiveSchedule, ArchivedGroup, ArchivedPosition, RoundReport,
+};
 pub use self::rows::{LogPiece, PIECE_BYTES};
-use crate::{BackupError, PartWriter, Place, Recipients, series};
+use crate::{AgeRecipients, BackupError, PartWriter, StoreDirectory, series};
 
 const PREFIX: &str = "archive-";
-const SYSTEM: u32 = RaftGroup::System.number();
-const LIST: u32 = RaftGroup::SuppressionList.number();
+const SYSTEM_GROUP: u32 = RaftGroup::System.number();
+const SUPPRESSION_GROUP: u32 = RaftGroup::SuppressionList.number();
 
-/// So that no listing is long.
-const ROUNDS_PER_FOLDER: u64 = 1_000;
+/// Keeps directory listings short.
+const ROUNDS_PER_DIRECTORY: u64 = 1_000;
 
 /// Most files are small, so their requests mostly wait.
 const REQUESTS_AT_ONCE: usize = 16;
 
 /// The directory of one archive.
 #[derive(Debug, Clone)]
-pub struct Archive {
-    /// Where it is.
-    pub place: Place,
+pub struct ClusterArchive {
+    /// The archive's root directory.
+    pub location: StoreDirectory,
 }
 
-impl Archive {
-    /// The archive that a location is, or those in it, newest first.
-    pub async fn all_in(location: &Place) -> Result<Vec<Self>, BackupError> {
-        let names: BTreeSet<String> = location.folders().await?.into_iter().collect();
+impl ClusterArchive {
+    /// Returns the archive at `location`, or the archives in it, newest first.
+    pub async fn all_in(location: &StoreDirectory) -> Result<Vec<Self>, BackupError> {
+        let names: BTreeSet<String> = location.subdirectories().await?.into_iter().collect();
         if names.contains("log") && names.contains("base") {
-            return Ok(vec![Self { place: location.clone() }]);
+            return Ok(vec![Self { location: location.clone() }]);
         }
         Ok(names
             .iter()
             .rev()
             .filter(|name| name.starts_with(PREFIX))
-            .map(|name| Self { place: location.within(name) })
+            .map(|name| Self { location: location.subdirectory(name) })
             .collect())
     }
 
     /// Begins a file of changes.
-    pub fn log_writer(&self, round: u64, recipients: &Recipients) -> PartWriter {
-        PartWriter::new(&self.place, format!("{}-{}", stem(round), random()), recipients)
+    pub fn log_writer(&self, round: u64, recipients: &AgeRecipients) -> PartWriter {
+        PartWriter::new(&self.location, format!("{}-{}", stem(round), random()), recipients)
     }
 
-    /// Begins a base.
-    pub fn base_writer(&self, group: u32, after_round: u64, recipients: &Recipients) -> PartWriter {
+    /// Begins a base, which is a full copy of a group's rows.
+    pub fn base_writer(&self, group: u32, after_round: u64, recipients: &AgeRecipients) -> PartWriter {
         let group = match RaftGroup::from_number(group) {
             RaftGroup::System => "system".to_owned(),
             RaftGroup::SuppressionList => "suppressions".to_owned(),
             RaftGroup::Shard(shard) => format!("shard-{shard}"),
         };
-        PartWriter::new(&self.place, format!("base/{after_round:012}-{group}-{}", random()), recipients)
+        PartWriter::new(&self.location, format!("base/{after_round:012}-{group}-{}", random()), recipients)
     }
 
-    /// Stores the manifest of a round, unless it is there. Returns `false` if the archive cannot continue with it, because the previous
-    /// manifest is gone, or a copy of the cluster has written this round.
-    pub async fn append(&self, round: &Round) -> Result<bool, BackupError> {
+    /// Stores the manifest of a round, unless it is there. Returns `false` if the archive cannot continue with it,
+    /// because the previous manifest is gone, or a copy of the cluster has written this round.
+    pub async fn append(&self, round: &ArchiveRound) -> Result<bool, BackupError> {
         let name = manifest_name(round.number);
         let text = round.to_text().into_bytes();
-        if round.number > 1 && self.place.get(&manifest_name(round.number - 1)).await?.is_none() {
+        if round.number > 1 && self.location.get(&manifest_name(round.number - 1)).await?.is_none() {
             return Ok(false);
         }
         // Not every server honours the condition of `create`.
-        if self.place.get(&name).await?.is_none() && self.place.create(&name, text.clone()).await? {
+        if self.location.get(&name).await?.is_none() && self.location.create(&name, text.clone()).await? {
             return Ok(true);
         }
-        Ok(self.place.get(&name).await?.is_some_and(|stored| stored == text))
+        Ok(self.location.get(&name).await?.is_some_and(|stored| stored == text))
     }
 
     /// Deletes the bases and the log from before a round, including files that no manifest names.
     pub async fn expire(&self, before: u64) -> Result<(), BackupError> {
-        remove_before(&self.place.within("base"), before).await?;
-        for (first, folder) in self.log_folders().await? {
-            if first + ROUNDS_PER_FOLDER <= before {
-                folder.delete().await?;
+        remove_before(&self.location.subdirectory("base"), before).await?;
+        for (first, directory) in self.log_directories().await? {
+            if first + ROUNDS_PER_DIRECTORY <= before {
+                directory.delete().await?;
             } else if first < before {
-                remove_before(&folder, before).await?;
+                remove_before(&directory, before).await?;
             }
         }
         Ok(())
@@ -110,8 +113,8 @@ impl Archive {
     pub async fn newest_number(&self) -> Result<u64, BackupError> {
         // The files of a round come before its manifest, and after that of the previous round.
         let stored = |name: &String| Some(number_of(name)?.saturating_sub(u64::from(name.get(12..) != Some(".json"))));
-        for (_, folder) in self.log_folders().await?.iter().rev() {
-            if let Some(number) = folder.files().await?.iter().filter_map(stored).max() {
+        for (_, directory) in self.log_directories().await?.iter().rev() {
+            if let Some(number) = directory.files().await?.iter().filter_map(stored).max() {
                 return Ok(number);
             }
         }
@@ -119,41 +122,41 @@ impl Archive {
     }
 
     /// Reads the manifest of a round.
-    pub async fn round(&self, number: u64) -> Result<Round, BackupError> {
+    pub async fn round(&self, number: u64) -> Result<ArchiveRound, BackupError> {
         let name = manifest_name(number);
-        match self.place.read_manifest::<Round>(&name).await? {
+        match self.location.read_manifest::<ArchiveRound>(&name).await? {
             Some(round) if round.number == number => Ok(round),
             Some(round) => Err(self
-                .place
-                .damaged(&name, &format!("it is the manifest of round {} of {}", round.number, round.archive))),
-            None => Err(self.place.damaged(&name, "it is missing")),
+                .location
+                .damage_error(&name, &format!("it is the manifest of round {} of {}", round.number, round.archive))),
+            None => Err(self.location.damage_error(&name, "it is missing")),
         }
     }
 
-    /// Each with its first round, oldest first.
-    async fn log_folders(&self) -> Result<Vec<(u64, Place)>, BackupError> {
-        let log = self.place.within("log");
-        let names: BTreeSet<String> = log.folders().await?.into_iter().collect();
-        Ok(names.iter().filter_map(|name| Some((number_of(name)?, log.within(name)))).collect())
+    /// Returns the first round and the location of each log directory, oldest first.
+    async fn log_directories(&self) -> Result<Vec<(u64, StoreDirectory)>, BackupError> {
+        let log = self.location.subdirectory("log");
+        let names: BTreeSet<String> = log.subdirectories().await?.into_iter().collect();
+        Ok(names.iter().filter_map(|name| Some((number_of(name)?, log.subdirectory(name)))).collect())
     }
 }
 
-async fn remove_before(folder: &Place, round: u64) -> Result<(), BackupError> {
-    let mut names = folder.files().await?;
+async fn remove_before(directory: &StoreDirectory, round: u64) -> Result<(), BackupError> {
+    let mut names = directory.files().await?;
     names.retain(|name| number_of(name).is_some_and(|number| number < round));
     stream::iter(names)
-        .map(|name| async move { folder.remove(&name).await })
+        .map(|name| async move { directory.remove(&name).await })
         .buffer_unordered(REQUESTS_AT_ONCE)
         .try_collect()
         .await
 }
 
 fn new_name(now: Timestamp) -> String {
-    format!("{PREFIX}{}-{}", now.strftime(series::NAME), random())
+    format!("{PREFIX}{}-{}", now.strftime(series::NAME_FORMAT), random())
 }
 
 fn stem(round: u64) -> String {
-    format!("log/{:012}/{round:012}", round - round % ROUNDS_PER_FOLDER)
+    format!("log/{:012}/{round:012}", round - round % ROUNDS_PER_DIRECTORY)
 }
 
 fn manifest_name(round: u64) -> String {

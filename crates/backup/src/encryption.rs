@@ -1,7 +1,7 @@
 //! Encryption of backups with age (<https://age-encryption.org/v1>).
 //!
-//! Every file but the manifest is a standard age file. Writing needs only public keys. The manifest stays readable and has the checksums
-//! of the encrypted files, so listing, verifying, pruning and reusing files need no identity.
+//! Every file but the manifest is a standard age file. Writing needs only public keys. The manifest stays readable and
+//! has the checksums of the encrypted files, so listing, verifying, pruning and reusing files need no identity.
 
 use std::fs;
 use std::io::{self, Write};
@@ -14,20 +14,20 @@ use bytes::Bytes;
 use futures::stream::{self, LocalBoxStream};
 use futures::{AsyncReadExt, StreamExt, TryStreamExt};
 
-use crate::{BackupError, ErrorKind};
+use crate::{BackupError, BackupErrorKind};
 
 /// How much is decrypted at a time: one chunk of age.
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// The public keys that a backup is encrypted to; none if it is not encrypted.
 #[derive(Clone, Default)]
-pub struct Recipients {
-    /// Sorted, as the manifest has them.
+pub struct AgeRecipients {
+    /// The keys as strings, sorted as in the manifest.
     pub names: Vec<String>,
     keys: Vec<Arc<dyn age::Recipient + Send + Sync>>,
 }
 
-impl Recipients {
+impl AgeRecipients {
     /// Parses public keys. The error does not repeat them, because one may be a secret key that was passed by mistake.
     pub fn parse(keys: &[String]) -> Result<Self, BackupError> {
         let mut names: Vec<String> = keys.iter().map(|name| name.trim().to_owned()).collect();
@@ -48,7 +48,7 @@ impl Recipients {
     }
 
     /// Begins a file; `None` if the backup is not encrypted.
-    pub(crate) fn encryption(&self) -> Result<Option<Encryption>, BackupError> {
+    pub(crate) fn encryption(&self) -> Result<Option<FileEncryptor>, BackupError> {
         if self.keys.is_empty() {
             return Ok(None);
         }
@@ -57,9 +57,9 @@ impl Recipients {
                 let advice = "pass either only post-quantum keys (`age1pq1…`) or only classic ones";
                 BackupError::usage("these recipients cannot be used together", advice)
             })?;
-        let output = Output::default();
-        let writer = encryptor.wrap_output(output.clone()).map_err(|error| not_encrypted(&error))?;
-        Ok(Some(Encryption { writer, output }))
+        let output = SharedBuffer::default();
+        let writer = encryptor.wrap_output(output.clone()).map_err(|error| encryption_error(&error))?;
+        Ok(Some(FileEncryptor { writer, output }))
     }
 }
 
@@ -72,35 +72,35 @@ fn public_key(text: &str) -> Option<Arc<dyn age::Recipient + Send + Sync>> {
 }
 
 /// One file that is being encrypted.
-pub(crate) struct Encryption {
-    writer: StreamWriter<Output>,
-    output: Output,
+pub(crate) struct FileEncryptor {
+    writer: StreamWriter<SharedBuffer>,
+    output: SharedBuffer,
 }
 
-impl Encryption {
+impl FileEncryptor {
     /// Takes plaintext, and returns the ciphertext that is complete so far.
     pub(crate) fn push(&mut self, plain: &[u8]) -> Result<Bytes, BackupError> {
-        self.writer.write_all(plain).map_err(|error| not_encrypted(&error))?;
+        self.writer.write_all(plain).map_err(|error| encryption_error(&error))?;
         Ok(self.output.take())
     }
 
     /// The rest of the ciphertext.
     pub(crate) fn finish(self) -> Result<Bytes, BackupError> {
-        Ok(self.writer.finish().map_err(|error| not_encrypted(&error))?.take())
+        Ok(self.writer.finish().map_err(|error| encryption_error(&error))?.take())
     }
 }
 
 /// A buffer that can be drained while age owns the writer.
 #[derive(Clone, Default)]
-struct Output(Arc<Mutex<Vec<u8>>>);
+struct SharedBuffer(Arc<Mutex<Vec<u8>>>);
 
-impl Output {
+impl SharedBuffer {
     fn take(&self) -> Bytes {
         std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner)).into()
     }
 }
 
-impl Write for Output {
+impl Write for SharedBuffer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).write(bytes)
     }
@@ -110,15 +110,15 @@ impl Write for Output {
     }
 }
 
-fn not_encrypted(error: &io::Error) -> BackupError {
-    BackupError::new(ErrorKind::Failed, format!("the backup cannot be encrypted: {error}"), "")
+fn encryption_error(error: &io::Error) -> BackupError {
+    BackupError::new(BackupErrorKind::Failed, format!("the backup cannot be encrypted: {error}"), "")
 }
 
 /// The secret keys that decrypt a backup; none by default.
 #[derive(Default)]
-pub struct Identities(Vec<Box<dyn age::Identity + Send + Sync>>);
+pub struct AgeIdentities(Vec<Box<dyn age::Identity + Send + Sync>>);
 
-impl Identities {
+impl AgeIdentities {
     /// Reads an identity file.
     pub fn read(path: &Path) -> Result<Self, BackupError> {
         let invalid =

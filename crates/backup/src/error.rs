@@ -8,7 +8,7 @@ use std::path::Path;
 #[error("{message}")]
 pub struct BackupError {
     /// Its class.
-    pub kind: ErrorKind,
+    pub kind: BackupErrorKind,
     /// What is wrong, in one line.
     pub message: String,
     /// Further lines.
@@ -19,7 +19,7 @@ pub struct BackupError {
 
 /// The class of an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ErrorKind {
+pub enum BackupErrorKind {
     /// The disk or the server failed.
     Failed,
     /// An option is wrong.
@@ -33,15 +33,15 @@ pub enum ErrorKind {
 }
 
 impl BackupError {
-    pub(crate) fn new(kind: ErrorKind, message: impl Into<String>, advice: impl Into<String>) -> Self {
+    pub(crate) fn new(kind: BackupErrorKind, message: impl Into<String>, advice: impl Into<String>) -> Self {
         Self { kind, message: message.into(), details: Vec::new(), advice: advice.into() }
     }
 
     pub(crate) fn usage(message: impl Into<String>, advice: impl Into<String>) -> Self {
-        Self::new(ErrorKind::Usage, message, advice)
+        Self::new(BackupErrorKind::Usage, message, advice)
     }
 
     pub(crate) fn file(path: &Path, error: &io::Error) -> Self {
-        Self::new(ErrorKind::Failed, format!("{}: {error}", path.display()), "check the path and its permissions")
+        Self::new(BackupErrorKind::Failed, format!("{}: {error}", path.display()), "check the path and its permissions")
     }
 }

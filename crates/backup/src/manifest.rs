@@ -1,4 +1,4 @@
-//! What a backup holds, in a text that says whether it is whole.
+//! The manifest of a backup: a JSON file that lists its contents and ends with its own checksum.
 
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
-use crate::StoredFile;
+use crate::BackupFile;
 
 /// The layout of a backup that is not encrypted.
 const FORMAT: u32 = 1;
@@ -19,42 +19,44 @@ const ENCRYPTED_FORMAT: u32 = 2;
 /// The layout of an archive, and of a backup in which a part has several files or a shard was split.
 pub(crate) const NEWEST_FORMAT: u32 = 3;
 
-/// The size of a file without rows, at most: an empty piece of customers and one of offsets. A single customer takes more.
+/// The size of a file without rows, at most: an empty piece of customers and one of offsets. A single customer takes
+/// more.
 const EMPTY_FILE_BYTES_MAX: u64 = 46;
 
-/// What stands between the text and its own SHA-256. Manifests of the first release end without one.
-const OWN_SUM: &str = "\n  \"manifest_sha256\": \"";
+/// The text between a manifest's body and its SHA-256. Manifests of the first release have no checksum.
+const CHECKSUM_PREFIX: &str = "\n  \"manifest_sha256\": \"";
 
-/// What a backup holds.
+/// The contents of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Manifest {
-    /// The layout of the folder.
+pub struct BackupManifest {
+    /// The version of the backup's layout.
     format: u32,
-    /// Made up for this backup.
+    /// A unique id, generated for this backup.
     pub id: String,
-    /// The cluster it is of.
+    /// The id of the cluster that was backed up.
     pub cluster: String,
     /// How many shards it has.
     pub shard_count: u32,
     /// Their ids, if a shard was ever split.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     shard_ids: Vec<u32>,
-    /// The [format](baton_wire::pb::admin::v1::Cluster::format) of its rows; only a cluster of that or a newer one takes it.
+    /// The [format](baton_wire::pb::admin::v1::Cluster::format) of its rows; only a cluster of that or a newer one
+    /// takes it.
     #[serde(default)]
     pub rows_format: u32,
-    /// What its decisions were made with, as `baton cluster settings` shows it: elsewhere they would be others.
+    /// The cluster settings that decisions depend on, as `baton cluster settings` shows them.
     settings: Map<String, Value>,
     /// Shards of which no replica was left.
     #[serde(default)]
     pub lost: Vec<u32>,
-    /// Every other shard in order, then the documents: so they are restored.
-    pub parts: Vec<Part>,
+    /// The shards that are not lost, and then the documents, in the order in which they are restored.
+    pub parts: Vec<BackupPart>,
     /// The API keys and browser keys. They are not among the parts, all of which older releases restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub keys: Option<Part>,
+    pub keys: Option<BackupPart>,
     /// All erasures up to the end of the backup, for restoring an older one. A cluster without any has no such file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub erasures: Option<Part>,
+    pub erasures: Option<BackupPart>,
     /// The age public keys that all files are encrypted to; empty if they are not encrypted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recipients: Vec<String>,
@@ -62,20 +64,20 @@ pub struct Manifest {
 
 /// A shard, the documents, the keys or the erasures, with its first file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Part {
-    /// Its name in the folder.
+pub struct BackupPart {
+    /// The name of the first file.
     pub file: String,
     /// The shard; `null` for the documents and the keys.
     pub shard: Option<u32>,
-    /// The activation as of which it was read, …
+    /// The epoch (activation of a leader) at which the part was read.
     pub epoch: u64,
-    /// … the last batch in it, …
+    /// The number of the last batch in that epoch.
     pub seq: u64,
-    /// … the newest documents it was decided under, …
+    /// The newest version of the documents that its decisions used.
     pub definitions_version: u64,
-    /// … and its time.
+    /// The time of the last batch.
     pub at: Timestamp,
-    /// Whether a quorum said that nothing acknowledged is missing.
+    /// Whether a quorum confirmed that no acknowledged write is missing.
     pub confirmed: bool,
     /// The size of the file.
     pub bytes: u64,
@@ -86,7 +88,7 @@ pub struct Part {
     pub sha256: String,
     /// The further files of a large part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub continuation: Vec<StoredFile>,
+    pub continuation: Vec<BackupFile>,
 }
 
 /// The field that is read first, because a newer format may change all others.
@@ -95,7 +97,7 @@ struct Header {
     format: u32,
 }
 
-/// Why a text is no manifest that can be used.
+/// Why a manifest cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ManifestError {
     #[error("it was corrupted or modified")]
@@ -106,19 +108,19 @@ pub(crate) enum ManifestError {
     Newer(u32),
 }
 
-impl Part {
+impl BackupPart {
     /// The part with those files.
     #[must_use]
-    pub fn with_files(self, files: Vec<StoredFile>) -> Self {
+    pub fn with_files(self, files: Vec<BackupFile>) -> Self {
         let mut files = files.into_iter();
-        let StoredFile { file, bytes, plain_bytes, sha256 } = files.next().unwrap_or_default();
+        let BackupFile { file, bytes, plain_bytes, sha256 } = files.next().unwrap_or_default();
         Self { file, bytes, plain_bytes, sha256, continuation: files.collect(), ..self }
     }
 
     /// Its files, in order.
-    pub fn files(&self) -> Vec<StoredFile> {
+    pub fn files(&self) -> Vec<BackupFile> {
         let Self { file, bytes, plain_bytes, sha256, continuation, .. } = self.clone();
-        std::iter::once(StoredFile { file, bytes, plain_bytes, sha256 }).chain(continuation).collect()
+        std::iter::once(BackupFile { file, bytes, plain_bytes, sha256 }).chain(continuation).collect()
     }
 
     /// Whether its file has any row.
@@ -127,9 +129,9 @@ impl Part {
     }
 }
 
-impl Manifest {
+impl BackupManifest {
     /// The manifest of those shards and documents.
-    pub fn new(id: String, cluster: &admin::Cluster, settings: &admin::Settings, mut parts: Vec<Part>) -> Self {
+    pub fn new(id: String, cluster: &admin::Cluster, settings: &admin::Settings, mut parts: Vec<BackupPart>) -> Self {
         parts.sort_by_key(|part| (part.shard.is_none(), part.shard));
         let shard_count = settings.shard_count;
         let mut manifest = Self {
@@ -139,24 +141,24 @@ impl Manifest {
             shard_count,
             shard_ids: Vec::new(),
             rows_format: cluster.format,
-            settings: of_decisions(settings),
+            settings: decision_settings(settings),
             lost: Vec::new(),
             parts,
             keys: None,
             erasures: None,
             recipients: Vec::new(),
         };
-        manifest.lost = manifest.missing();
+        manifest.lost = manifest.missing_shards();
         manifest
     }
 
-    /// The same for the shards with those ids, which together have every slot once.
+    /// Sets the ids of the shards, which together own every slot once.
     #[must_use]
-    pub fn of_shards(mut self, mut ids: Vec<u32>) -> Self {
+    pub fn with_shards(mut self, mut ids: Vec<u32>) -> Self {
         ids.sort_unstable();
         self.shard_count = u32::try_from(ids.len()).unwrap_or(u32::MAX);
         self.shard_ids = if ids.iter().copied().eq(0..self.shard_count) { Vec::new() } else { ids };
-        Self { lost: self.missing(), ..self }
+        Self { lost: self.missing_shards(), ..self }
     }
 
     /// The ids of its shards, in order.
@@ -164,9 +166,10 @@ impl Manifest {
         if self.shard_ids.is_empty() { (0..self.shard_count).collect() } else { self.shard_ids.clone() }
     }
 
-    /// The same with keys and erasures, and with the recipients of all files. It gets the oldest format that can describe it.
+    /// Sets the keys, the erasures and the encryption recipients, and chooses the oldest format that can describe the
+    /// backup.
     #[must_use]
-    pub fn with(self, keys: Option<Part>, erasures: Option<Part>, recipients: Vec<String>) -> Self {
+    pub fn with_extras(self, keys: Option<BackupPart>, erasures: Option<BackupPart>, recipients: Vec<String>) -> Self {
         let is_continued = self.parts.iter().chain(&erasures).any(|part| !part.continuation.is_empty());
         let format = if is_continued || !self.shard_ids.is_empty() {
             NEWEST_FORMAT
@@ -179,26 +182,27 @@ impl Manifest {
     }
 
     /// Every file.
-    pub fn files(&self) -> impl Iterator<Item = StoredFile> {
-        self.parts.iter().chain(&self.keys).chain(&self.erasures).flat_map(Part::files)
+    pub fn files(&self) -> impl Iterator<Item = BackupFile> {
+        self.parts.iter().chain(&self.keys).chain(&self.erasures).flat_map(BackupPart::files)
     }
 
-    /// Whether its cluster was waiting for a restore: it had no documents, and either no customers or those of an unfinished restore,
-    /// whose shards are ahead of the documents.
+    /// Whether its cluster was waiting for a restore: it had no documents, and either no customers or those of an
+    /// unfinished restore, whose shards are ahead of the documents.
     pub fn is_blank(&self) -> bool {
-        let (shards, documents): (Vec<&Part>, Vec<&Part>) = self.parts.iter().partition(|part| part.shard.is_some());
+        let (shards, documents): (Vec<&BackupPart>, Vec<&BackupPart>) =
+            self.parts.iter().partition(|part| part.shard.is_some());
         documents.iter().all(|part| part.definitions_version == 0)
             && (shards.iter().any(|part| part.definitions_version > 0) || !shards.iter().any(|part| part.has_rows()))
     }
 
-    /// The shards that it does not hold.
-    pub fn missing(&self) -> Vec<u32> {
+    /// Returns the shards that the backup does not contain.
+    pub fn missing_shards(&self) -> Vec<u32> {
         self.shards().into_iter().filter(|shard| self.parts.iter().all(|part| part.shard != Some(*shard))).collect()
     }
 
-    /// The first setting that a cluster has otherwise: its name, the value here, and that of the cluster.
-    pub fn other_setting(&self, cluster: &admin::Settings) -> Option<[String; 3]> {
-        let found = of_decisions(cluster);
+    /// Returns the first setting in which a cluster differs: its name, the backup's value and the cluster's value.
+    pub fn first_differing_setting(&self, cluster: &admin::Settings) -> Option<[String; 3]> {
+        let found = decision_settings(cluster);
         let value =
             |settings: &Map<String, Value>, name: &str| settings.get(name).map_or("unset".to_owned(), Value::to_string);
         let mut names = self.settings.keys().chain(found.keys());
@@ -207,7 +211,7 @@ impl Manifest {
     }
 
     /// The smallest file. All have the same recipients, so it shows whether an identity decrypts them.
-    pub fn sample(&self) -> Option<StoredFile> {
+    pub fn sample(&self) -> Option<BackupFile> {
         self.files().min_by_key(|file| file.bytes)
     }
 
@@ -221,12 +225,12 @@ impl Manifest {
 pub(crate) fn to_text(manifest: &impl Serialize) -> String {
     let text = serde_json::to_string_pretty(manifest).expect("the keys of its maps are strings or numbers");
     let body = format!("{},", text.strip_suffix("\n}").unwrap_or(&text));
-    format!("{body}{OWN_SUM}{}\"\n}}\n", sum(&body))
+    format!("{body}{CHECKSUM_PREFIX}{}\"\n}}\n", sha256_hex(&body))
 }
 
-pub(crate) fn of_text<T: DeserializeOwned>(text: &str) -> Result<T, ManifestError> {
-    if let Some((body, end)) = text.rsplit_once(OWN_SUM)
-        && end.split('"').next() != Some(sum(body).as_str())
+pub(crate) fn from_text<T: DeserializeOwned>(text: &str) -> Result<T, ManifestError> {
+    if let Some((body, end)) = text.rsplit_once(CHECKSUM_PREFIX)
+        && end.split('"').next() != Some(sha256_hex(body).as_str())
     {
         return Err(ManifestError::Changed);
     }
@@ -237,12 +241,12 @@ pub(crate) fn of_text<T: DeserializeOwned>(text: &str) -> Result<T, ManifestErro
     Ok(serde_json::from_str(text)?)
 }
 
-fn sum(text: &str) -> String {
+fn sha256_hex(text: &str) -> String {
     format!("{:x}", Sha256::digest(text))
 }
 
 /// The settings that decisions depend on.
-fn of_decisions(settings: &admin::Settings) -> Map<String, Value> {
+fn decision_settings(settings: &admin::Settings) -> Map<String, Value> {
     let Value::Object(mut all) = json::from_pb(settings) else { return Map::new() };
     let of_erasures = ["erase_deadline_ms", "visitor_retention_ms", "silent_retention_ms"];
     for name in ["shard_count", "test_clock", "merge_blocked_ids"].into_iter().chain(of_erasures) {
@@ -257,8 +261,8 @@ fn of_decisions(settings: &admin::Settings) -> Map<String, Value> {
 mod tests {
     use super::*;
 
-    fn manifest() -> (Manifest, admin::Settings) {
-        let shard = Part {
+    fn manifest() -> (BackupManifest, admin::Settings) {
+        let shard = BackupPart {
             continuation: Vec::new(),
             file: "shard-00003.rows".to_owned(),
             shard: Some(3),
@@ -271,40 +275,43 @@ mod tests {
             plain_bytes: None,
             sha256: "ab".to_owned(),
         };
-        let documents = Part { shard: None, file: "documents.rows".to_owned(), ..shard.clone() };
+        let documents = BackupPart { shard: None, file: "documents.rows".to_owned(), ..shard.clone() };
         let settings = admin::Settings { shard_count: 4, history_retention_ms: 5, ..admin::Settings::default() };
         let cluster = admin::Cluster { id: "c1".to_owned(), format: 3, ..admin::Cluster::default() };
-        (Manifest::new("b1".to_owned(), &cluster, &settings, vec![documents, shard]), settings)
+        (BackupManifest::new("b1".to_owned(), &cluster, &settings, vec![documents, shard]), settings)
     }
 
     #[test]
-    fn a_manifest_comes_back_as_it_was_written() {
+    fn manifest_round_trips() {
         let (manifest, settings) = manifest();
         assert_eq!(manifest.parts.iter().map(|part| part.shard).collect::<Vec<_>>(), [Some(3), None]);
         assert_eq!(manifest.lost, [0, 1, 2]);
-        assert_eq!(manifest.other_setting(&admin::Settings { test_clock: true, ..settings.clone() }), None);
-        assert_eq!(manifest.other_setting(&admin::Settings { erase_deadline_ms: 1, ..settings.clone() }), None);
+        assert_eq!(manifest.first_differing_setting(&admin::Settings { test_clock: true, ..settings.clone() }), None);
+        assert_eq!(
+            manifest.first_differing_setting(&admin::Settings { erase_deadline_ms: 1, ..settings.clone() }),
+            None
+        );
         let shorter = admin::Settings { history_retention_ms: 4, ..settings };
-        assert_eq!(manifest.other_setting(&shorter).unwrap(), ["history_retention_ms", "5", "4"]);
-        assert_eq!(of_text::<Manifest>(&to_text(&manifest)).unwrap(), manifest);
-        let with_keys = manifest.clone().with(Some(Part::default()), None, Vec::new());
-        assert_eq!(of_text::<Manifest>(&to_text(&with_keys)).unwrap(), with_keys);
+        assert_eq!(manifest.first_differing_setting(&shorter).unwrap(), ["history_retention_ms", "5", "4"]);
+        assert_eq!(from_text::<BackupManifest>(&to_text(&manifest)).unwrap(), manifest);
+        let with_keys = manifest.clone().with_extras(Some(BackupPart::default()), None, Vec::new());
+        assert_eq!(from_text::<BackupManifest>(&to_text(&with_keys)).unwrap(), with_keys);
         let released = serde_json::to_string_pretty(&manifest).unwrap();
-        assert_eq!(of_text::<Manifest>(&released).unwrap(), manifest, "as the first release wrote it");
+        assert_eq!(from_text::<BackupManifest>(&released).unwrap(), manifest, "as the first release wrote it");
     }
 
     #[test]
     fn a_newer_format_is_recognised_whatever_its_fields() {
-        assert!(matches!(of_text::<Manifest>(r#"{"format": 99, "parts": 1}"#), Err(ManifestError::Newer(99))));
+        assert!(matches!(from_text::<BackupManifest>(r#"{"format": 99, "parts": 1}"#), Err(ManifestError::Newer(99))));
     }
 
     #[test]
-    fn a_manifest_that_was_changed_or_cut_off_is_none() {
+    fn modified_or_truncated_manifest_is_rejected() {
         let text = to_text(&manifest().0);
         let changed = text.replace("\"epoch\": 7", "\"epoch\": 8");
-        assert!(matches!(of_text::<Manifest>(&changed), Err(ManifestError::Changed)));
+        assert!(matches!(from_text::<BackupManifest>(&changed), Err(ManifestError::Changed)));
         for length in (0..text.trim_end().len()).step_by(7) {
-            assert!(of_text::<Manifest>(&text[..length]).is_err(), "{length} bytes of it");
+            assert!(from_text::<BackupManifest>(&text[..length]).is_err(), "{length} bytes of it");
         }
     }
 }

@@ -1,6 +1,7 @@
-//! The files of a part: its pieces, each after its length (u32, big endian), and all of that encrypted if the backup is.
+//! The files of a *part* of a backup, such as a shard. They contain its *pieces* (chunks of rows), each after its
+//! length (u32, big endian), and are encrypted if the backup is.
 //!
-//! Files are written and read in blocks, so a shard of any size takes the memory of a few.
+//! Files are written and read in blocks, so a shard of any size needs only a few blocks of memory.
 
 use bytes::{Buf, Bytes, BytesMut};
 use futures::stream::{self, LocalBoxStream, StreamExt, TryStreamExt};
@@ -9,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use tokio::io::AsyncWriteExt;
 
-use crate::encryption::Encryption;
-use crate::{BLOCK_BYTES, BackupError, Identities, Place, Recipients};
+use crate::encryption::FileEncryptor;
+use crate::{AgeIdentities, AgeRecipients, BLOCK_BYTES, BackupError, StoreDirectory};
 
 /// The longest piece that is read: four times what one request may carry. A longer one is damage.
 const PIECE_BYTES_MAX: usize = 16 << 20;
@@ -19,11 +20,11 @@ const PIECE_BYTES_MAX: usize = 16 << 20;
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
 /// The pieces of a part.
-pub type Pieces<'p> = LocalBoxStream<'p, Result<Bytes, BackupError>>;
+pub type PieceStream<'p> = LocalBoxStream<'p, Result<Bytes, BackupError>>;
 
-/// A file as it was written.
+/// The name, size and checksum of a file that was written.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StoredFile {
+pub struct BackupFile {
     /// Its path in the backup or archive.
     pub file: String,
     /// Its size.
@@ -37,26 +38,26 @@ pub struct StoredFile {
 
 /// Writes the files of a part. Each appears when it is complete.
 pub struct PartWriter {
-    place: Place,
+    location: StoreDirectory,
     stem: String,
-    recipients: Recipients,
+    recipients: AgeRecipients,
     file_bytes_max: u64,
     open: Option<OpenFile>,
-    finished: Vec<StoredFile>,
+    finished: Vec<BackupFile>,
 }
 
 struct OpenFile {
-    stored: StoredFile,
+    stored: BackupFile,
     upload: BufWriter,
     hasher: Sha256,
-    encryption: Option<Encryption>,
+    encryption: Option<FileEncryptor>,
 }
 
 impl PartWriter {
     /// Begins a part whose files are named after `stem`.
-    pub fn new(place: &Place, stem: String, recipients: &Recipients) -> Self {
+    pub fn new(location: &StoreDirectory, stem: String, recipients: &AgeRecipients) -> Self {
         Self {
-            place: place.clone(),
+            location: location.clone(),
             stem,
             recipients: recipients.clone(),
             file_bytes_max: FILE_BYTES_MAX,
@@ -68,7 +69,7 @@ impl PartWriter {
     /// Appends a piece.
     pub async fn push(&mut self, piece: Bytes) -> Result<(), BackupError> {
         let length = u32::try_from(piece.len()).ok().filter(|_| piece.len() <= PIECE_BYTES_MAX);
-        let length = length.ok_or_else(|| self.place.damaged(&self.stem, "a block is too large"))?;
+        let length = length.ok_or_else(|| self.location.damage_error(&self.stem, "a block is too large"))?;
         let file = self.open.take().map_or_else(|| self.next_file(), Ok)?;
         let file = self.open.insert(file);
         for mut bytes in [Bytes::copy_from_slice(&length.to_be_bytes()), piece] {
@@ -76,7 +77,7 @@ impl PartWriter {
                 *file.stored.plain_bytes.get_or_insert(0) += bytes.len() as u64;
                 bytes = encryption.push(&bytes)?;
             }
-            file.put(&self.place, bytes).await?;
+            file.put(&self.location, bytes).await?;
         }
         if file.stored.bytes >= self.file_bytes_max {
             self.close().await?;
@@ -85,7 +86,7 @@ impl PartWriter {
     }
 
     /// Returns the files once they are durable. Without a piece there is none.
-    pub async fn finish(mut self) -> Result<Vec<StoredFile>, BackupError> {
+    pub async fn finish(mut self) -> Result<Vec<BackupFile>, BackupError> {
         self.close().await?;
         Ok(self.finished)
     }
@@ -96,7 +97,7 @@ impl PartWriter {
             let _ = file.upload.abort().await;
         }
         for stored in self.finished {
-            let _ = self.place.remove(&stored.file).await;
+            let _ = self.location.remove(&stored.file).await;
         }
     }
 
@@ -106,8 +107,8 @@ impl PartWriter {
             number => self.recipients.file_name(&format!("{}.{number}", self.stem)),
         };
         Ok(OpenFile {
-            upload: self.place.upload(&file)?,
-            stored: StoredFile { file, ..StoredFile::default() },
+            upload: self.location.upload(&file)?,
+            stored: BackupFile { file, ..BackupFile::default() },
             hasher: Sha256::new(),
             encryption: self.recipients.encryption()?,
         })
@@ -116,37 +117,38 @@ impl PartWriter {
     async fn close(&mut self) -> Result<(), BackupError> {
         let Some(mut file) = self.open.take() else { return Ok(()) };
         if let Some(encryption) = file.encryption.take() {
-            file.put(&self.place, encryption.finish()?).await?;
+            file.put(&self.location, encryption.finish()?).await?;
         }
         if let Err(error) = file.upload.shutdown().await {
             let other =
                 |error: std::io::Error| object_store::Error::Generic { store: "backup", source: Box::new(error) };
-            return Err(self.place.failed(&file.stored.file, &error.downcast().unwrap_or_else(other)));
+            return Err(self.location.file_error(&file.stored.file, &error.downcast().unwrap_or_else(other)));
         }
-        self.finished.push(StoredFile { sha256: hex(file.hasher), ..file.stored });
+        self.finished.push(BackupFile { sha256: hex(file.hasher), ..file.stored });
         Ok(())
     }
 }
 
 impl OpenFile {
-    async fn put(&mut self, place: &Place, bytes: Bytes) -> Result<(), BackupError> {
+    async fn put(&mut self, location: &StoreDirectory, bytes: Bytes) -> Result<(), BackupError> {
         self.hasher.update(&bytes);
         self.stored.bytes += bytes.len() as u64;
-        self.upload.put(bytes).await.map_err(|error| place.failed(&self.stored.file, &error))
+        self.upload.put(bytes).await.map_err(|error| location.file_error(&self.stored.file, &error))
     }
 }
 
-impl Place {
-    /// Reads a file, without decrypting it, and fails unless it is the one that was written. `progress` gets the size of each block.
-    pub async fn verify(&self, file: &StoredFile, progress: &dyn Fn(u64)) -> Result<(), BackupError> {
-        self.find(file).await?;
+impl StoreDirectory {
+    /// Reads a file, without decrypting it, and fails unless it is the one that was written. `progress` gets the size
+    /// of each block.
+    pub async fn verify(&self, file: &BackupFile, progress: &dyn Fn(u64)) -> Result<(), BackupError> {
+        self.check_size(file).await?;
         self.blocks(file.clone()).map_ok(|block| progress(block.len() as u64)).try_collect().await
     }
 
     /// The pieces of those files. The checksum of each is compared at its end.
-    pub fn pieces<'p>(&'p self, files: Vec<StoredFile>, identities: &'p Identities) -> Pieces<'p> {
-        let read = move |file: StoredFile| {
-            let damaged = self.differs(&file);
+    pub fn pieces<'p>(&'p self, files: Vec<BackupFile>, identities: &'p AgeIdentities) -> PieceStream<'p> {
+        let read = move |file: BackupFile| {
+            let damaged = self.checksum_error(&file);
             let blocks = match file.plain_bytes {
                 Some(_) => identities.decrypt(self.blocks(file), damaged.clone()),
                 None => self.blocks(file),
@@ -157,11 +159,11 @@ impl Place {
     }
 
     /// The bytes of a file, and an error at the end if their checksum is wrong.
-    fn blocks(&self, file: StoredFile) -> Pieces<'_> {
-        let next = move |(file, start, mut hasher): (StoredFile, u64, Sha256)| async move {
+    fn blocks(&self, file: BackupFile) -> PieceStream<'_> {
+        let next = move |(file, start, mut hasher): (BackupFile, u64, Sha256)| async move {
             let end = file.bytes.min(start + BLOCK_BYTES as u64);
             if start == end {
-                return if hex(hasher) == file.sha256 { Ok(None) } else { Err(self.differs(&file)) };
+                return if hex(hasher) == file.sha256 { Ok(None) } else { Err(self.checksum_error(&file)) };
             }
             let block = self.read(&file.file, start..end).await?;
             hasher.update(&block);
@@ -170,15 +172,15 @@ impl Place {
         stream::try_unfold((file, 0, Sha256::new()), next).boxed_local()
     }
 
-    fn differs(&self, file: &StoredFile) -> BackupError {
-        self.damaged(&file.file, "its content differs from what was written")
+    fn checksum_error(&self, file: &BackupFile) -> BackupError {
+        self.damage_error(&file.file, "its content differs from what was written")
     }
 }
 
 async fn next_piece(
-    (mut blocks, mut rest): (Pieces<'_>, BytesMut),
+    (mut blocks, mut rest): (PieceStream<'_>, BytesMut),
     damaged: BackupError,
-) -> Result<Option<(Bytes, (Pieces<'_>, BytesMut))>, BackupError> {
+) -> Result<Option<(Bytes, (PieceStream<'_>, BytesMut))>, BackupError> {
     loop {
         match rest.first_chunk().map(|length| u32::from_be_bytes(*length) as usize) {
             Some(length) if length > PIECE_BYTES_MAX => return Err(damaged),
@@ -205,76 +207,76 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::ErrorKind;
-    use crate::{Address, Part, Server};
+    use crate::BackupErrorKind;
+    use crate::{BackupPart, S3Config, StoreAddress};
 
-    async fn place(folder: &tempfile::TempDir) -> Place {
-        let address = Address::Folder(folder.path().join("monday"));
-        Place::make(&address, &Server::default()).await.unwrap()
+    async fn test_location(directory: &tempfile::TempDir) -> StoreDirectory {
+        let address = StoreAddress::Directory(directory.path().join("monday"));
+        StoreDirectory::open_or_create(&address, &S3Config::default()).await.unwrap()
     }
 
-    async fn written(place: &Place, pieces: &[Bytes]) -> Part {
-        let mut writer = PartWriter::new(place, "shard-00003".to_owned(), &Recipients::default());
+    async fn write_part(location: &StoreDirectory, pieces: &[Bytes]) -> BackupPart {
+        let mut writer = PartWriter::new(location, "shard-00003".to_owned(), &AgeRecipients::default());
         writer.file_bytes_max = BLOCK_BYTES as u64;
         for piece in pieces {
             writer.push(piece.clone()).await.unwrap();
         }
-        Part::default().with_files(writer.finish().await.unwrap())
+        BackupPart::default().with_files(writer.finish().await.unwrap())
     }
 
-    async fn read(place: &Place, part: &Part) -> Result<Vec<Bytes>, BackupError> {
-        place.pieces(part.files(), &Identities::default()).try_collect().await
+    async fn read(location: &StoreDirectory, part: &BackupPart) -> Result<Vec<Bytes>, BackupError> {
+        location.pieces(part.files(), &AgeIdentities::default()).try_collect().await
     }
 
     #[tokio::test]
-    async fn pieces_come_back_as_they_were_written() {
-        let folder = tempfile::tempdir().unwrap();
-        let place = place(&folder).await;
+    async fn pieces_round_trip() {
+        let directory = tempfile::tempdir().unwrap();
+        let location = test_location(&directory).await;
         let long = Bytes::from(vec![7; BLOCK_BYTES / 2 + 11]);
         for (pieces, files) in [(vec!["one".into(), Bytes::new(), "three".into()], 1), (vec![long; 5], 3)] {
-            let part = written(&place, &pieces).await;
+            let part = write_part(&location, &pieces).await;
             assert_eq!(part.files().len(), files);
-            let copy = place.within(&files.to_string());
-            assert!(copy.take_over(&place, &part).await);
+            let copy = location.subdirectory(&files.to_string());
+            assert!(copy.copy_part_from(&location, &part).await);
             assert!(read(&copy, &part).await.unwrap() == pieces, "{} pieces", pieces.len());
         }
     }
 
     #[tokio::test]
     async fn a_changed_file_is_found_and_named() {
-        let folder = tempfile::tempdir().unwrap();
-        let place = place(&folder).await;
-        let part = written(&place, &["rows".into(), "more".into()]).await;
-        let path = folder.path().join("monday").join(&part.file);
-        let whole = fs::read(&path).unwrap();
-        for changed in [0, 5, whole.len() - 1] {
-            let mut bytes = whole.clone();
+        let directory = tempfile::tempdir().unwrap();
+        let location = test_location(&directory).await;
+        let part = write_part(&location, &["rows".into(), "more".into()]).await;
+        let path = directory.path().join("monday").join(&part.file);
+        let backup = fs::read(&path).unwrap();
+        for changed in [0, 5, backup.len() - 1] {
+            let mut bytes = backup.clone();
             bytes[changed] ^= 1;
             fs::write(&path, &bytes).unwrap();
             for failure in
-                [read(&place, &part).await.unwrap_err(), place.verify(&part.files()[0], &drop).await.unwrap_err()]
+                [read(&location, &part).await.unwrap_err(), location.verify(&part.files()[0], &drop).await.unwrap_err()]
             {
-                assert_eq!(failure.kind, ErrorKind::Damaged);
+                assert_eq!(failure.kind, BackupErrorKind::Damaged);
                 let end = "monday/shard-00003.rows is damaged: its content differs from what was written";
                 assert!(failure.message.ends_with(end), "{}", failure.message);
             }
         }
-        fs::write(&path, &whole[1..]).unwrap();
-        let failure = place.find(&part.files()[0]).await.unwrap_err();
+        fs::write(&path, &backup[1..]).unwrap();
+        let failure = location.check_size(&part.files()[0]).await.unwrap_err();
         assert!(failure.message.ends_with("is damaged: expected 16 bytes, found 15"), "{}", failure.message);
         fs::remove_file(&path).unwrap();
-        let failure = place.find(&part.files()[0]).await.unwrap_err();
+        let failure = location.check_size(&part.files()[0]).await.unwrap_err();
         assert!(failure.message.ends_with("is damaged: it is missing"), "{}", failure.message);
     }
 
     #[tokio::test]
-    async fn what_was_not_finished_is_not_there() {
-        let folder = tempfile::tempdir().unwrap();
-        let place = place(&folder).await;
-        let mut file = PartWriter::new(&place, "shard-00001".to_owned(), &Recipients::default());
+    async fn unfinished_files_are_not_visible() {
+        let directory = tempfile::tempdir().unwrap();
+        let location = test_location(&directory).await;
+        let mut file = PartWriter::new(&location, "shard-00001".to_owned(), &AgeRecipients::default());
         file.push(vec![7; 2 * BLOCK_BYTES].into()).await.unwrap();
         file.abort().await;
-        let left = fs::read_dir(folder.path().join("monday")).unwrap().count();
-        assert_eq!((left, place.manifest().await.unwrap()), (0, None));
+        let left = fs::read_dir(directory.path().join("monday")).unwrap().count();
+        assert_eq!((left, location.manifest().await.unwrap()), (0, None));
     }
 }

@@ -7,35 +7,35 @@ use std::path::{Path, PathBuf};
 
 use crate::BackupError;
 
-/// The profile of who names none.
+/// The profile used without `AWS_PROFILE`.
 const DEFAULT: &str = "default";
 
-/// What only the AWS tools can get credentials from. They do so before they look at keys, …
-const ELSEWHERE: [&str; 4] = ["source_profile", "credential_source", "sso_session", "sso_start_url"];
+/// Credential sources that only the AWS tools support. They take precedence over access keys.
+const UNSUPPORTED_SOURCES: [&str; 4] = ["source_profile", "credential_source", "sso_session", "sso_start_url"];
 
-/// … but for this one.
-const PROCESS: &str = "credential_process";
+/// Also supported only by the AWS tools, but access keys take precedence over it.
+const CREDENTIAL_PROCESS: &str = "credential_process";
 
 /// Keys and values, by section.
 type Sections = BTreeMap<String, BTreeMap<String, String>>;
 
-/// What the profile says.
+/// The settings of one profile.
 #[derive(Default)]
-pub(crate) struct Profile {
+pub(crate) struct AwsProfile {
     pub(crate) name: String,
     keys: BTreeMap<String, String>,
-    /// Where S3 is, if it is elsewhere than at Amazon.
+    /// The S3 endpoint, if it is not Amazon's.
     pub(crate) endpoint: Option<String>,
 }
 
-impl Profile {
-    /// Reads both files. None is needed unless a profile is asked for.
+impl AwsProfile {
+    /// Reads both files. They may be missing unless a profile is named.
     pub(crate) fn read(variables: &BTreeMap<String, String>) -> Result<Self, BackupError> {
         let file = |variable: &str, name: &str| match variables.get(variable) {
             Some(file) => Some(PathBuf::from(file)),
             None => Some(Path::new(variables.get("HOME")?).join(".aws").join(name)),
         };
-        let read = |file: Option<PathBuf>| file.map_or(Ok(Sections::new()), |file| sections_of(&file));
+        let read = |file: Option<PathBuf>| file.map_or(Ok(Sections::new()), |file| read_sections(&file));
         let config = read(file("AWS_CONFIG_FILE", "config"))?;
         let credentials = read(file("AWS_SHARED_CREDENTIALS_FILE", "credentials"))?;
         let wanted = ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"].iter().find_map(|name| variables.get(*name));
@@ -44,10 +44,10 @@ impl Profile {
             let advice = "set `AWS_PROFILE` to a profile in ~/.aws/config or ~/.aws/credentials";
             return Err(BackupError::usage(format!("there is no AWS profile `{name}`"), advice));
         }
-        Ok(Self::of(name, &config, &credentials))
+        Ok(Self::from_sections(name, &config, &credentials))
     }
 
-    fn of(name: &str, config: &Sections, credentials: &Sections) -> Self {
+    fn from_sections(name: &str, config: &Sections, credentials: &Sections) -> Self {
         let mut keys = config.get(name).cloned().unwrap_or_default();
         keys.extend(credentials.get(name).cloned().unwrap_or_default());
         let services = keys.get("services").and_then(|services| config.get(&format!("services {services}")));
@@ -60,23 +60,23 @@ impl Profile {
         self.keys.get(key)
     }
 
-    /// The key by which it names credentials that only the AWS tools can get.
-    pub(crate) fn elsewhere(&self) -> Option<&'static str> {
-        let process = Some(PROCESS).filter(|_| !self.keys.contains_key("aws_access_key_id"));
-        ELSEWHERE.into_iter().chain(process).find(|key| self.keys.contains_key(*key))
+    /// Returns the setting, if any, that selects a credential source which only the AWS tools support.
+    pub(crate) fn unsupported_source(&self) -> Option<&'static str> {
+        let process = Some(CREDENTIAL_PROCESS).filter(|_| !self.keys.contains_key("aws_access_key_id"));
+        UNSUPPORTED_SOURCES.into_iter().chain(process).find(|key| self.keys.contains_key(*key))
     }
 }
 
-fn sections_of(file: &Path) -> Result<Sections, BackupError> {
+fn read_sections(file: &Path) -> Result<Sections, BackupError> {
     match fs::read_to_string(file) {
-        Ok(text) => Ok(sections(&text)),
+        Ok(text) => Ok(parse_sections(&text)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Sections::new()),
         Err(error) => Err(BackupError::file(file, &error)),
     }
 }
 
 /// Reads `[profile name]` as `name`, and a line that is indented below `key =` as `key.inner`.
-fn sections(text: &str) -> Sections {
+fn parse_sections(text: &str) -> Sections {
     let mut sections = Sections::new();
     let mut section = String::new();
     let mut above = String::new();
@@ -125,31 +125,31 @@ s3 =
 
     #[test]
     fn a_profile_is_read_as_the_aws_tools_read_it() {
-        let config = sections(CONFIG);
-        let credentials = sections(CREDENTIALS);
-        let profile = |name: &str| Profile::of(name, &config, &credentials);
-        let get = |profile: &Profile, key: &str| profile.get(key).cloned().unwrap_or_default();
+        let config = parse_sections(CONFIG);
+        let credentials = parse_sections(CREDENTIALS);
+        let profile = |name: &str| AwsProfile::from_sections(name, &config, &credentials);
+        let get = |profile: &AwsProfile, key: &str| profile.get(key).cloned().unwrap_or_default();
         let default = profile("default");
         assert_eq!((get(&default, "region"), get(&default, "aws_access_key_id")), ("eu-west-1".into(), "A".into()));
         assert_eq!(default.endpoint, None);
         let shop = profile("shop");
         assert_eq!((get(&shop, "aws_access_key_id"), get(&shop, "aws_secret_access_key")), ("B".into(), "s=#c".into()));
         assert_eq!(shop.endpoint.as_deref(), Some("https://minio.example:9000"));
-        assert_eq!(profile("two words").elsewhere(), Some("credential_process"));
+        assert_eq!(profile("two words").unsupported_source(), Some("credential_process"));
     }
 
     #[test]
-    fn a_profile_that_is_asked_for_has_to_be_there() {
-        let folder = tempfile::tempdir().unwrap();
-        let home = ("HOME".to_owned(), folder.path().display().to_string());
+    fn named_profile_must_exist() {
+        let directory = tempfile::tempdir().unwrap();
+        let home = ("HOME".to_owned(), directory.path().display().to_string());
         let read = |profile: Option<&str>| {
             let wanted = profile.map(|profile| ("AWS_PROFILE".to_owned(), profile.to_owned()));
-            Profile::read(&[home.clone()].into_iter().chain(wanted).collect()).map(|profile| profile.name)
+            AwsProfile::read(&[home.clone()].into_iter().chain(wanted).collect()).map(|profile| profile.name)
         };
         assert_eq!(read(None).unwrap(), "default");
         assert_eq!(read(Some("shop")).unwrap_err().message, "there is no AWS profile `shop`");
-        fs::create_dir(folder.path().join(".aws")).unwrap();
-        fs::write(folder.path().join(".aws/credentials"), CREDENTIALS).unwrap();
+        fs::create_dir(directory.path().join(".aws")).unwrap();
+        fs::write(directory.path().join(".aws/credentials"), CREDENTIALS).unwrap();
         assert_eq!(read(Some("shop")).unwrap(), "shop");
     }
 }

@@ -1,6 +1,7 @@
-//! The way to an S3-compatible server, found as the AWS tools find it.
+//! Connects to an S3-compatible server, with the same configuration as the AWS tools.
 //!
-//! Credentials come from the first of: the environment, a web identity, the profile, the container or machine. None is ever an argument.
+//! Credentials come from the first of: the environment, a web identity, the profile, the container or machine. They are
+//! never command-line arguments.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,38 +14,38 @@ use object_store::path::Path;
 use object_store::{Certificate, ClientOptions, ObjectStore, RetryConfig};
 use tokio::time::timeout;
 
-use super::profile::Profile;
-use super::store_error::failure;
-use crate::{BackupError, ErrorKind};
+use super::profile::AwsProfile;
+use super::store_error::to_backup_error;
+use crate::{BackupError, BackupErrorKind};
 
-/// How long a block may take, on a slow line, too.
+/// The timeout for transferring one block, which allows for slow connections.
 const BLOCK_WAIT_MAX: Duration = Duration::from_mins(2);
 
-/// How long it may take to get credentials: a machine that gives none often gives no answer either.
+/// The timeout for fetching credentials. A machine that has none often does not respond at all.
 const CREDENTIALS_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// How often the first call is repeated: a person waits for it, and a wrong address stays wrong.
+/// The first call gets few retries, because a user is waiting and a wrong address stays wrong.
 const FIRST_RETRIES_MAX: usize = 2;
 
 /// How to reach a server.
 #[derive(Clone, Default)]
-pub struct Server {
+pub struct S3Config {
     /// The URL of a server other than Amazon S3.
     pub s3_endpoint: Option<String>,
     /// The environment, which has secrets.
     pub variables: BTreeMap<String, String>,
 }
 
-impl Server {
-    /// Opens a bucket and looks into it once, so that what is wrong is told at once.
+impl S3Config {
+    /// Opens a bucket and probes it once, so that a misconfiguration is reported immediately.
     pub(crate) async fn open(&self, bucket: &str, path: &Path) -> Result<Arc<dyn ObjectStore>, BackupError> {
-        // Whoever is first decides for the process; all parts of it want the same.
+        // This fails if a provider is already installed, which is harmless because the whole process uses the same one.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let variables = &self.variables;
-        let builder = self.configured(variables, &Profile::read(variables)?)?.with_bucket_name(bucket);
-        let server = whose(&builder);
+        let builder = self.client_builder(variables, &AwsProfile::read(variables)?)?.with_bucket_name(bucket);
+        let server = describe_server(&builder);
         let failed = |error| {
-            let failure = failure(&format!("s3://{bucket}"), &error);
+            let failure = to_backup_error(&format!("s3://{bucket}"), &error);
             BackupError { details: vec![server.clone()], ..failure }
         };
         let hasty = RetryConfig { max_retries: FIRST_RETRIES_MAX, ..RetryConfig::default() };
@@ -58,11 +59,11 @@ impl Server {
         Ok(Arc::new(builder.with_credentials(credentials).build().map_err(failed)?))
     }
 
-    /// All but the bucket. What is nearer to the command counts: its argument, the environment, the profile.
-    fn configured(
+    /// Configures everything but the bucket. The argument overrides the environment, which overrides the profile.
+    fn client_builder(
         &self,
         variables: &BTreeMap<String, String>,
-        profile: &Profile,
+        profile: &AwsProfile,
     ) -> Result<AmazonS3Builder, BackupError> {
         let variable = |name: &str| variables.get(name).filter(|value| !value.is_empty());
         let endpoint = self.s3_endpoint.as_ref().or_else(|| variable("AWS_ENDPOINT_URL_S3"));
@@ -96,7 +97,7 @@ impl Server {
             builder = builder.with_region(region);
         }
         if !has_credentials(&builder) {
-            builder = with_credentials_of(builder, profile)?;
+            builder = with_profile_credentials(builder, profile)?;
         }
         let is_off = variable("AWS_EC2_METADATA_DISABLED").is_some_and(|off| off.eq_ignore_ascii_case("true"));
         if is_off && !has_credentials(&builder) && !has_container(&builder) {
@@ -107,15 +108,18 @@ impl Server {
     }
 }
 
-/// Those of the profile, if it has any.
-fn with_credentials_of(mut builder: AmazonS3Builder, profile: &Profile) -> Result<AmazonS3Builder, BackupError> {
-    if let Some(key) = profile.elsewhere() {
+/// Adds the profile's credentials, if it has any.
+fn with_profile_credentials(
+    mut builder: AmazonS3Builder,
+    profile: &AwsProfile,
+) -> Result<AmazonS3Builder, BackupError> {
+    if let Some(key) = profile.unsupported_source() {
         let name = &profile.name;
         let message =
             format!("the AWS profile `{name}` gets its credentials from `{key}`, which only the AWS tools support");
         let advice =
             format!("run `eval \"$(aws configure export-credentials --profile {name} --format env)\"` and try again");
-        return Err(BackupError::new(ErrorKind::Refused, message, advice));
+        return Err(BackupError::new(BackupErrorKind::Refused, message, advice));
     }
     let keys = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];
     for name in keys.into_iter().chain(["web_identity_token_file", "role_arn", "role_session_name"]) {
@@ -126,8 +130,8 @@ fn with_credentials_of(mut builder: AmazonS3Builder, profile: &Profile) -> Resul
     Ok(builder)
 }
 
-/// Which server was asked: who did not say it may have it in a profile.
-fn whose(builder: &AmazonS3Builder) -> String {
+/// Describes the server and region for an error, since they may come from a profile that the user has forgotten.
+fn describe_server(builder: &AmazonS3Builder) -> String {
     let region = builder.get_config_value(&AmazonS3ConfigKey::Region).unwrap_or_else(|| "us-east-1".to_owned());
     let endpoint = builder.get_config_value(&AmazonS3ConfigKey::S3Endpoint);
     format!("server: {}, region: {region}", endpoint.unwrap_or_else(|| "Amazon S3".to_owned()))
@@ -137,7 +141,7 @@ fn has(builder: &AmazonS3Builder, key: AmazonS3ConfigKey) -> bool {
     builder.get_config_value(&key).is_some()
 }
 
-/// Keys, or a web identity.
+/// Whether access keys or a web identity are configured.
 fn has_credentials(builder: &AmazonS3Builder) -> bool {
     use AmazonS3ConfigKey::{AccessKeyId, RoleArn, SecretAccessKey, WebIdentityTokenFile};
     has(builder, AccessKeyId)
@@ -152,13 +156,13 @@ fn has_container(builder: &AmazonS3Builder) -> bool {
 
 fn no_credentials(why: Option<String>) -> BackupError {
     let advice = "set `AWS_PROFILE`, or `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, as for the AWS tools";
-    let failure = BackupError::new(ErrorKind::Refused, "no S3 credentials were found", advice);
+    let failure = BackupError::new(BackupErrorKind::Refused, "no S3 credentials were found", advice);
     BackupError { details: why.into_iter().collect(), ..failure }
 }
 
 fn certificates(bundle: &File) -> Result<Vec<Certificate>, BackupError> {
     let text = fs::read(bundle).map_err(|error| BackupError::file(bundle, &error))?;
-    Certificate::from_pem_bundle(&text).map_err(|error| failure(&bundle.display().to_string(), &error))
+    Certificate::from_pem_bundle(&text).map_err(|error| to_backup_error(&bundle.display().to_string(), &error))
 }
 
 #[cfg(test)]
@@ -175,19 +179,20 @@ mod tests {
                                [vault]\ncredential_process = /usr/bin/vault\n";
     const CONFIG: &str = "[default]\nregion = eu-west-1\nendpoint_url = http://profile:1\n[profile vault]\n";
 
-    /// What is used where the environment says `variables` and there are both files.
-    fn configured(endpoint: Option<&str>, variables: &[(&str, &str)]) -> Result<AmazonS3Builder, BackupError> {
+    /// Configures a client from `variables` and a home directory with `CREDENTIALS` and `CONFIG`.
+    fn test_builder(endpoint: Option<&str>, variables: &[(&str, &str)]) -> Result<AmazonS3Builder, BackupError> {
         let home = tempfile::tempdir().unwrap();
         fs::create_dir(home.path().join(".aws")).unwrap();
         fs::write(home.path().join(".aws/credentials"), CREDENTIALS).unwrap();
         fs::write(home.path().join(".aws/config"), CONFIG).unwrap();
         let mut all = BTreeMap::from([("HOME".to_owned(), home.path().display().to_string())]);
         all.extend(variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
-        Server { s3_endpoint: endpoint.map(str::to_owned), ..Server::default() }.configured(&all, &Profile::read(&all)?)
+        S3Config { s3_endpoint: endpoint.map(str::to_owned), ..S3Config::default() }
+            .client_builder(&all, &AwsProfile::read(&all)?)
     }
 
     fn check(variables: &[(&str, &str)], expected: &[(AmazonS3ConfigKey, Option<&str>)]) {
-        let builder = configured(None, variables).unwrap();
+        let builder = test_builder(None, variables).unwrap();
         for (key, value) in expected {
             assert_eq!(builder.get_config_value(key).as_deref(), *value, "{key:?} with {variables:?}");
         }
@@ -207,9 +212,9 @@ mod tests {
     }
 
     #[test]
-    fn the_nearest_endpoint_counts() {
+    fn endpoint_precedence_is_argument_environment_profile() {
         let check = |argument: Option<&str>, variables: &[(&str, &str)], expected: &str| {
-            let builder = configured(argument, variables).unwrap();
+            let builder = test_builder(argument, variables).unwrap();
             assert_eq!(builder.get_config_value(&S3Endpoint).as_deref(), Some(expected), "{argument:?} {variables:?}");
         };
         let both = [("AWS_ENDPOINT_URL", "http://all:1"), ("AWS_ENDPOINT_URL_S3", "http://s3:1")];
@@ -229,10 +234,10 @@ mod tests {
     }
 
     #[test]
-    fn who_has_no_credentials_is_told_what_to_do() {
+    fn missing_credentials_give_advice() {
         let check = |variables: &[(&str, &str)], message: &str, advice: &str| {
-            let failure = configured(None, variables).unwrap_err();
-            assert_eq!((failure.kind, failure.message.as_str()), (ErrorKind::Refused, message));
+            let failure = test_builder(None, variables).unwrap_err();
+            assert_eq!((failure.kind, failure.message.as_str()), (BackupErrorKind::Refused, message));
             assert!(failure.advice.contains(advice), "{}", failure.advice);
         };
         let vault =
@@ -251,16 +256,17 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let metadata = format!("http://{}/", listener.local_addr().unwrap());
         let serving = tokio::spawn(async move {
-            // As EC2 answers: a token, the name of the role, its credentials.
+            // Imitates EC2's responses: a token, the name of the role, and its credentials.
             let credentials = r#"{"AccessKeyId": "role", "SecretAccessKey": "s", "Token": "t", "Expiration": "2100-01-01T00:00:00Z"}"#;
-            for (path, answer) in [("latest/api/token", "one"), ("security-credentials/", "r"), ("/r", credentials)] {
+            for (path, response) in [("latest/api/token", "one"), ("security-credentials/", "r"), ("/r", credentials)] {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 let mut request = vec![0; 4096];
                 let count = stream.read(&mut request).await.unwrap();
                 let line = String::from_utf8_lossy(&request[..count]).lines().next().unwrap().to_owned();
                 assert!(line.ends_with(&format!("{path} HTTP/1.1")), "{line}");
-                let head = format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", answer.len());
-                stream.write_all((head + answer).as_bytes()).await.unwrap();
+                let head =
+                    format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", response.len());
+                stream.write_all((head + response).as_bytes()).await.unwrap();
             }
         });
         let _ = rustls::crypto::ring::default_provider().install_default();
@@ -269,7 +275,7 @@ mod tests {
             ("AWS_CONFIG_FILE", "/nowhere"),
             ("AWS_EC2_METADATA_SERVICE_ENDPOINT", &metadata),
         ];
-        let bucket = configured(None, &variables).unwrap().with_bucket_name("shop").build().unwrap();
+        let bucket = test_builder(None, &variables).unwrap().with_bucket_name("shop").build().unwrap();
         assert_eq!(bucket.credentials().get_credential().await.unwrap().key_id, "role");
         serving.await.unwrap();
     }

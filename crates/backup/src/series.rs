@@ -1,4 +1,4 @@
-//! Many backups in one place, each in a folder that is named by its time. Other folders are left alone.
+//! A series of backups in one location, each in a directory that is named by its time. Other directories are ignored.
 
 use futures::future::ready;
 use futures::{StreamExt, stream};
@@ -6,112 +6,120 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Address, Manifest, Place};
-use crate::{BackupError, ErrorKind};
+use super::{BackupManifest, StoreAddress, StoreDirectory};
+use crate::{BackupError, BackupErrorKind};
 
-/// UTC, without signs that a file system or a shell has its own mind about. In order of name is in order of time.
-pub(crate) const NAME: &str = "%Y-%m-%dT%H-%M-%SZ";
+/// The format of directory names: UTC, without characters that are special to file systems or shells. Names sort by
+/// time.
+pub(crate) const NAME_FORMAT: &str = "%Y-%m-%dT%H-%M-%SZ";
 
 /// How many manifests are read at a time.
 const READS_AT_ONCE: usize = 8;
 
-/// How far back a backup is looked for whose files may be used again. Older ones have little that is the same.
+/// How many backups are searched for one whose files can be reused. Older ones have few unchanged shards.
 const LOOK_BACK_MAX: usize = 16;
 
-/// One folder of a series.
-pub struct Member {
-    /// The name of the folder.
+/// One directory of a series.
+pub struct SeriesEntry {
+    /// The name of the directory.
     pub name: String,
-    /// Nothing in one that did not come to its end, and an error in one that is damaged.
-    pub manifest: Result<Option<Manifest>, BackupError>,
+    /// `None` if the backup is incomplete, and an error if it is damaged.
+    pub manifest: Result<Option<BackupManifest>, BackupError>,
 }
 
-/// A backup that came to its end.
-pub struct Whole {
-    /// Its folder.
-    pub place: Place,
+/// A backup whose manifest has been written.
+pub struct CompleteBackup {
+    /// Its directory.
+    pub location: StoreDirectory,
     /// Its contents.
-    pub manifest: Manifest,
+    pub manifest: BackupManifest,
 }
 
-impl Whole {
-    /// The series of its supplements. Each has what no service can send again, from the backup up to its own time.
-    pub fn supplements(&self) -> Place {
-        self.place.within("supplements")
+impl CompleteBackup {
+    /// Returns the location of its supplements. Each has the data that no service can send again, such as opt-outs,
+    /// from the backup up to its own time.
+    pub fn supplements(&self) -> StoreDirectory {
+        self.location.subdirectory("supplements")
     }
 
     /// The newest supplement.
     pub async fn supplement(&self) -> Result<Option<Self>, BackupError> {
         match newest(self.supplements()).await {
-            Err(error) if error.kind == ErrorKind::NotFound => Ok(None),
+            Err(error) if error.kind == BackupErrorKind::NotFound => Ok(None),
             newest => newest.map(Some),
         }
     }
 }
 
-/// The folder for a backup that begins now. Its name sorts after all others, even within one second or if a clock was
-/// ahead, because `--keep` would otherwise delete the backup that was just taken.
-pub async fn next(place: &Place, now: Timestamp) -> Result<Place, BackupError> {
-    if place.manifest().await?.is_some() {
-        let message = format!("{} is itself a backup", place.address());
+/// Returns the directory for a backup that begins now. Its name sorts after all others, even within one second or if a
+/// clock was ahead, because `--keep` would otherwise delete the backup that was just taken.
+pub async fn next_directory(location: &StoreDirectory, now: Timestamp) -> Result<StoreDirectory, BackupError> {
+    if location.manifest().await?.is_some() {
+        let message = format!("{} is itself a backup", location.address());
         return Err(BackupError::usage(message, "pass its parent directory, or a different location"));
     }
-    let newest = names(place).await?.first().and_then(|name| DateTime::strptime(NAME, name).ok());
+    let newest = names(location).await?.first().and_then(|name| DateTime::strptime(NAME_FORMAT, name).ok());
     let after = newest.and_then(|newest| newest.checked_add(SignedDuration::from_secs(1)).ok());
     let time = TimeZone::UTC.to_datetime(now).max(after.unwrap_or(DateTime::MIN));
-    Ok(place.within(&time.strftime(NAME).to_string()))
+    Ok(location.subdirectory(&time.strftime(NAME_FORMAT).to_string()))
 }
 
-/// All members, newest first.
-pub async fn members(place: &Place) -> Result<Vec<Member>, BackupError> {
+/// Lists the series, newest first.
+pub async fn list_entries(location: &StoreDirectory) -> Result<Vec<SeriesEntry>, BackupError> {
     let read = |name: String| async move {
-        let member = place.within(&name);
+        let member = location.subdirectory(&name);
         let manifest = member.manifest().await;
         let is_gone = matches!(manifest, Ok(None)) && matches!(member.is_empty().await, Ok(true));
-        (!is_gone).then_some(Member { name, manifest })
+        (!is_gone).then_some(SeriesEntry { name, manifest })
     };
-    Ok(stream::iter(names(place).await?).map(read).buffered(READS_AT_ONCE).filter_map(ready).collect().await)
+    Ok(stream::iter(names(location).await?).map(read).buffered(READS_AT_ONCE).filter_map(ready).collect().await)
 }
 
-/// The backup that a place is, or the newest whole one in it.
-pub async fn newest(place: Place) -> Result<Whole, BackupError> {
-    if let Some(manifest) = place.manifest().await? {
-        return Ok(Whole { place, manifest });
+/// Returns the backup at the location, or the newest complete one in it.
+pub async fn newest(location: StoreDirectory) -> Result<CompleteBackup, BackupError> {
+    if let Some(manifest) = location.manifest().await? {
+        return Ok(CompleteBackup { location, manifest });
     }
-    for name in names(&place).await? {
-        let place = place.within(&name);
-        if let Some(manifest) = place.manifest().await? {
-            return Ok(Whole { place, manifest });
+    for name in names(&location).await? {
+        let location = location.subdirectory(&name);
+        if let Some(manifest) = location.manifest().await? {
+            return Ok(CompleteBackup { location, manifest });
         }
     }
-    let what = format!("{} is not a backup, or is incomplete: it has no manifest.json", place.address());
+    let what = format!("{} is not a backup, or is incomplete: it has no manifest.json", location.address());
     Err(BackupError::new(
-        ErrorKind::NotFound,
+        BackupErrorKind::NotFound,
         what,
         "pass the location that was given to `baton backup`; `baton backup list` shows its contents",
     ))
 }
 
-/// The newest whole backup of a cluster in a place. One that cannot be read is of no use here, and no obstacle.
-pub async fn newest_of(place: &Place, cluster: &str) -> Option<Whole> {
-    for name in names(place).await.ok()?.into_iter().take(LOOK_BACK_MAX) {
-        let place = place.within(&name);
-        if let Ok(Some(manifest)) = place.manifest().await
+/// Returns the newest complete backup of a cluster. Skips unreadable backups.
+pub async fn newest_for_cluster(location: &StoreDirectory, cluster: &str) -> Option<CompleteBackup> {
+    for name in names(location).await.ok()?.into_iter().take(LOOK_BACK_MAX) {
+        let location = location.subdirectory(&name);
+        if let Ok(Some(manifest)) = location.manifest().await
             && manifest.cluster == cluster
         {
-            return Some(Whole { place, manifest });
+            return Some(CompleteBackup { location, manifest });
         }
     }
     None
 }
 
-/// Deletes all but the newest `keep` backups of the cluster of `newest`, and older incomplete ones. Returns their names.
+/// Deletes all but the newest `keep` backups of the cluster of `newest`, and older incomplete ones. Returns their
+/// names.
 ///
-/// [Blank](Manifest::is_blank) backups never displace others, because a new cluster may be configured with the id of the lost one.
-pub async fn delete_older(place: &Place, newest: &Manifest, keep: usize) -> Result<Vec<String>, BackupError> {
+/// [Blank](BackupManifest::is_blank) backups never displace others, because a new cluster may be configured with the id
+/// of the lost one.
+pub async fn delete_older(
+    location: &StoreDirectory,
+    newest: &BackupManifest,
+    keep: usize,
+) -> Result<Vec<String>, BackupError> {
     let mut kept = 0;
     let mut older = Vec::new();
-    for Member { name, manifest } in members(place).await? {
+    for SeriesEntry { name, manifest } in list_entries(location).await? {
         match manifest {
             Ok(Some(manifest)) if manifest.cluster != newest.cluster || (newest.is_blank() && !manifest.is_blank()) => {
             }
@@ -121,30 +129,31 @@ pub async fn delete_older(place: &Place, newest: &Manifest, keep: usize) -> Resu
         }
     }
     for name in &older {
-        place.within(name).delete().await?;
+        location.subdirectory(name).delete().await?;
     }
     Ok(older)
 }
 
-/// The place of the series that a backup belongs to; `None` unless the backup is named by its time.
-pub fn parent(backup: &Address) -> Option<Address> {
-    let is_member = |name: &str| DateTime::strptime(NAME, name).is_ok();
+/// Returns the address of the series that a backup belongs to; `None` unless the backup is named by its time.
+pub fn parent(backup: &StoreAddress) -> Option<StoreAddress> {
+    let is_member = |name: &str| DateTime::strptime(NAME_FORMAT, name).is_ok();
     match backup {
-        Address::Folder(folder) => {
-            let folder = std::path::absolute(folder).ok()?;
-            is_member(folder.file_name()?.to_str()?).then_some(Address::Folder(folder.parent()?.to_owned()))
+        StoreAddress::Directory(directory) => {
+            let directory = std::path::absolute(directory).ok()?;
+            is_member(directory.file_name()?.to_str()?)
+                .then_some(StoreAddress::Directory(directory.parent()?.to_owned()))
         }
-        Address::Bucket { bucket, path } => {
+        StoreAddress::Bucket { bucket, path } => {
             let mut parts: Vec<_> = path.parts().collect();
             is_member(parts.pop()?.as_ref())
-                .then(|| Address::Bucket { bucket: bucket.clone(), path: parts.into_iter().collect() })
+                .then(|| StoreAddress::Bucket { bucket: bucket.clone(), path: parts.into_iter().collect() })
         }
     }
 }
 
-async fn names(place: &Place) -> Result<Vec<String>, BackupError> {
-    let mut names = place.folders().await?;
-    names.retain(|name| DateTime::strptime(NAME, name).is_ok());
+async fn names(location: &StoreDirectory) -> Result<Vec<String>, BackupError> {
+    let mut names = location.subdirectories().await?;
+    names.retain(|name| DateTime::strptime(NAME_FORMAT, name).is_ok());
     names.sort_unstable_by(|one, other| other.cmp(one));
     Ok(names)
 }

@@ -1,36 +1,39 @@
-//! What a person hears when a folder or a server fails.
+//! Converts errors of the object store into errors for the user.
 //!
-//! Of the answer of a server only its code and its message are told: the rest may repeat headers of the request, and with them the
-//! token of a session.
+//! Only the code and message of a server's response are shown. The rest may echo request headers, including a session
+//! token.
 
 use std::error::Error as _;
 
 use object_store::Error;
 
-use crate::{BackupError, ErrorKind};
+use crate::{BackupError, BackupErrorKind};
 
-const REFUSED: &str =
+const CREDENTIALS_ADVICE: &str =
     "check which credentials are in use (`AWS_PROFILE`, `AWS_ACCESS_KEY_ID`) and their permissions on the bucket";
 
-const CHECKSUM: &str = "set `AWS_CHECKSUM_ALGORITHM=sha256`: a bucket with Object Lock requires a checksum on uploads";
+const CHECKSUM_ADVICE: &str =
+    "set `AWS_CHECKSUM_ALGORITHM=sha256`: a bucket with Object Lock requires a checksum on uploads";
 
-/// The failure of something at `place`.
-pub(crate) fn failure(place: &str, error: &Error) -> BackupError {
-    // Not every call that is refused comes as an error of its own kind.
+/// Converts an error that occurred at the given location.
+pub(crate) fn to_backup_error(location: &str, error: &Error) -> BackupError {
+    // The library does not report every refusal with a specific error kind.
     let is_refused = error.to_string().contains("403 Forbidden") || matches!(error, Error::Unauthenticated { .. });
     let (kind, advice) = match error {
-        Error::NotFound { .. } => (ErrorKind::NotFound, "check the address"),
-        _ if told(error).to_ascii_lowercase().contains("content-md5") => (ErrorKind::Failed, CHECKSUM),
-        _ if is_refused => (ErrorKind::Failed, REFUSED),
-        _ if told(error).contains("certificate") => {
-            (ErrorKind::Failed, "set `AWS_CA_BUNDLE` to the server's CA certificate")
+        Error::NotFound { .. } => (BackupErrorKind::NotFound, "check the address"),
+        _ if safe_message(error).to_ascii_lowercase().contains("content-md5") => {
+            (BackupErrorKind::Failed, CHECKSUM_ADVICE)
         }
-        _ => (ErrorKind::Failed, "check the address and its permissions"),
+        _ if is_refused => (BackupErrorKind::Failed, CREDENTIALS_ADVICE),
+        _ if safe_message(error).contains("certificate") => {
+            (BackupErrorKind::Failed, "set `AWS_CA_BUNDLE` to the server's CA certificate")
+        }
+        _ => (BackupErrorKind::Failed, "check the address and its permissions"),
     };
-    BackupError::new(kind, format!("{place}: {}", told(error)), advice)
+    BackupError::new(kind, format!("{location}: {}", safe_message(error)), advice)
 }
 
-fn told(error: &Error) -> String {
+fn safe_message(error: &Error) -> String {
     let text = error.to_string();
     if let Some(code) = element(&text, "Code") {
         return [Some(code), element(&text, "Message")].into_iter().flatten().collect::<Vec<_>>().join(": ");
@@ -43,7 +46,7 @@ fn told(error: &Error) -> String {
     text.split('<').next().unwrap_or_default().trim_end_matches([' ', ':']).to_owned()
 }
 
-/// What stands in the first element of that name.
+/// Returns the content of the first XML element with this name.
 fn element<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     let (_, rest) = text.split_once(&format!("<{name}>"))?;
     Some(rest.split_once("</")?.0.trim_end_matches('.'))
@@ -53,10 +56,10 @@ fn element<'t>(text: &'t str, name: &str) -> Option<&'t str> {
 mod tests {
     use super::*;
 
-    fn check(answer: &str, expected: &str) {
-        let source = format!("Server returned non-2xx status code: 403 Forbidden: {answer}").into();
-        let failure = failure("s3://shop", &Error::PermissionDenied { path: String::new(), source });
-        assert_eq!((failure.kind, failure.message.as_str()), (ErrorKind::Failed, expected));
+    fn check(response: &str, expected: &str) {
+        let source = format!("Server returned non-2xx status code: 403 Forbidden: {response}").into();
+        let failure = to_backup_error("s3://shop", &Error::PermissionDenied { path: String::new(), source });
+        assert_eq!((failure.kind, failure.message.as_str()), (BackupErrorKind::Failed, expected));
     }
 
     #[test]

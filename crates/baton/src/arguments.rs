@@ -42,12 +42,12 @@ pub(crate) fn parse(command: &mut Command, mut words: Vec<OsString>) -> Result<A
 
 #[cfg(test)]
 mod tests {
-    use crate::program::Program;
+    use crate::program::BatonCli;
 
     /// The parsed command in its debug form, or the error.
     fn parsed(line: &str) -> Result<String, String> {
         let words = ["baton"].into_iter().chain(line.split(' ')).map(Into::into).collect();
-        Program::from_words(words).map(|program| format!("{program:?}")).map_err(|error| error.to_string())
+        BatonCli::from_words(words).map(|program| format!("{program:?}")).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -1,51 +1,49 @@
-//! The load generator: events, timers and crashes for a throwaway cluster or one of the user's own, and a proof at the end.
+//! The load generator. It runs events, timers and crashes against a temporary or an existing cluster, and then verifies
+//! that nothing was lost or duplicated.
 //!
-//! ```text
-//!  stream ─▶ clients ──gRPC, to the node that leads──▶ nodes (processes of their own) ──HTTP POST──▶ sink
-//!                │                                                                               │
-//!                └── how long calls took ──▶ recorder ◀── how late messages came ─────────────────┘
-//! ```
+//! The clients send a stream of events over gRPC to the shard leaders, which are separate processes. The nodes post
+//! their messages to the sink over HTTP. The recorder collects the latency of calls and the lateness of messages.
 //!
-//! * *Saturation*: a fixed number of calls is always in flight. *Pace*: calls leave by the clock, whatever the answers do, and
-//!   a call's time counts from the instant at which it should have left; so a stall is seen by all the calls it delays.
-//! * It shares the machine with the nodes it measures, so it is cheap: one thread, requests that are stamped rather than
-//!   encoded, a receiver that reads no more than it counts. What it costs all the same is in the report.
+//! * At *saturation*, a fixed number of calls is always in flight. *Paced* calls start on a schedule, regardless of
+//!   responses. Their latency counts from the scheduled start, so a stall shows in all the calls that it delays.
+//! * The generator shares the machine with the nodes, so it must be cheap: it has one thread, patches pre-encoded
+//!   requests, and parses only what it counts. The report includes its CPU time.
 
 mod aged;
 mod arrivals;
 mod chart;
 mod clients;
-mod figures;
+mod cluster;
+mod event_template;
+mod harness;
 mod ingest;
-mod instant_text;
 mod machine;
+mod numbers;
 mod options;
 mod phase;
-mod proof;
 mod recorder;
 mod report;
+mod routes;
 mod sink;
 mod soak;
-mod stage;
-mod stencil;
 mod stream;
-mod subject;
 mod timers;
-mod ways;
+mod timestamp_formatter;
+mod verification;
 
 use std::io::Write;
 
 use anyhow::Context;
 use baton_client::ClientConfig;
-use baton_ctl::Answer;
+use baton_ctl::CommandOutput;
 use tokio::task::LocalSet;
 
-pub(crate) use options::Workload;
-use stage::Stage;
+use harness::BenchHarness;
+pub(crate) use options::BenchWorkload;
 
 /// Runs one workload.
-pub(crate) async fn run(workload: Workload, named: Option<ClientConfig>) -> anyhow::Result<Answer> {
-    // Everything runs on one thread of its own: it needs no locks, and no other thread has to be woken for an answer.
+pub(crate) async fn run(workload: BenchWorkload, named: Option<ClientConfig>) -> anyhow::Result<CommandOutput> {
+    // One dedicated thread runs everything, so there are no locks and a response wakes no other thread.
     let ended = tokio::task::spawn_blocking(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         LocalSet::new().block_on(&runtime, load(&workload, named))
@@ -53,29 +51,30 @@ pub(crate) async fn run(workload: Workload, named: Option<ClientConfig>) -> anyh
     ended.await.context("the load generator panicked")?
 }
 
-async fn load(workload: &Workload, named: Option<ClientConfig>) -> anyhow::Result<Answer> {
+async fn load(workload: &BenchWorkload, named: Option<ClientConfig>) -> anyhow::Result<CommandOutput> {
     let target = workload.target();
-    let stage = Stage::open(workload, named).await?;
+    let harness = BenchHarness::open(workload, named).await?;
     let measured = match workload {
-        Workload::Ingest(load) => ingest::run(&stage, load).await,
-        Workload::Aged(load) => aged::run(&stage, load).await,
-        Workload::Timers(load) => timers::run(&stage, load, timers::Crash::Never).await,
-        Workload::Recovery(load) => timers::run(&stage, load, timers::Crash::WhileFiring).await,
-        Workload::Soak(load) => soak::run(&stage, load).await,
+        BenchWorkload::Ingest(load) => ingest::run(&harness, load).await,
+        BenchWorkload::Aged(load) => aged::run(&harness, load).await,
+        BenchWorkload::Timers(load) => timers::run(&harness, load, timers::CrashMode::Never).await,
+        BenchWorkload::Recovery(load) => timers::run(&harness, load, timers::CrashMode::WhileFiring).await,
+        BenchWorkload::Soak(load) => soak::run(&harness, load).await,
     };
     if let Some(file) = &target.plot {
-        let title = measured.as_ref().map_or_else(|error| format!("failed: {error:#}"), report::Report::title);
-        // What was measured is worth more than its picture.
-        chart::draw(file, &title, &stage.recorder.borrow()).unwrap_or_else(|error| tell(&format!("{error:#}")));
+        let title = measured.as_ref().map_or_else(|error| format!("failed: {error:#}"), report::BenchReport::title);
+        // A failure to draw the chart must not discard the measurements.
+        chart::draw(file, &title, &harness.recorder.borrow())
+            .unwrap_or_else(|error| print_progress(&format!("{error:#}")));
     }
-    let ended = stage.end(measured.is_err()).await;
+    let ended = harness.stop(measured.is_err()).await;
     let report = measured?;
     ended?;
-    report.answer()
+    report.into_output()
 }
 
-/// Says on standard error what happens now.
-fn tell(what: &str) {
-    // Nobody is left to be told if this fails.
+/// Prints a progress line to standard error.
+fn print_progress(what: &str) {
+    // There is nowhere to report a failed write.
     let _ = writeln!(std::io::stderr(), "{what}");
 }

@@ -14,19 +14,19 @@ pub(crate) mod validate;
 
 use baton_config::address::AdvertisedAddresses;
 use baton_config::{Config, TelemetryConfig};
-use baton_ctl::{Exit, Failure};
+use baton_ctl::{CliError, CliExit};
 use baton_telemetry::log::{self, LogConfig, LogFormat};
 use baton_telemetry::trace::Exporter;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Starts logging on standard error.
-fn start_logs(telemetry: &TelemetryConfig) -> Result<(), Failure> {
+fn start_logs(telemetry: &TelemetryConfig) -> Result<(), CliError> {
     log::redact_panics();
-    log::start(&logs(telemetry)).map_err(|error| config::refused(&error))
+    log::start(&log_config(telemetry)).map_err(|error| config::refused(&error))
 }
 
 /// Starts exporting traces, if that is configured.
-fn start_traces(node: &Config) -> Result<Option<Exporter>, Failure> {
+fn start_traces(node: &Config) -> Result<Option<Exporter>, CliError> {
     let start =
         |endpoint| Exporter::start(endpoint, node.telemetry.trace_ratio, AdvertisedAddresses::from_config(node).peer);
     node.telemetry
@@ -38,35 +38,34 @@ fn start_traces(node: &Config) -> Result<Option<Exporter>, Failure> {
         .map_err(|error| config::refused(&error))
 }
 
-/// How a node logs.
-fn logs(telemetry: &TelemetryConfig) -> LogConfig {
+fn log_config(telemetry: &TelemetryConfig) -> LogConfig {
     let format = if telemetry.json { LogFormat::Json } else { LogFormat::Text };
     LogConfig { filter: telemetry.filter.clone(), format, ..LogConfig::default() }
 }
 
-/// The signal that a process gets when a file may not grow any more (`ulimit -f`, a quota). It ends a process that does not hear
-/// it; one that does is told by the write itself, as of any other full disk.
+/// The signal for exceeding the file size limit (`ulimit -f`, a quota). Unhandled, it kills the process. If it is
+/// handled, the write fails as on a full disk.
 const SIGXFSZ: i32 = 25;
 
-/// From now on a limit on the size of files is an error of a write, and not the end of the process.
-fn outlive_file_limits() -> Result<(), Failure> {
-    // What is heard here once is never the end again, also when nobody listens any more.
-    let heard = signal(SignalKind::from_raw(SIGXFSZ)).map(drop);
-    heard.map_err(|error| Failure::new(Exit::Failed, format!("cannot listen for signals: {error}"), ""))
+/// Makes the file size limit fail a write instead of killing the process.
+fn ignore_file_size_signal() -> Result<(), CliError> {
+    // The handler stays installed after the listener is dropped.
+    let registered = signal(SignalKind::from_raw(SIGXFSZ)).map(drop);
+    registered.map_err(|error| CliError::new(CliExit::Failed, format!("cannot listen for signals: {error}"), ""))
 }
 
-/// Waits until somebody wants the program to end: Ctrl-C, or a service manager.
-pub(crate) async fn until_asked_to_stop() -> Result<(), Failure> {
-    let failed = |error| Failure::new(Exit::Failed, format!("cannot listen for signals: {error}"), "");
+/// Waits for Ctrl-C, or a stop signal from a service manager.
+pub(crate) async fn wait_for_stop_signal() -> Result<(), CliError> {
+    let failed = |error| CliError::new(CliExit::Failed, format!("cannot listen for signals: {error}"), "");
     let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
     tokio::select! {
-        heard = tokio::signal::ctrl_c() => heard.map_err(failed),
+        registered = tokio::signal::ctrl_c() => registered.map_err(failed),
         _ = terminate.recv() => Ok(()),
     }
 }
 
 /// An error with everything that caused it, in one line.
-fn chain(error: &dyn std::error::Error) -> String {
+fn error_chain(error: &dyn std::error::Error) -> String {
     let mut parts = vec![error.to_string()];
     let mut cause = error.source();
     while let Some(error) = cause {

@@ -5,6 +5,7 @@
 //! built from the statistics API, the decision records and the messages that the two receivers got. Only the duplicates
 //! at the end are counted from the responses to the demo's own requests.
 
+mod cluster;
 mod customers;
 mod documents;
 mod events;
@@ -13,7 +14,6 @@ mod orders;
 mod replay;
 mod report;
 mod results;
-mod stage;
 mod story;
 
 use std::fs;
@@ -21,15 +21,15 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use anyhow::{Context, bail};
-use baton_ctl::{Answer, Exit};
+use baton_ctl::{CliExit, CommandOutput};
 use baton_model::plural::counted;
 use tokio::time::Instant;
 
-use findings::Findings;
-use orders::Order;
-use report::Report;
-use results::Results;
-use stage::Stage;
+use cluster::DemoCluster;
+use findings::DemoFindings;
+use orders::DemoOrder;
+use report::DemoReport;
+use results::DemoResults;
 
 /// The 1-in-10 sample of the CDNOW purchases; `data/README.md` names the source.
 const SAMPLE: &str = include_str!("../data/cdnow_sample.txt");
@@ -38,14 +38,14 @@ pub(crate) use replay::Percent;
 
 /// How the demo is run.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Plan {
-    /// Other purchases than the sample.
+pub(crate) struct DemoOptions {
+    /// A file of purchases to replay instead of the sample.
     pub orders: Option<PathBuf>,
-    /// Only so many customers.
+    /// The most customers to replay.
     pub customers_max: Option<usize>,
     /// How many nodes.
     pub nodes: usize,
-    /// When the node that leads the most is killed.
+    /// When the node that leads the most shards is killed.
     pub kill_leader_at: Option<Percent>,
     /// When the shards are split.
     pub split_at: Option<Percent>,
@@ -56,54 +56,63 @@ pub(crate) struct Plan {
 }
 
 /// Runs the demo.
-pub(crate) async fn run(plan: &Plan) -> anyhow::Result<Answer> {
-    let text = match &plan.orders {
+pub(crate) async fn run(options: &DemoOptions) -> anyhow::Result<CommandOutput> {
+    let text = match &options.orders {
         Some(path) => fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?,
         None => SAMPLE.to_owned(),
     };
     let mut orders = orders::parse(&text).context("invalid purchases file")?;
-    let shoppers = customers::shoppers(&orders, plan.customers_max.unwrap_or(usize::MAX));
+    let shoppers = customers::shoppers(&orders, options.customers_max.unwrap_or(usize::MAX));
     orders.retain(|order| shoppers.contains_key(&order.customer));
     let Some(start) = orders.iter().map(|order| order.date).min() else { bail!("there are no orders to replay") };
     // Visitors fill their carts a day before they order.
     let start = start.yesterday()?;
-    tell(&format!("Starting a temporary cluster with {}", counted(plan.nodes, "node")));
-    let stage = Stage::start(start, plan.nodes).await?;
-    let report = play(&stage, &orders, &shoppers, plan).await;
-    if let (Ok(report), true) = (&report, plan.keep) {
-        let addresses = stage.addresses().await;
-        tell(&report.text(plan.verbose, Some(&addresses)));
-        crate::commands::until_asked_to_stop().await?;
+    print_progress(&format!("Starting a temporary cluster with {}", counted(options.nodes, "node")));
+    let cluster = DemoCluster::start(start, options.nodes).await?;
+    let report = replay_and_report(&cluster, &orders, &shoppers, options).await;
+    if let (Ok(report), true) = (&report, options.keep) {
+        let addresses = cluster.addresses().await;
+        print_progress(&report.text(options.verbose, Some(&addresses)));
+        crate::commands::wait_for_stop_signal().await?;
     }
-    stage.end().await?;
+    cluster.stop().await?;
     let report = report?;
-    let exit = if report.is_sound() { Exit::Done } else { Exit::Violations };
-    let text = if plan.keep { String::new() } else { report.text(plan.verbose, None) };
-    Ok(Answer { exit, ..Answer::new(serde_json::to_value(&report)?, text) })
+    let exit = if report.all_checks_passed() { CliExit::Success } else { CliExit::Violations };
+    let text = if options.keep { String::new() } else { report.text(options.verbose, None) };
+    Ok(CommandOutput { exit, ..CommandOutput::new(serde_json::to_value(&report)?, text) })
 }
 
-async fn play(stage: &Stage, orders: &[Order], shoppers: &customers::Shoppers, plan: &Plan) -> anyhow::Result<Report> {
+async fn replay_and_report(
+    cluster: &DemoCluster,
+    orders: &[DemoOrder],
+    shoppers: &customers::Shoppers,
+    options: &DemoOptions,
+) -> anyhow::Result<DemoReport> {
     let began = Instant::now();
-    let version = stage.publish().await?;
-    tell(&format!("Published the example journeys as version {version}"));
-    tell(&format!("Replaying {} from {}", counted(orders.len(), "order"), counted(shoppers.len(), "customer")));
-    let replayed = replay::replay(stage, orders, shoppers, plan).await?;
-    tell("Reading the statistics and the decision records");
-    let results = Results::read(stage, orders.len(), shoppers.len()).await?;
-    let findings = Findings::read(stage, shoppers).await?;
-    let check = stage.check().await?;
-    let story = story::tell(stage, &findings).await?;
-    tell("Sending every order again to check that duplicates are ignored");
-    let repeated = replay::repeat(stage, orders, shoppers).await?;
-    let again = Findings::read(stage, shoppers).await?;
+    let version = cluster.publish().await?;
+    print_progress(&format!("Published the example journeys as version {version}"));
+    print_progress(&format!(
+        "Replaying {} from {}",
+        counted(orders.len(), "order"),
+        counted(shoppers.len(), "customer")
+    ));
+    let replayed = replay::replay(cluster, orders, shoppers, options).await?;
+    print_progress("Reading the statistics and the decision records");
+    let results = DemoResults::read(cluster, orders.len(), shoppers.len()).await?;
+    let findings = DemoFindings::read(cluster, shoppers).await?;
+    let check = cluster.check().await?;
+    let story = story::build(cluster, &findings).await?;
+    print_progress("Sending every order again to check that duplicates are ignored");
+    let repeated = replay::repeat(cluster, orders, shoppers).await?;
+    let again = DemoFindings::read(cluster, shoppers).await?;
     let unchanged = again.digest == findings.digest && again.received == findings.received;
     // A blank line separates the progress from the report.
-    tell("");
-    Ok(Report::new(&findings, results, replayed, repeated, &check, story).with_repeat(unchanged, began.elapsed()))
+    print_progress("");
+    Ok(DemoReport::new(&findings, results, replayed, repeated, &check, story).with_repeat(unchanged, began.elapsed()))
 }
 
-/// Says on standard error what happens now.
-fn tell(what: &str) {
-    // Nobody is left to be told if this fails.
+/// Prints a progress line to standard error.
+fn print_progress(what: &str) {
+    // There is nowhere to report a failed write.
     let _ = writeln!(std::io::stderr(), "{what}");
 }

@@ -80,7 +80,7 @@ mod tests {
     use clap::CommandFactory;
 
     use super::*;
-    use crate::program::Program;
+    use crate::program::BatonCli;
 
     /// The words that a summary may begin with. Add any imperative verb that a new command needs.
     const VERBS: &str = "Add Advance Allow Apply Approve Back Cancel Change Check Collect Convert Count Create Delete \
@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn every_visible_command_is_in_exactly_one_group() {
-        let program = Program::command();
+        let program = BatonCli::command();
         for (command, groups) in [(&program, GROUPS), (program.find_subcommand("cluster").unwrap(), CLUSTER_GROUPS)] {
             let mut visible: Vec<&str> =
                 command.get_subcommands().filter(|found| !found.is_hide_set()).map(Command::get_name).collect();
@@ -111,13 +111,13 @@ mod tests {
             assert!(VERBS.split(' ').any(|verb| verb == first), "{}: {about}", command.get_name());
             command.get_subcommands().for_each(check);
         }
-        check(&Program::command());
+        check(&BatonCli::command());
     }
 
     #[test]
     fn the_help_lists_commands_under_headings() {
         let help = |line: &str| {
-            let error = with_groups(Program::command()).try_get_matches_from(line.split(' ')).unwrap_err();
+            let error = with_groups(BatonCli::command()).try_get_matches_from(line.split(' ')).unwrap_err();
             error.to_string().split_whitespace().collect::<Vec<_>>().join(" ")
         };
         for line in ["baton", "baton -h", "baton --help", "baton help"] {

@@ -1,4 +1,4 @@
-//! The throwaway cluster of `dev` and `demo`: one node in this process, or several as processes of their own.
+//! The temporary cluster of `dev`, `demo` and `bench`: one node in this process, or nodes in child processes.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -7,7 +7,7 @@ use anyhow::{Context, bail};
 use baton_client::{Client, ClientConfig};
 use baton_config::Config;
 use baton_control::access::SOCKET_FILE;
-use baton_ctl::Failure;
+use baton_ctl::CliError;
 use baton_local_cluster::{LocalCluster, NodeOptions};
 use baton_node::{BootstrapMode, RunningNode};
 use baton_wire::pb::admin::v1 as admin;
@@ -18,54 +18,55 @@ use toml::{Table, Value};
 pub(crate) const NODES_MAX: usize = 9;
 
 /// A running cluster.
-pub(crate) enum Nodes {
-    /// In this process.
-    Here(Box<RunningNode>),
-    /// Processes, which end with this one.
+pub(crate) enum TemporaryCluster {
+    /// One node in this process.
+    InProcess(Box<RunningNode>),
+    /// Child processes, which exit with this process.
     Processes(Box<Mutex<LocalCluster>>),
 }
 
-impl Nodes {
-    /// What processes keep lies there, below the folder that they are given: their data, each in a folder, and their logs.
-    pub(crate) const FOLDER: &str = "nodes";
+impl TemporaryCluster {
+    /// The subdirectory for the data and logs of child processes.
+    pub(crate) const PROCESSES_DIR: &str = "nodes";
 
-    /// The same of the node in this process.
-    const FOLDER_HERE: &str = "node";
+    /// The subdirectory for the data of an in-process node.
+    const IN_PROCESS_DIR: &str = "node";
 
-    /// Starts that many nodes, all as configured, with folders below `folder`, and waits until they are ready. `secrets` are the
-    /// values that a configuration does not show, by the path of their key.
+    /// Starts `count` nodes below the given directory, and waits until they are ready. `secrets` has the key path and
+    /// value of each secret, because a serialised configuration masks them.
     pub(crate) async fn start(
         mut config: Config,
         count: usize,
-        folder: &Path,
+        directory: &Path,
         secrets: &[(&[&str], &str)],
     ) -> anyhow::Result<Self> {
         if count > 1 {
-            return Self::spawn(&config, count, folder, secrets, false).await;
+            return Self::spawn(&config, count, directory, secrets, false).await;
         }
-        config.storage.dir = folder.join(Self::FOLDER_HERE);
+        config.storage.dir = directory.join(Self::IN_PROCESS_DIR);
         let node = RunningNode::start(config, BootstrapMode::SingleNode).await.context("cannot start the node")?;
         node.ready().await;
-        Ok(Self::Here(Box::new(node)))
+        Ok(Self::InProcess(Box::new(node)))
     }
 
-    /// As [`Self::start`], but also one node alone is a process of its own: it can be killed, and what it uses be told.
+    /// Like [`Self::start`], but even a single node is a child process, so that it can be killed and measured. `closed`
+    /// secures the cluster with TLS and API keys.
     pub(crate) async fn spawn(
         config: &Config,
         count: usize,
-        folder: &Path,
+        directory: &Path,
         secrets: &[(&[&str], &str)],
         closed: bool,
     ) -> anyhow::Result<Self> {
         let binary = std::env::current_exe().context("cannot find the path of this executable")?;
         let mut local = baton_local_cluster::Config::new(binary, count);
-        local.folder = Some(folder.join(Self::FOLDER));
+        local.folder = Some(directory.join(Self::PROCESSES_DIR));
         local.cluster_id = (!config.cluster.id.is_empty()).then(|| config.cluster.id.clone());
         local.closed = closed;
         local.shard_count = config.cluster.shard_count;
         local.every_node.settings = settings(config, secrets)?;
         if let Some(address) = config.public.listen {
-            // One node is enough: each serves the links of all.
+            // One public listener is enough, because any node can serve any link.
             let listen = Value::Table(Table::from_iter([("listen".to_owned(), Value::String(address.to_string()))]));
             let settings = Table::from_iter([("public".to_owned(), listen)]);
             local.one_node.insert(1, NodeOptions { settings, ..NodeOptions::default() });
@@ -74,23 +75,24 @@ impl Nodes {
         Ok(Self::Processes(Box::new(Mutex::new(cluster))))
     }
 
-    /// Where services call: each node.
+    /// Returns the gRPC endpoint of each node.
     pub(crate) async fn endpoints(&self) -> Vec<String> {
         match self {
-            Self::Here(node) => vec![format!("http://{}", node.grpc())],
+            Self::InProcess(node) => vec![format!("http://{}", node.grpc())],
             Self::Processes(cluster) => cluster.lock().await.endpoints(),
         }
     }
 
-    /// The socket of the first one, over which keys are made. `folder` is the one that they were started with.
-    pub(crate) async fn socket(&self, folder: &Path) -> String {
+    /// Returns the first node's Unix socket, through which API keys are created. Takes the directory with which the
+    /// cluster was started.
+    pub(crate) async fn socket(&self, directory: &Path) -> String {
         match self {
-            Self::Here(_) => format!("unix:{}", folder.join(Self::FOLDER_HERE).join(SOCKET_FILE).display()),
+            Self::InProcess(_) => format!("unix:{}", directory.join(Self::IN_PROCESS_DIR).join(SOCKET_FILE).display()),
             Self::Processes(cluster) => cluster.lock().await.node(1).socket(),
         }
     }
 
-    /// How they are called, as an admin if they are closed.
+    /// Returns the client configuration, with an admin key if the cluster is secured.
     pub(crate) async fn client_config(&self) -> ClientConfig {
         let open = ClientConfig::to(self.endpoints().await);
         let Self::Processes(cluster) = self else { return open };
@@ -102,17 +104,17 @@ impl Nodes {
         }
     }
 
-    /// Where health and metrics are asked for: each node.
+    /// Returns each node's address for health checks and metrics.
     pub(crate) async fn http(&self) -> Vec<SocketAddr> {
         match self {
-            Self::Here(node) => vec![node.http()],
+            Self::InProcess(node) => vec![node.http()],
             Self::Processes(cluster) => {
                 cluster.lock().await.nodes().iter().map(baton_local_cluster::Node::http).collect()
             }
         }
     }
 
-    /// The processes of the nodes that run; none if the node is in this one.
+    /// Returns the ids of the running child processes.
     pub(crate) async fn process_ids(&self) -> Vec<u32> {
         let Self::Processes(cluster) = self else { return Vec::new() };
         cluster.lock().await.nodes_mut().iter_mut().filter_map(baton_local_cluster::Node::process_id).collect()
@@ -123,7 +125,7 @@ impl Nodes {
         let Self::Processes(cluster) = self else { bail!("cannot kill a node that runs in this process") };
         let view =
             client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await);
-        let view = view.await.map_err(Failure::from)?;
+        let view = view.await.map_err(CliError::from)?;
         let leads = |node: &admin::Node| view.shards.iter().filter(|shard| shard.leader == node.id).count();
         let most = view.nodes.iter().max_by_key(|node| leads(node)).context("the cluster has no nodes")?;
         let mut cluster = cluster.lock().await;
@@ -136,20 +138,20 @@ impl Nodes {
         Ok(number)
     }
 
-    /// Ends every node.
+    /// Stops every node.
     pub(crate) async fn stop(self) -> anyhow::Result<()> {
         match self {
-            Self::Here(node) => node.stop().await,
+            Self::InProcess(node) => node.stop().await,
             Self::Processes(cluster) => cluster.into_inner().stop().await?,
         }
         Ok(())
     }
 }
 
-/// What a node is configured with beyond its place, as the launcher writes it.
+/// Converts the configuration to the TOML settings that the launcher writes for every node.
 fn settings(config: &Config, secrets: &[(&[&str], &str)]) -> anyhow::Result<Table> {
     let all = Table::try_from(config).context("cannot serialise the configuration")?;
-    // The place of a node is the launcher's business.
+    // The launcher assigns each node's addresses and directories itself.
     let sections = ["actors", "clock", "delivery", "sources", "telemetry"];
     let mut settings: Table = all.iter().filter(|(name, _)| sections.contains(&name.as_str())).map(pair).collect();
     let shared = ["merge", "history_days", "records_days", "dedup_days", "trigger_max_age_hours", "fallback_zone"];
@@ -176,10 +178,10 @@ fn pair((name, value): (&String, &Value)) -> (String, Value) {
     (name.clone(), value.clone())
 }
 
-/// A folder that is thrown away.
-pub(crate) fn throwaway_folder(name: &str) -> Result<tempfile::TempDir, Failure> {
-    let folder = tempfile::Builder::new().prefix(&format!("baton-{name}-")).tempdir();
-    folder.map_err(|error| Failure::file(&std::env::temp_dir(), &error))
+/// Creates a directory that is deleted when it is dropped.
+pub(crate) fn temporary_directory(name: &str) -> Result<tempfile::TempDir, CliError> {
+    let directory = tempfile::Builder::new().prefix(&format!("baton-{name}-")).tempdir();
+    directory.map_err(|error| CliError::file(&std::env::temp_dir(), &error))
 }
 
 #[cfg(test)]
@@ -187,7 +189,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nodes_get_what_is_configured_and_no_masked_secret() {
+    fn node_settings_contain_the_real_secrets() {
         let mut config = Config::default();
         config.cluster.history_days = 730;
         config.actors.idle_seconds = 2;

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use baton_control::clock::WallClock;
-use baton_ctl::{Credentials, Endpoints, Exit, Failure, Format, Mcp, Surroundings, Verb};
+use baton_ctl::{CliError, CliExit, CredentialArgs, Endpoints, McpArgs, OutputFormat, ProcessEnv, Verb};
 use baton_ports::clock::Clock;
 use clap::{CommandFactory, FromArgMatches};
 
@@ -12,16 +12,16 @@ use crate::{arguments, help};
 
 /// Run customer journeys on a cluster: receive events, send messages and explain every decision.
 #[derive(Debug, clap::Parser)]
-#[command(name = "baton", version, after_help = Exit::HELP, max_term_width = 120)]
-pub(crate) struct Program {
+#[command(name = "baton", version, after_help = CliExit::HELP, max_term_width = 120)]
+pub(crate) struct BatonCli {
     /// Output format
     #[arg(short, long, value_name = "FORMAT", global = true, value_enum, ignore_case = true, default_value_t)]
     #[arg(help_heading = "Global options")]
-    output: Format,
+    output: OutputFormat,
     #[command(flatten)]
     endpoints: Endpoints,
     #[command(flatten)]
-    credentials: Credentials,
+    credentials: CredentialArgs,
     #[command(subcommand)]
     command: Command,
 }
@@ -32,47 +32,47 @@ enum Command {
     ///
     /// All data is kept in a temporary directory and deleted on exit. Messages are written to a file instead of being
     /// sent.
-    Dev(dev::Dev),
+    Dev(dev::DevArgs),
     /// Replay real purchases through the example journeys and print a report
     ///
     /// The demo starts a temporary cluster, publishes the example journeys and replays 18 months of purchases.
-    Demo(demo::Demo),
+    Demo(demo::DemoArgs),
     /// Measure ingest throughput, timer latency and crash recovery
     ///
     /// Each benchmark ends by verifying that nothing was lost or duplicated.
-    Bench(bench::Bench),
+    Bench(bench::BenchArgs),
     /// Run a Baton node
     ///
     /// The node shuts down gracefully on Ctrl-C and SIGTERM.
-    Serve(serve::Serve),
+    Serve(serve::ServeArgs),
     /// Check or print the configuration of a node
     #[command(subcommand)]
     Config(config::ConfigVerb),
     /// Test a delivery provider, or print a provider recipe
     #[command(subcommand)]
     Provider(provider::ProviderVerb),
-    Mcp(Mcp),
+    Mcp(McpArgs),
     /// Create a project with a journey, its tests, editor settings and a CI workflow
     ///
     /// To initialise a cluster instead, run `baton cluster init`.
-    Init(init::InitProject),
+    Init(init::InitProjectArgs),
     /// Test journeys in simulated time, without a node
     ///
     /// Runs every `*.test.txt` file against the documents. Exits with code 7 if a test fails.
-    Test(test::Test),
+    Test(test::TestArgs),
     /// Print the JSON Schema of the documents
     ///
     /// Editors use the schema to complete and check YAML files. The output is always JSON, and no node is needed.
-    Schema(schema::Schema),
+    Schema(schema::SchemaArgs),
     /// Generate a shell completion script
     ///
     /// For example, in Bash: `source <(baton completions bash)`
-    Completions(completions::Completions),
+    Completions(completions::CompletionsArgs),
     #[command(flatten)]
     Verb(Verb),
 }
 
-impl Program {
+impl BatonCli {
     /// Parses the arguments of the process. Exits after printing the help, the version or a usage error.
     pub(crate) fn from_command_line() -> Self {
         Self::from_words(std::env::args_os().collect()).unwrap_or_else(|error| error.exit())
@@ -85,19 +85,19 @@ impl Program {
         Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
     }
 
-    /// Runs the command. `Err` is told on standard error.
-    pub(crate) async fn run(self) -> Result<Exit, Failure> {
+    /// Runs the command. The caller prints an error to standard error.
+    pub(crate) async fn run(self) -> Result<CliExit, CliError> {
         let answer = match self.command {
             Command::Dev(command) => return command.run().await,
             Command::Serve(command) => return command.run().await,
             Command::Completions(command) => return command.run(),
             Command::Schema(command) => return command.run(),
-            Command::Mcp(command) => return command.run(&self.endpoints, &self.credentials, &surroundings()).await,
+            Command::Mcp(command) => return command.run(&self.endpoints, &self.credentials, &process_env()).await,
             Command::Demo(command) => command.run().await?,
             Command::Bench(command) => {
-                // A context alone never has a cluster loaded.
+                // A benchmark loads an existing cluster only with an explicit endpoint, never because of a context.
                 let named = (!self.endpoints.urls.is_empty())
-                    .then(|| self.credentials.client_config(&self.endpoints, &surroundings()));
+                    .then(|| self.credentials.client_config(&self.endpoints, &process_env()));
                 command.run(named.transpose()?).await?
             }
             Command::Config(command) => command.run()?,
@@ -105,18 +105,18 @@ impl Program {
             Command::Init(command) => command.run()?,
             Command::Test(command) => command.run()?,
             Command::Verb(Verb::Validate(verb)) if verb.offline => verb.run_offline(validate::offline)?,
-            Command::Verb(verb) => verb.run(&self.endpoints, &self.credentials, &surroundings()).await?,
+            Command::Verb(verb) => verb.run(&self.endpoints, &self.credentials, &process_env()).await?,
         };
         let printed = answer.print(self.output);
-        printed.map_err(|error| Failure::new(Exit::Failed, format!("cannot print the output: {error}"), ""))?;
+        printed.map_err(|error| CliError::new(CliExit::Failed, format!("cannot print the output: {error}"), ""))?;
         Ok(answer.exit)
     }
 }
 
-/// A variable that is no text is none that a verb knows.
-fn surroundings() -> Surroundings {
+/// Captures the time and the environment. Skips variables that are not Unicode, which no command uses.
+fn process_env() -> ProcessEnv {
     let text = |(name, value): (OsString, OsString)| Some((name.into_string().ok()?, value.into_string().ok()?));
-    Surroundings { now: WallClock::default().wall_now(), variables: std::env::vars_os().filter_map(text).collect() }
+    ProcessEnv { now: WallClock::default().wall_now(), variables: std::env::vars_os().filter_map(text).collect() }
 }
 
 #[cfg(test)]
@@ -126,15 +126,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_sound() {
-        Program::command().debug_assert();
+    fn clap_definition_is_valid() {
+        BatonCli::command().debug_assert();
     }
 
     #[test]
     fn a_wrong_command_line_ends_with_the_code_for_usage() {
         let check = |words: &[&str]| {
-            let error = Program::try_parse_from(words).unwrap_err();
-            assert_eq!(error.exit_code(), i32::from(Exit::Usage.code()), "{words:?}");
+            let error = BatonCli::try_parse_from(words).unwrap_err();
+            assert_eq!(error.exit_code(), i32::from(CliExit::Usage.code()), "{words:?}");
         };
         check(&["baton"]);
         check(&["baton", "fly"]);
@@ -164,7 +164,7 @@ mod tests {
         ];
         for (line, old, new) in renamed {
             let (before, after) = line.split_once(" @").unwrap();
-            let parse = |name: &str| Program::try_parse_from(format!("baton {before} {name}{after}").split(' '));
+            let parse = |name: &str| BatonCli::try_parse_from(format!("baton {before} {name}{after}").split(' '));
             assert_eq!(format!("{:?}", parse(old).unwrap()), format!("{:?}", parse(new).unwrap()));
 
             let help = parse("--help").unwrap_err().to_string();
@@ -174,15 +174,15 @@ mod tests {
     }
 
     #[test]
-    fn the_schedules_of_backups_say_what_there_is_to_say() {
+    fn systemd_backup_command_parses() {
         let service = include_str!("../../../cluster/systemd/baton-backup.service");
         let command = service.lines().find_map(|line| line.strip_prefix("ExecStart=")).unwrap();
-        Program::try_parse_from(command.split_whitespace()).unwrap();
+        BatonCli::try_parse_from(command.split_whitespace()).unwrap();
     }
 
     #[test]
-    fn a_backup_is_taken_or_looked_at() {
-        let parse = |words: &str| Program::try_parse_from(format!("baton backup {words}").split_whitespace());
+    fn backup_takes_a_location_or_a_subcommand() {
+        let parse = |words: &str| BatonCli::try_parse_from(format!("baton backup {words}").split_whitespace());
         for words in ["/backups", "s3://shop/baton --keep 3", "verify s3://shop", "-o json list /backups", "./verify"] {
             parse(words).unwrap();
         }
@@ -199,12 +199,12 @@ mod tests {
             assert!(shown.into_iter().all(clap::Arg::is_hide_env_values_set), "{}", command.get_name());
             command.get_subcommands().for_each(check);
         }
-        check(&Program::command());
+        check(&BatonCli::command());
     }
 
     #[test]
-    fn common_flags_may_stand_behind_the_verb() {
-        let program = Program::try_parse_from([
+    fn global_flags_may_follow_the_subcommand() {
+        let program = BatonCli::try_parse_from([
             "baton",
             "cluster",
             "check",
@@ -216,7 +216,7 @@ mod tests {
             "b:2",
         ]);
         let program = program.unwrap();
-        assert_eq!(program.output, Format::Json);
+        assert_eq!(program.output, OutputFormat::Json);
         assert_eq!(program.endpoints.urls, ["a:1", "b:2"]);
     }
 }

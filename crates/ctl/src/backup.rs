@@ -2,14 +2,14 @@
 
 use std::path::PathBuf;
 
-use baton_backup::{BackupError, ErrorKind, Identities, Place, Server, StoredFile};
+use baton_backup::{AgeIdentities, BackupError, BackupErrorKind, BackupFile, S3Config, StoreDirectory};
 use futures::TryStreamExt;
 
-use crate::{Exit, Failure, Surroundings};
+use crate::{CliError, CliExit, ProcessEnv};
 
 /// A server that is not Amazon's.
 #[derive(Debug, Clone, Default, clap::Args)]
-pub(crate) struct ServerOption {
+pub(crate) struct S3Args {
     /// URL of an S3-compatible server, such as MinIO, SeaweedFS or R2
     ///
     /// Defaults to `AWS_ENDPOINT_URL`, then the AWS profile's endpoint, then Amazon S3.
@@ -17,9 +17,9 @@ pub(crate) struct ServerOption {
     s3_endpoint: Option<String>,
 }
 
-impl ServerOption {
-    pub(crate) fn with(&self, surroundings: &Surroundings) -> Server {
-        Server { s3_endpoint: self.s3_endpoint.clone(), variables: surroundings.variables.clone() }
+impl S3Args {
+    pub(crate) fn to_config(&self, process_env: &ProcessEnv) -> S3Config {
+        S3Config { s3_endpoint: self.s3_endpoint.clone(), variables: process_env.variables.clone() }
     }
 }
 
@@ -31,48 +31,48 @@ fn url(text: &str) -> Result<String, &'static str> {
 
 /// The option that decrypts a backup.
 #[derive(Debug, clap::Args)]
-pub(crate) struct IdentityOption {
+pub(crate) struct IdentityArgs {
     /// The age identity file (from `age-keygen`) that decrypts an encrypted backup
     #[arg(long, value_name = "FILE", env = "BATON_BACKUP_IDENTITY", hide_env_values = true)]
     identity: Option<PathBuf>,
 }
 
-impl IdentityOption {
+impl IdentityArgs {
     pub(crate) fn is_given(&self) -> bool {
         self.identity.is_some()
     }
 
-    /// The identities, after checking that they decrypt each of those files.
+    /// Reads the age identities (secret keys), and checks that they decrypt each file in `samples`.
     pub(crate) async fn open(
         &self,
-        place: &Place,
-        samples: impl IntoIterator<Item = StoredFile>,
-    ) -> Result<Identities, Failure> {
+        location: &StoreDirectory,
+        samples: impl IntoIterator<Item = BackupFile>,
+    ) -> Result<AgeIdentities, CliError> {
         let encrypted: Vec<_> = samples.into_iter().filter(|file| file.plain_bytes.is_some()).collect();
         if encrypted.is_empty() {
-            return Ok(Identities::default());
+            return Ok(AgeIdentities::default());
         }
         let Some(path) = &self.identity else {
-            return Err(Failure::usage(
-                format!("{} is encrypted", place.address()),
+            return Err(CliError::usage(
+                format!("{} is encrypted", location.address()),
                 "pass the age identity file with --identity FILE",
             ));
         };
-        let identities = Identities::read(path)?;
+        let identities = AgeIdentities::read(path)?;
         for file in encrypted {
-            place.pieces(vec![file], &identities).try_next().await?;
+            location.pieces(vec![file], &identities).try_next().await?;
         }
         Ok(identities)
     }
 }
 
-impl From<BackupError> for Failure {
+impl From<BackupError> for CliError {
     fn from(BackupError { kind, message, details, advice }: BackupError) -> Self {
         let exit = match kind {
-            ErrorKind::Failed => Exit::Failed,
-            ErrorKind::Usage => Exit::Usage,
-            ErrorKind::Refused | ErrorKind::Damaged => Exit::Refused,
-            ErrorKind::NotFound => Exit::NotFound,
+            BackupErrorKind::Failed => CliExit::Failed,
+            BackupErrorKind::Usage => CliExit::Usage,
+            BackupErrorKind::Refused | BackupErrorKind::Damaged => CliExit::Refused,
+            BackupErrorKind::NotFound => CliExit::NotFound,
         };
         Self { exit, message, details, advice }
     }

@@ -1,4 +1,4 @@
-//! The way to a cluster: any node will do, and when one is gone another one is asked.
+//! The client connection to a cluster. Any node can serve a call, and calls fail over between nodes.
 
 use std::time::Duration;
 
@@ -12,14 +12,14 @@ use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
 use futures::future::BoxFuture;
 
-use crate::{Exit, Failure};
+use crate::{CliError, CliExit};
 
 /// Where a node on this machine listens by default.
-const LOCAL: &str = "127.0.0.1:7400";
+const LOCAL_ENDPOINT: &str = "127.0.0.1:7400";
 
-/// How long a verb waits for a node to answer: a node that was just founded listens anew, and a person does not wait
-/// longer to hear of a wrong endpoint.
-const REACH_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long a command waits to reach a node: long enough for a newly initialised node to listen again, and short enough
+/// to report a wrong endpoint promptly.
+const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Where the cluster is. Empty unless somebody named it: `baton bench` then starts one of its own.
 #[derive(Debug, Clone, clap::Args)]
@@ -40,77 +40,77 @@ pub struct Endpoints {
 }
 
 impl Endpoints {
-    /// What was named, or else a node on this machine.
+    /// Returns the given endpoints, or the default local one if there are none.
     pub(crate) fn or_local(&self) -> Vec<String> {
-        if self.urls.is_empty() { vec![LOCAL.to_owned()] } else { self.urls.clone() }
+        if self.urls.is_empty() { vec![LOCAL_ENDPOINT.to_owned()] } else { self.urls.clone() }
     }
 }
 
 /// A client of the cluster, and the first of its nodes that could be reached. Clones share both.
 #[derive(Debug, Clone)]
-pub struct Connection {
+pub struct ClusterConnection {
     client: Client,
     node: Node,
 }
 
-impl Connection {
-    /// Connects to the first endpoint that can be reached. If none can, a person hears it soon; a node that goes away
-    /// later is waited for.
-    pub fn open(endpoints: &Endpoints) -> BoxFuture<'_, Result<Self, Failure>> {
-        Self::with(ClientConfig::to(endpoints.or_local()))
+impl ClusterConnection {
+    /// Connects to the first reachable endpoint, and fails quickly if there is none. Later calls wait for a node that
+    /// becomes unreachable.
+    pub fn open(endpoints: &Endpoints) -> BoxFuture<'_, Result<Self, CliError>> {
+        Self::with_config(ClientConfig::to(endpoints.or_local()))
     }
 
-    /// The same with an authority and a key, or other settings.
-    pub fn with(config: ClientConfig) -> BoxFuture<'static, Result<Self, Failure>> {
+    /// Connects like [`Self::open`], with further settings such as a CA and an API key.
+    pub fn with_config(config: ClientConfig) -> BoxFuture<'static, Result<Self, CliError>> {
         Box::pin(async move {
             let client = Client::connect(config)?;
-            let node = client.reach(REACH_WAIT_MAX).await?;
+            let node = client.reach(CONNECT_WAIT_MAX).await?;
             Ok(Self { client, node })
         })
     }
 
-    /// Makes calls to the cluster, at whichever node answers.
+    /// Returns the client, which fails over between nodes.
     pub fn client(&self) -> &Client {
         &self.client
     }
 
-    /// Takes events, at this node alone. [`Client::ingest`] does it at all nodes.
+    /// Returns the event service of the connected node. [`Client::ingest`] uses all nodes instead.
     pub fn events(&self) -> EventServiceClient<Channel> {
         self.node.events()
     }
 
-    /// Publishes documents, at this node alone.
+    /// Returns the definition service of the connected node, without failover.
     pub fn definitions(&self) -> DefinitionServiceClient<Channel> {
         self.node.definitions()
     }
 
-    /// Knows customers, at this node alone.
+    /// Returns the customer service of the connected node, without failover.
     pub fn customers(&self) -> CustomerServiceClient<Channel> {
         self.node.customers()
     }
 
-    /// Knows sends, at this node alone.
+    /// Returns the message service of the connected node, without failover.
     pub fn messages(&self) -> MessageServiceClient<Channel> {
         self.node.messages()
     }
 
-    /// Knows what journeys would do, at this node alone.
+    /// Returns the journey service of the connected node, without failover.
     pub fn journeys(&self) -> JourneyServiceClient<Channel> {
         self.node.journeys()
     }
 
-    /// Knows what journeys ask people, at this node alone.
+    /// Returns the approval service of the connected node, without failover.
     pub fn approvals(&self) -> ApprovalServiceClient<Channel> {
         self.node.approvals()
     }
 
-    /// Knows the cluster, at this node alone.
+    /// Returns the cluster service of the connected node, without failover.
     pub fn cluster(&self) -> ClusterServiceClient<Channel> {
         self.node.cluster()
     }
 }
 
-impl From<ConfigError> for Failure {
+impl From<ConfigError> for CliError {
     fn from(error: ConfigError) -> Self {
         let advice = match error {
             ConfigError::Authority(_) => "pass the cluster's CA certificate with `--ca`",
@@ -123,7 +123,7 @@ impl From<ConfigError> for Failure {
     }
 }
 
-impl From<Unreachable> for Failure {
+impl From<Unreachable> for CliError {
     fn from(error: Unreachable) -> Self {
         let advice = match error.tried.first().and_then(|(address, _)| address.as_str().split(':').next()) {
             Some("https") => "check `--endpoint` and `--ca`, or check the context with `baton context list`",
@@ -131,6 +131,6 @@ impl From<Unreachable> for Failure {
             _ => "start a node with `baton dev`, or pass the address of a running node with `--endpoint`",
         };
         let details = error.tried.iter().map(|(address, reason)| format!("{address}: {reason}")).collect();
-        Self { details, ..Self::new(Exit::Unavailable, "no node can be reached", advice) }
+        Self { details, ..Self::new(CliExit::Unavailable, "no node can be reached", advice) }
     }
 }

@@ -1,4 +1,4 @@
-//! Whom a command believes and what it shows: flags, then the environment, then a context.
+//! Finds the CA and API key of a command: in the flags, then the environment, then a saved context.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 use baton_client::{ClientConfig, InvalidKey, Key};
 use encoding_rs_io::DecodeReaderBytes;
 
-use crate::contexts::{Context, Contexts};
-use crate::{Endpoints, Failure, Surroundings};
+use crate::contexts::{ClusterContext, ContextsFile};
+use crate::{CliError, Endpoints, ProcessEnv};
 
-/// A key is never an argument: others on the machine see those.
+/// The variable that contains the API key. A key is never an argument, because other local users can see arguments.
 const KEY_VARIABLE: &str = "BATON_KEY";
 
 /// The authority and the key, or a context that has them.
 #[derive(Debug, Clone, Default, clap::Args)]
-pub struct Credentials {
+pub struct CredentialArgs {
     /// Context to use instead of the current one, for the endpoints, CA and API key
     #[arg(long, value_name = "NAME", env = "BATON_CONTEXT", hide_env_values = true, global = true)]
     #[arg(help_heading = "Global options")]
@@ -29,17 +29,18 @@ pub struct Credentials {
     key_file: Option<PathBuf>,
 }
 
-impl Credentials {
-    /// How to call the cluster. Endpoints that the current context does not have are another cluster's, and do not get its key.
-    pub fn client_config(&self, named: &Endpoints, surroundings: &Surroundings) -> Result<ClientConfig, Failure> {
-        let contexts = Contexts::read(surroundings)?;
-        let is_meant = |context: &&Context| {
+impl CredentialArgs {
+    /// Builds the client configuration. Endpoints outside the current context belong to another cluster, and do not get
+    /// the context's key.
+    pub fn client_config(&self, named: &Endpoints, process_env: &ProcessEnv) -> Result<ClientConfig, CliError> {
+        let contexts = ContextsFile::read(process_env)?;
+        let is_meant = |context: &&ClusterContext| {
             self.use_context.is_some() || named.urls.iter().all(|url| context.endpoints.contains(url))
         };
         let context =
             self.use_context.as_ref().or(contexts.current.as_ref()).map(|name| contexts.get(name)).transpose()?;
-        let Context { endpoints, authority, key } = context.filter(is_meant).cloned().unwrap_or_default();
-        let mut config = self.without_context(named, surroundings)?;
+        let ClusterContext { endpoints, authority, key } = context.filter(is_meant).cloned().unwrap_or_default();
+        let mut config = self.without_context(named, process_env)?;
         if named.urls.is_empty() && !endpoints.is_empty() {
             config.endpoints = endpoints;
         }
@@ -50,30 +51,30 @@ impl Credentials {
         Ok(config)
     }
 
-    /// What flags and the environment say.
+    /// Builds the client configuration from the flags and the environment only.
     pub(crate) fn without_context(
         &self,
         named: &Endpoints,
-        surroundings: &Surroundings,
-    ) -> Result<ClientConfig, Failure> {
-        let variable = surroundings.variables.get(KEY_VARIABLE).filter(|key| !key.is_empty());
+        process_env: &ProcessEnv,
+    ) -> Result<ClientConfig, CliError> {
+        let variable = process_env.variables.get(KEY_VARIABLE).filter(|key| !key.is_empty());
         let key =
             self.key_file.as_deref().map(read).or_else(|| variable.map(|key| parse(key, KEY_VARIABLE))).transpose()?;
         Ok(ClientConfig { authority: self.ca.clone(), key, ..ClientConfig::to(named.or_local()) })
     }
 }
 
-fn read(path: &Path) -> Result<Key, Failure> {
+fn read(path: &Path) -> Result<Key, CliError> {
     let mut text = String::new();
     let read = if path == Path::new("-") {
         std::io::stdin().read_line(&mut text)
     } else {
         std::fs::File::open(path).and_then(|file| DecodeReaderBytes::new(file).read_to_string(&mut text))
     };
-    read.map_err(|error| Failure::file(path, &error))?;
+    read.map_err(|error| CliError::file(path, &error))?;
     parse(&text, &path.display().to_string())
 }
 
-fn parse(text: &str, source: &str) -> Result<Key, Failure> {
-    text.parse().map_err(|error: InvalidKey| Failure::usage(format!("{source}: {error}"), ""))
+fn parse(text: &str, source: &str) -> Result<Key, CliError> {
+    text.parse().map_err(|error: InvalidKey| CliError::usage(format!("{source}: {error}"), ""))
 }

@@ -2,30 +2,30 @@
 
 /// How a command ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Exit {
-    /// It is done.
-    Done,
-    /// It failed, by a fault of Baton or of the machine.
+pub enum CliExit {
+    /// The command succeeded.
+    Success,
+    /// The command failed because of a fault in Baton or the system.
     Failed,
     /// The command line is wrong. `clap` ends with the same code.
     Usage,
     /// The request was refused: documents with errors, a field that is wrong, a state that does not allow it.
     Refused,
-    /// What was asked for does not exist.
+    /// The requested object does not exist.
     NotFound,
-    /// No node could answer. The same command may work in a moment.
+    /// No node could serve the request. A retry may succeed.
     Unavailable,
-    /// Some of it is done: events were rejected or stayed unanswered.
+    /// The command partly succeeded, for example because some events were rejected or got no response.
     Incomplete,
     /// A check found something wrong.
     Violations,
 }
 
-impl Exit {
-    /// The number.
+impl CliExit {
+    /// Returns the process exit code.
     pub fn code(self) -> u8 {
         match self {
-            Self::Done => 0,
+            Self::Success => 0,
             Self::Failed => 1,
             Self::Usage => 2,
             Self::Refused => 3,
@@ -36,7 +36,7 @@ impl Exit {
         }
     }
 
-    /// For `--help`.
+    /// The list of exit codes for `--help`.
     pub const HELP: &'static str = "\
 Exit codes:
   0  Success
@@ -56,18 +56,18 @@ mod tests {
     #[test]
     fn codes_keep_their_meaning() {
         let all = [
-            (Exit::Done, 0),
-            (Exit::Failed, 1),
-            (Exit::Usage, 2),
-            (Exit::Refused, 3),
-            (Exit::NotFound, 4),
-            (Exit::Unavailable, 5),
-            (Exit::Incomplete, 6),
-            (Exit::Violations, 7),
+            (CliExit::Success, 0),
+            (CliExit::Failed, 1),
+            (CliExit::Usage, 2),
+            (CliExit::Refused, 3),
+            (CliExit::NotFound, 4),
+            (CliExit::Unavailable, 5),
+            (CliExit::Incomplete, 6),
+            (CliExit::Violations, 7),
         ];
         for (exit, code) in all {
             assert_eq!(exit.code(), code);
-            assert!(Exit::HELP.contains(&format!("\n  {code}  ")), "the help tells of {code}");
+            assert!(CliExit::HELP.contains(&format!("\n  {code}  ")), "the help tells of {code}");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! `baton mcp`: a Model Context Protocol server on standard input and output. Each tool is one method of the API, with that method's
-//! description and request. No tool publishes, approves or sends.
+//! `baton mcp`: a Model Context Protocol server on standard input and output. Each tool is one method of the API, with
+//! that method's description and request. No tool publishes, approves or sends.
 
 use baton_client::{Client, Node};
 use baton_wire::json::JsonMethod;
@@ -12,7 +12,7 @@ use rmcp::{ErrorData, RoleServer, ServerHandler, ServiceExt};
 use serde_json::Value;
 use tokio::task::LocalSet;
 
-use crate::{Credentials, Endpoints, Exit, Failure, Surroundings};
+use crate::{CliError, CliExit, CredentialArgs, Endpoints, ProcessEnv};
 
 /// The only tool that stores something.
 const PROPOSE: &str = "propose";
@@ -49,30 +49,30 @@ const INSTRUCTIONS: &str = "Baton runs customer journeys, which are defined in Y
 /// statistics, explain, validate, simulate and propose. It cannot publish. Give it an API key with the role `proposer`,
 /// and add `read` if it may see customers.
 #[derive(Debug, clap::Args)]
-pub struct Mcp {}
+pub struct McpArgs {}
 
-struct Server(Client);
+struct McpServer(Client);
 
-impl Mcp {
+impl McpArgs {
     /// Serves until the assistant closes standard input.
     pub async fn run(
         self,
         endpoints: &Endpoints,
-        credentials: &Credentials,
-        surroundings: &Surroundings,
-    ) -> Result<Exit, Failure> {
+        credentials: &CredentialArgs,
+        process_env: &ProcessEnv,
+    ) -> Result<CliExit, CliError> {
         // The cluster need not be reachable yet: an assistant starts its servers only once.
-        let server = Server(Client::connect(credentials.client_config(endpoints, surroundings)?)?);
-        let failed = |error: String| Failure::new(Exit::Failed, error, "have an MCP client start this command");
+        let server = McpServer(Client::connect(credentials.client_config(endpoints, process_env)?)?);
+        let failed = |error: String| CliError::new(CliExit::Failed, error, "have an MCP client start this command");
         let serve = async {
             let running = server.serve(rmcp::transport::stdio()).await.map_err(|error| failed(error.to_string()))?;
             running.waiting().await.map_err(|error| failed(error.to_string()))
         };
-        LocalSet::new().run_until(Box::pin(serve)).await.map(|_| Exit::Done)
+        LocalSet::new().run_until(Box::pin(serve)).await.map(|_| CliExit::Success)
     }
 }
 
-impl ServerHandler for Server {
+impl ServerHandler for McpServer {
     fn get_info(&self) -> ServerConfig {
         ServerConfig::new(ServerCapabilities::builder().enable_tools().build())
             .with_server_info(Implementation::new("baton", env!("CARGO_PKG_VERSION")))
@@ -110,13 +110,13 @@ impl ServerHandler for Server {
     }
 }
 
-impl Server {
+impl McpServer {
     async fn call(&self, method: &JsonMethod, arguments: JsonObject) -> Result<Value, String> {
         let request =
             method.request(Value::from(arguments).to_string().as_bytes()).map_err(|fault| fault.to_string())?;
         let answer = self.0.ask(request, async |node: Node, request| node.call_json(method, request).await).await;
-        // The advice is about the command line.
-        answer.map_err(|status| Failure { advice: String::new(), ..status.into() }.to_string())
+        // Drop the advice, which only applies to the command line.
+        answer.map_err(|status| CliError { advice: String::new(), ..status.into() }.to_string())
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tables for people: a heading, rows, no lines between them.
+//! Plain text tables with a header and no borders.
 
 use comfy_table::presets::NOTHING;
 use comfy_table::{ContentArrangement, Table};
@@ -17,7 +17,7 @@ pub fn table<const COLUMNS: usize>(
 }
 
 /// A table, unless it has no rows.
-pub(crate) fn filled<const COLUMNS: usize>(
+pub(crate) fn non_empty_table<const COLUMNS: usize>(
     heading: [&str; COLUMNS],
     rows: impl Iterator<Item = [String; COLUMNS]>,
 ) -> Option<String> {

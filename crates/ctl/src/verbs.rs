@@ -1,4 +1,4 @@
-//! What may be said, one file per verb.
+//! The subcommands (verbs) of the command line, one file each.
 
 mod amounts;
 mod apply;
@@ -15,6 +15,7 @@ mod customer;
 mod delete;
 mod diff;
 pub mod documents;
+mod duration;
 mod erasure;
 mod event;
 mod export;
@@ -25,7 +26,6 @@ mod insights;
 mod journey;
 mod key;
 mod kind;
-mod length;
 mod list;
 mod measure;
 mod message;
@@ -42,7 +42,7 @@ mod template;
 mod trial;
 mod validate;
 
-use crate::{Answer, Connection, Credentials, Endpoints, Failure, Surroundings};
+use crate::{CliError, ClusterConnection, CommandOutput, CredentialArgs, Endpoints, ProcessEnv};
 use futures::future::LocalBoxFuture;
 
 /// A verb over the public API.
@@ -51,19 +51,19 @@ pub enum Verb {
     /// Publish documents
     ///
     /// The documents are published atomically: if one has an error, none is published.
-    Apply(apply::Apply),
+    Apply(apply::ApplyArgs),
     /// Delete documents that are no longer in use
     ///
     /// A deleted journey's statistics and history are kept.
-    Delete(delete::Delete),
+    Delete(delete::DeleteArgs),
     /// Check documents for errors without publishing them
-    Validate(validate::Validate),
+    Validate(validate::ValidateArgs),
     /// Show what `apply` would change in the documents and for customers
-    Diff(diff::Diff),
+    Diff(diff::DiffArgs),
     /// Show a published document
-    Get(get::Get),
+    Get(get::GetArgs),
     /// List the published documents
-    List(list::List),
+    List(list::ListArgs),
     /// Send an event, or import events from a file
     #[command(subcommand)]
     Event(event::EventVerb),
@@ -89,16 +89,16 @@ pub enum Verb {
     #[command(subcommand)]
     Broadcast(broadcast::BroadcastVerb),
     /// Show what journeys and channels earn and cost
-    Insights(insights::Insights),
+    Insights(insights::InsightsArgs),
     /// Show the results of measures, such as the time to a first order
-    Measure(measure::Measure),
+    Measure(measure::MeasureArgs),
     /// Show whether the policies that have a trial help their goal
-    Trial(trial::Trial),
+    Trial(trial::TrialArgs),
     /// Export events, decisions and outcomes to a directory or S3, for a data warehouse
     ///
     /// Each run adds what is new as compressed JSON Lines files. If it is interrupted, run it again. It exits with
     /// code 6 if retention has removed data since the previous run before it could be exported.
-    Export(export::Export),
+    Export(export::ExportArgs),
     /// Show, fit and restore what Baton learns: splits, send times, scores, classifiers and recommenders
     #[command(subcommand)]
     Model(model::ModelVerb),
@@ -132,9 +132,9 @@ pub enum Verb {
     /// Back up the cluster to a directory or S3, or list and verify backups
     ///
     /// The cluster keeps running during a backup.
-    Backup(backup::Backup),
+    Backup(backup::BackupArgs),
     /// Restore an archive or a backup into a newly initialised cluster
-    Restore(restore::Restore),
+    Restore(restore::RestoreArgs),
     /// Initialise, inspect and manage a cluster
     #[command(subcommand)]
     Cluster(cluster::ClusterVerb),
@@ -150,13 +150,13 @@ pub enum Verb {
 }
 
 impl Verb {
-    /// Does it, at a node unless it needs none.
+    /// Runs the command, and connects to a node if the command needs one.
     pub fn run<'a>(
         self,
         endpoints: &'a Endpoints,
-        credentials: &'a Credentials,
-        surroundings: &'a Surroundings,
-    ) -> LocalBoxFuture<'a, Result<Answer, Failure>> {
+        credentials: &'a CredentialArgs,
+        process_env: &'a ProcessEnv,
+    ) -> LocalBoxFuture<'a, Result<CommandOutput, CliError>> {
         Box::pin(async move {
             if let Self::Journey(journey::JourneyVerb::Import(verb)) = &self {
                 return verb.run();
@@ -169,15 +169,16 @@ impl Verb {
             if let Self::Backup(verb) = &self
                 && let Some(verb) = verb.verb()
             {
-                return verb.run(surroundings).await;
+                return verb.run(process_env).await;
             }
             if let Self::Cluster(cluster::ClusterVerb::Health(verb)) = &self
                 && let Some(wait) = verb.wait()
             {
-                let config = credentials.client_config(endpoints, surroundings)?;
-                return cluster::health::once_healthy(config, wait, surroundings.now).await;
+                let config = credentials.client_config(endpoints, process_env)?;
+                return cluster::health::wait_until_healthy(config, wait, process_env.now).await;
             }
-            let connect = async || Connection::with(credentials.client_config(endpoints, surroundings)?).await;
+            let connect =
+                async || ClusterConnection::with_config(credentials.client_config(endpoints, process_env)?).await;
             match self {
                 Self::Apply(verb) => verb.run(&connect().await?).await,
                 Self::Delete(verb) => verb.run(&connect().await?).await,
@@ -206,13 +207,13 @@ impl Verb {
                 Self::Catalog(verb) => verb.run(&connect().await?).await,
                 Self::Conversation(verb) => verb.run(&connect().await?).await,
                 Self::Approval(verb) => verb.run(&connect().await?).await,
-                Self::Backup(verb) => verb.run(&connect().await?, surroundings).await,
-                Self::Restore(verb) => verb.run(&connect().await?, surroundings).await,
-                Self::Export(verb) => verb.run(&connect().await?, surroundings).await,
+                Self::Backup(verb) => verb.run(&connect().await?, process_env).await,
+                Self::Restore(verb) => verb.run(&connect().await?, process_env).await,
+                Self::Export(verb) => verb.run(&connect().await?, process_env).await,
                 Self::Key(verb) => verb.run(&connect().await?).await,
-                Self::Cert(verb) => verb.run(surroundings.now),
-                Self::Context(verb) => verb.run(endpoints, credentials, surroundings),
-                Self::Cluster(verb) => verb.run(&connect().await?, surroundings).await,
+                Self::Cert(verb) => verb.run(process_env.now),
+                Self::Context(verb) => verb.run(endpoints, credentials, process_env),
+                Self::Cluster(verb) => verb.run(&connect().await?, process_env).await,
             }
         })
     }

@@ -5,17 +5,19 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use crate::input::Source;
-use crate::reading::email;
-use crate::row::Said;
-use crate::{FileOptions, Import, Mapping, OpenError, Options, RowError, StoredFile, Table};
+use crate::cell::email;
+use crate::input::ByteSource;
+use crate::row::RowData;
+use crate::{
+    ColumnMapping, FileImport, FileOptions, ImportOpenError, ImportOptions, ImportRowError, InputFile, RowFormat,
+};
 
 /// A file with more columns is refused. A profile would have no room for them.
 const COLUMNS_MAX: usize = 500;
 
 /// A row with a cell for each column.
 #[derive(Debug, Clone, Default)]
-pub struct Cells {
+pub struct RowCells {
     /// Its line, from 1.
     pub line: u64,
     pub(crate) values: Vec<Value>,
@@ -23,8 +25,8 @@ pub struct Cells {
     pub(crate) problem: Option<String>,
 }
 
-impl From<RowError> for Cells {
-    fn from(error: RowError) -> Self {
+impl From<ImportRowError> for RowCells {
+    fn from(error: ImportRowError) -> Self {
         Self {
             line: error.line,
             values: error.cells.into_iter().map(Value::from).collect(),
@@ -33,53 +35,57 @@ impl From<RowError> for Cells {
     }
 }
 
-impl Import {
+impl FileImport {
     /// Opens a file with a mapping for each column. A column without a header is named by its number.
-    pub(crate) fn of_all_columns(file: StoredFile, options: FileOptions, hints: &[&str]) -> Result<Self, OpenError> {
-        let source = Source::stored(file, options.encoding)?;
-        let mut import = Self::of_source(source, Options { file: options, ..Options::default() }, hints)?;
-        let heading = match &mut import.table {
-            Table::Json => None,
-            Table::Csv(table) => Some(Arc::make_mut(&mut table.heading)),
-            Table::Workbook(workbook) => Some(Arc::make_mut(&mut workbook.heading)),
+    pub(crate) fn for_all_columns(
+        file: InputFile,
+        options: FileOptions,
+        hints: &[&str],
+    ) -> Result<Self, ImportOpenError> {
+        let source = ByteSource::from_file(file, options.encoding)?;
+        let mut import = Self::from_source(source, ImportOptions { file: options, ..ImportOptions::default() }, hints)?;
+        let header = match &mut import.table {
+            RowFormat::Json => None,
+            RowFormat::Csv(table) => Some(Arc::make_mut(&mut table.header)),
+            RowFormat::Workbook(workbook) => Some(Arc::make_mut(&mut workbook.header)),
         };
-        let names = match heading {
-            Some(heading) => {
-                if heading.names.iter().any(|name| is_address(name)) {
-                    heading.line = 0;
+        let names = match header {
+            Some(header) => {
+                if header.names.iter().any(|name| is_address(name)) {
+                    header.line = 0;
                 }
-                for (number, name) in (1..).zip(&mut heading.names) {
-                    if heading.line == 0 || name.is_empty() {
+                for (number, name) in (1..).zip(&mut header.names) {
+                    if header.line == 0 || name.is_empty() {
                         *name = format!("column {number}");
                     }
                 }
-                heading.places = (0..heading.names.len()).collect();
-                heading.names.clone()
+                header.column_indexes = (0..header.names.len()).collect();
+                header.names.clone()
             }
             None => import.json_fields()?,
         };
         if names.len() > COLUMNS_MAX {
-            return Err(OpenError::Refused(format!("the file has more than {COLUMNS_MAX} columns")));
+            return Err(ImportOpenError::Refused(format!("the file has more than {COLUMNS_MAX} columns")));
         }
-        import.options.columns = names.iter().map(|name| Mapping::of_column(String::new(), name)).collect();
+        import.options.columns = names.iter().map(|name| ColumnMapping::for_column(String::new(), name)).collect();
         Ok(import)
     }
 
-    pub(crate) fn all_cells(&self) -> io::Result<impl Iterator<Item = Result<Cells, RowError>>> {
+    pub(crate) fn all_cells(&self) -> io::Result<impl Iterator<Item = Result<RowCells, ImportRowError>>> {
         Ok(self.rows(self.source.bytes()?).map(|row| {
             let row = row?;
-            let values = match row.said {
-                Said::Cells(cells) => cells,
-                Said::Object(object) => self.cells(&object),
+            let values = match row.data {
+                RowData::Cells(cells) => cells,
+                RowData::Object(object) => self.cells(&object),
             };
-            Ok(Cells { line: row.line, values, problem: None })
+            Ok(RowCells { line: row.line, values, problem: None })
         }))
     }
 
     fn json_fields(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         for row in self.rows(self.source.bytes()?).flatten() {
-            let Said::Object(object) = row.said else { continue };
+            let RowData::Object(object) = row.data else { continue };
             for (name, _) in object {
                 if names.len() <= COLUMNS_MAX && !names.contains(&name) {
                     names.push(name);
@@ -92,5 +98,5 @@ impl Import {
 
 /// Whether a cell is an email address or an international phone number, and so no header.
 fn is_address(cell: &str) -> bool {
-    email::of(cell).is_some() || (cell.starts_with('+') && !cell.contains(char::is_alphabetic) && cell.len() > 6)
+    email::parse(cell).is_some() || (cell.starts_with('+') && !cell.contains(char::is_alphabetic) && cell.len() > 6)
 }

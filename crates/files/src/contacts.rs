@@ -13,12 +13,12 @@ mod report;
 mod row;
 mod vendor;
 
-pub use field::{Field, Status};
-pub use file::{Column, ContactFile, Settings};
-pub use import::{ContactImport, Limits};
-pub use report::{Outcome, Report, SkippedRows, SourceRow};
+pub use field::{ContactField, ContactStatus};
+pub use file::{ContactColumn, ContactFile, ContactSettings};
+pub use import::{ContactImport, ImportLimits};
+pub use report::{ContactImportReport, RowOutcome, SkippedRows, SourceRow};
 
-pub use crate::columns::Cells;
+pub use crate::columns::RowCells;
 
 #[cfg(test)]
 mod tests;

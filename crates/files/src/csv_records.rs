@@ -1,129 +1,130 @@
-//! Records of CSV text: cells between separators, in quotes where they hold a separator, a quote or a line break.
+//! Splits CSV text into records.
 //!
-//! Every CSV reader takes a quote that is never closed for a cell that goes on to the next quote or the end of the file, and the
-//! rows between are gone without a word. Here it costs its own line, and the lines after it are rows again.
+//! Other CSV readers let an unterminated quote run to the next quote or the end of the file, and silently lose the rows
+//! in between. This reader rejects only that line, and parses the following lines again.
 
 use std::io::{BufRead, Cursor, ErrorKind, Read};
 
-use super::row::RowError;
+use super::row::ImportRowError;
 
-/// No record is longer, so that an open quote holds no more in memory. An event has at most 32 KiB.
+/// The largest record, which bounds the memory that an unterminated quote can take. An event has at most 32 KiB.
 const RECORD_BYTES_MAX: usize = 1024 * 1024;
 
 /// The cells of one row.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct Record {
+pub(super) struct CsvRecord {
     /// Its first line, from 1.
     pub(super) line: u64,
-    /// One more than the line feeds before it, without those of empty lines; in a file of Windows the last one is missing too.
-    pub(super) feeds: u64,
+    /// The line as the `csv` crate counts it, from which legacy message ids derive: one more than the preceding line
+    /// feeds. It omits those of empty lines just before the record and, with CRLF, the last one.
+    pub(super) legacy_line: u64,
     text: Vec<u8>,
     ends: Vec<usize>,
 }
 
-impl Record {
+impl CsvRecord {
     /// How many cells there are.
     pub(super) fn len(&self) -> usize {
         self.ends.len()
     }
 
-    /// The cell at that place; empty if there is none.
-    pub(super) fn cell(&self, place: usize) -> &[u8] {
-        let begin = place.checked_sub(1).map_or(Some(0), |before| self.ends.get(before).copied());
-        begin.zip(self.ends.get(place)).map_or(&[], |(begin, end)| &self.text[begin..*end])
+    /// Returns the cell at `index`, or an empty one if there is none.
+    pub(super) fn cell(&self, index: usize) -> &[u8] {
+        let begin = index.checked_sub(1).map_or(Some(0), |before| self.ends.get(before).copied());
+        begin.zip(self.ends.get(index)).map_or(&[], |(begin, end)| &self.text[begin..*end])
     }
 
-    /// All cells, one after the other.
+    /// Returns all cells concatenated.
     pub(super) fn text(&self) -> &[u8] {
         &self.text
     }
 }
 
-/// Reads records. Empty lines are none.
-pub(super) struct Records<R> {
+/// Reads records, and skips empty lines.
+pub(super) struct CsvReader<R> {
     reader: R,
     separator: u8,
-    /// Lines that an open quote had taken: they come again before the rest.
-    again: Cursor<Vec<u8>>,
-    at: Place,
-    feeds: u64,
+    /// The lines that an unterminated quote consumed. They are read again before further input.
+    pushback: Cursor<Vec<u8>>,
+    at: LinePosition,
+    next_legacy_line: u64,
 }
 
 /// How far a file is read.
 #[derive(Debug, Clone, Copy)]
-struct Place {
+struct LinePosition {
     line: u64,
-    feeds: u64,
+    line_feeds: u64,
     is_after_return: bool,
 }
 
-impl Place {
-    fn pass(&mut self, byte: u8) {
+impl LinePosition {
+    fn advance(&mut self, byte: u8) {
         let is_feed = byte == b'\n';
         self.line += u64::from(byte == b'\r' || (is_feed && !self.is_after_return));
-        self.feeds += u64::from(is_feed);
+        self.line_feeds += u64::from(is_feed);
         self.is_after_return = byte == b'\r';
     }
 }
 
-impl<R: BufRead> Records<R> {
-    /// Reads from the beginning of a text.
+impl<R: BufRead> CsvReader<R> {
+    /// Creates a reader at the start of the input.
     pub(super) fn new(reader: R, separator: u8) -> Self {
-        let at = Place { line: 1, feeds: 0, is_after_return: false };
-        Self { reader, separator, again: Cursor::default(), at, feeds: 1 }
+        let at = LinePosition { line: 1, line_feeds: 0, is_after_return: false };
+        Self { reader, separator, pushback: Cursor::default(), at, next_legacy_line: 1 }
     }
 
-    /// The line of an open quote is given up, and what follows it is read again.
-    fn give_up(&mut self, draft: Draft) -> RowError {
+    /// Returns the error for the line with an unterminated quote, and rewinds to the next line.
+    fn recover_from_open_quote(&mut self, draft: PartialRecord) -> ImportRowError {
         let message =
             "unterminated quoted field: add the closing quote, or double the quote if it is part of the value";
-        let error = RowError::new(draft.quote_line, message);
+        let error = ImportRowError::new(draft.quote_line, message);
         if let Some(after) = draft.after_line {
-            let mut again = draft.after;
+            let mut pushback = draft.after;
             // Reading from memory cannot fail.
-            let _ = self.again.read_to_end(&mut again);
-            self.again = Cursor::new(again);
+            let _ = self.pushback.read_to_end(&mut pushback);
+            self.pushback = Cursor::new(pushback);
             self.at = after;
         }
         error
     }
 }
 
-impl<R: BufRead> Iterator for Records<R> {
-    type Item = Result<Record, RowError>;
+impl<R: BufRead> Iterator for CsvReader<R> {
+    type Item = Result<CsvRecord, ImportRowError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let mut draft = Draft { feeds: self.feeds, ..Draft::default() };
+        let mut draft = PartialRecord { legacy_line: self.next_legacy_line, ..PartialRecord::default() };
         loop {
-            let is_again = self.again.fill_buf().is_ok_and(|text| !text.is_empty());
-            let text = if is_again { self.again.fill_buf() } else { self.reader.fill_buf() };
+            let has_pushback = self.pushback.fill_buf().is_ok_and(|text| !text.is_empty());
+            let text = if has_pushback { self.pushback.fill_buf() } else { self.reader.fill_buf() };
             let text = match text {
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                Err(error) => return Some(Err(RowError::unreadable(self.at.line, &error))),
+                Err(error) => return Some(Err(ImportRowError::unreadable(self.at.line, &error))),
                 Ok([]) => match draft.state {
                     State::Before => return None,
-                    State::Quoted => return Some(Err(self.give_up(draft))),
-                    _ => return Some(Ok(draft.finished())),
+                    State::Quoted => return Some(Err(self.recover_from_open_quote(draft))),
+                    _ => return Some(Ok(draft.finish())),
                 },
                 Ok(text) => text,
             };
-            let (used, step) = draft.take(text, self.separator, &mut self.at);
-            if is_again {
-                self.again.consume(used);
+            let (used, step) = draft.consume(text, self.separator, &mut self.at);
+            if has_pushback {
+                self.pushback.consume(used);
             } else {
                 self.reader.consume(used);
             }
             match step {
-                Step::More if draft.text.len() <= RECORD_BYTES_MAX => {}
-                Step::Whole => {
-                    self.feeds = self.at.feeds + 1;
-                    return Some(Ok(draft.finished()));
+                ParseStep::More if draft.text.len() <= RECORD_BYTES_MAX => {}
+                ParseStep::Complete => {
+                    self.next_legacy_line = self.at.line_feeds + 1;
+                    return Some(Ok(draft.finish()));
                 }
-                Step::More if draft.state != State::Quoted || draft.after_line.is_none() => {
+                ParseStep::More if draft.state != State::Quoted || draft.after_line.is_none() => {
                     let message = format!("the row is longer than {RECORD_BYTES_MAX} bytes, so this is not a CSV file");
-                    return Some(Err(RowError { ends_file: true, ..RowError::new(draft.line, message) }));
+                    return Some(Err(ImportRowError { ends_file: true, ..ImportRowError::new(draft.line, message) }));
                 }
-                Step::More | Step::Broken => return Some(Err(self.give_up(draft))),
+                ParseStep::More | ParseStep::Broken => return Some(Err(self.recover_from_open_quote(draft))),
             }
         }
     }
@@ -131,25 +132,25 @@ impl<R: BufRead> Iterator for Records<R> {
 
 /// A record that is being read.
 #[derive(Default)]
-struct Draft {
+struct PartialRecord {
     state: State,
     line: u64,
-    feeds: u64,
+    legacy_line: u64,
     text: Vec<u8>,
     ends: Vec<usize>,
-    /// Where the last quoted cell begins.
+    /// The line on which the last quoted cell begins.
     quote_line: u64,
-    /// What follows that line, and its place.
+    /// The bytes read after that line. `after_line` is the position at which they start.
     after: Vec<u8>,
-    after_line: Option<Place>,
+    after_line: Option<LinePosition>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 enum State {
-    /// Nothing of the record has come.
+    /// Before the first byte of the record.
     #[default]
     Before,
-    /// Nothing but spaces of a cell has come.
+    /// At the start of a cell, with at most spaces read.
     Cell,
     /// In a cell without quotes, or after them.
     Plain,
@@ -158,38 +159,40 @@ enum State {
     Quote,
 }
 
-enum Step {
+enum ParseStep {
     More,
-    Whole,
-    /// Text goes on after the quote that should have closed a cell of several lines.
+    Complete,
+    /// Text follows the quote that should have closed a multi-line cell.
     Broken,
 }
 
-impl Draft {
-    /// Takes bytes up to the end of the record, and says how many.
-    fn take(&mut self, text: &[u8], separator: u8, at: &mut Place) -> (usize, Step) {
+impl PartialRecord {
+    /// Consumes bytes up to the end of the record. Returns their number, and whether the record has ended.
+    fn consume(&mut self, text: &[u8], separator: u8, at: &mut LinePosition) -> (usize, ParseStep) {
         for (index, &byte) in text.iter().enumerate() {
             if self.after_line.is_some() {
                 self.after.push(byte);
             }
-            let step = self.byte(byte, separator, at.line);
-            at.pass(byte);
+            let step = self.push_byte(byte, separator, at.line);
+            at.advance(byte);
             match step {
-                Step::More if self.state == State::Quoted && self.after_line.is_none() && b"\r\n".contains(&byte) => {
+                ParseStep::More
+                    if self.state == State::Quoted && self.after_line.is_none() && b"\r\n".contains(&byte) =>
+                {
                     self.after_line = Some(*at);
                 }
-                Step::More => {}
+                ParseStep::More => {}
                 step => return (index + 1, step),
             }
         }
-        (text.len(), Step::More)
+        (text.len(), ParseStep::More)
     }
 
-    fn byte(&mut self, byte: u8, separator: u8, line: u64) -> Step {
+    fn push_byte(&mut self, byte: u8, separator: u8, line: u64) -> ParseStep {
         let is_line_end = byte == b'\n' || byte == b'\r';
         if self.state == State::Before {
             if is_line_end {
-                return Step::More;
+                return ParseStep::More;
             }
             self.state = State::Cell;
             self.line = line;
@@ -205,28 +208,28 @@ impl Draft {
                 self.ends.push(self.text.len());
                 self.state = State::Cell;
             }
-            _ if is_line_end => return Step::Whole,
+            _ if is_line_end => return ParseStep::Complete,
             State::Cell if byte == b'"' => {
-                // The spaces before a quote are none of the cell's.
+                // Spaces before an opening quote are not part of the cell.
                 self.text.truncate(self.ends.last().copied().unwrap_or(0));
                 self.state = State::Quoted;
                 self.quote_line = line;
                 self.after.clear();
                 self.after_line = None;
             }
-            State::Quote if byte != b' ' && self.after_line.is_some() => return Step::Broken,
+            State::Quote if byte != b' ' && self.after_line.is_some() => return ParseStep::Broken,
             State::Cell if byte == b' ' => self.text.push(byte),
             _ => {
                 self.text.push(byte);
                 self.state = State::Plain;
             }
         }
-        Step::More
+        ParseStep::More
     }
 
-    fn finished(mut self) -> Record {
+    fn finish(mut self) -> CsvRecord {
         self.ends.push(self.text.len());
-        Record { line: self.line, feeds: self.feeds, text: self.text, ends: self.ends }
+        CsvRecord { line: self.line, legacy_line: self.legacy_line, text: self.text, ends: self.ends }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tables as CSV: what separates their cells, where their heading is, and their rows.
+//! Detects the separator and header of a CSV file, and reads its rows.
 
 use std::io::BufRead;
 use std::sync::Arc;
@@ -6,12 +6,12 @@ use std::sync::Arc;
 use serde_json::Value;
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
-use super::csv_records::{Record, Records};
-use super::heading::{self, Heading};
-use super::reading::trimmed;
-use super::row::{Earlier, Row, RowError, Said};
+use super::cell::trimmed;
+use super::csv_records::{CsvReader, CsvRecord};
+use super::header::{self, TableHeader};
+use super::row::{ImportRowError, LegacyId, RawRow, RowData};
 
-/// What may separate cells, the most usual first.
+/// The supported separators, the most common first.
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 
 /// How a CSV file is written.
@@ -20,38 +20,38 @@ pub(super) struct CsvTable {
     /// What separates its cells.
     pub(super) separator: u8,
     /// Its columns.
-    pub(super) heading: Arc<Heading>,
+    pub(super) header: Arc<TableHeader>,
 }
 
 impl CsvTable {
-    /// Finds separator and heading in the beginning of a file, by the columns that are asked for.
-    pub(super) fn find(beginning: &[u8], sources: &[&str], hints: &[&str]) -> Result<Self, RowError> {
-        let told = told_separator(beginning);
-        let separators = told.as_ref().map_or(&SEPARATORS[..], std::slice::from_ref);
+    /// Detects the separator and header at the start of a file, by looking for the requested columns.
+    pub(super) fn detect(beginning: &[u8], sources: &[&str], hints: &[&str]) -> Result<Self, ImportRowError> {
+        let declared = declared_separator(beginning);
+        let separators = declared.as_ref().map_or(&SEPARATORS[..], std::slice::from_ref);
         let candidates = separators.iter().filter_map(|separator| {
-            let records = Records::new(beginning, *separator).filter_map(Result::ok);
+            let records = CsvReader::new(beginning, *separator).filter_map(Result::ok);
             let rows = records.map(|record| (record.line, cells(&record)));
-            Some((*separator, heading::find(rows, &[sources, hints].concat())?))
+            Some((*separator, header::find(rows, &[sources, hints].concat())?))
         });
-        // Of those that fit alike the first is the most usual.
-        let best = candidates.reduce(|best, next| if next.1.fit() > best.1.fit() { next } else { best });
+        // On a tie, the earlier and more common separator wins.
+        let best = candidates.reduce(|best, next| if next.1.score() > best.1.score() { next } else { best });
         let (separator, candidate) =
-            best.ok_or_else(|| RowError::new(1, "the file is empty: expected a header row"))?;
-        Ok(Self { separator, heading: Arc::new(candidate.heading(sources)?) })
+            best.ok_or_else(|| ImportRowError::new(1, "the file is empty: expected a header row"))?;
+        Ok(Self { separator, header: Arc::new(candidate.into_header(sources)?) })
     }
 
-    /// The rows below the heading.
+    /// Returns the rows below the header.
     pub(super) fn rows<R: BufRead>(&self, reader: R) -> CsvRows<R> {
         CsvRows {
-            records: Records::new(reader, self.separator),
+            records: CsvReader::new(reader, self.separator),
             table: self.clone(),
-            above: self.heading.rows_above_data(),
+            records_to_skip: self.header.rows_above_data(),
         }
     }
 }
 
-/// `sep=;` in the first line is for spreadsheets.
-fn told_separator(beginning: &[u8]) -> Option<u8> {
+/// Returns the separator that a first line such as `sep=;` declares for spreadsheets.
+fn declared_separator(beginning: &[u8]) -> Option<u8> {
     let line = beginning.split(|byte| b"\r\n".contains(byte)).next()?.trim_ascii_start();
     let line = line.strip_prefix(b"\"").unwrap_or(line);
     match line {
@@ -62,29 +62,31 @@ fn told_separator(beginning: &[u8]) -> Option<u8> {
     }
 }
 
-fn cells(record: &Record) -> Vec<String> {
-    (0..record.len()).map(|place| trimmed(&String::from_utf8_lossy(record.cell(place))).to_owned()).collect()
+fn cells(record: &CsvRecord) -> Vec<String> {
+    (0..record.len()).map(|index| trimmed(&String::from_utf8_lossy(record.cell(index))).to_owned()).collect()
 }
 
-/// The rows of a CSV file. Those without any value are none.
+/// The rows of a CSV file, without blank ones.
 pub(super) struct CsvRows<R> {
-    records: Records<R>,
+    records: CsvReader<R>,
     table: CsvTable,
-    /// Records up to the heading that are still to come.
-    above: usize,
+    /// The number of records, up to and including the header, that are still to be skipped.
+    records_to_skip: usize,
 }
 
 impl<R: BufRead> Iterator for CsvRows<R> {
-    type Item = Result<Row, RowError>;
+    type Item = Result<RawRow, ImportRowError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
             match self.records.next()? {
-                Ok(_) if self.above > 0 => self.above -= 1,
-                Err(error) if self.above > 0 && !error.ends_file => {}
+                Ok(_) if self.records_to_skip > 0 => self.records_to_skip -= 1,
+                Err(error) if self.records_to_skip > 0 && !error.ends_file => {}
                 Ok(record) if record.text().iter().all(u8::is_ascii_whitespace) => {}
                 Ok(record) => {
-                    return Some(self.table.row(&record).map_err(|error| RowError { cells: cells(&record), ..error }));
+                    return Some(
+                        self.table.row(&record).map_err(|error| ImportRowError { cells: cells(&record), ..error }),
+                    );
                 }
                 Err(error) => return Some(Err(error)),
             }
@@ -93,20 +95,26 @@ impl<R: BufRead> Iterator for CsvRows<R> {
 }
 
 impl CsvTable {
-    fn row(&self, record: &Record) -> Result<Row, RowError> {
-        let is_empty = |place: usize| record.cell(place).trim_ascii().is_empty();
-        if let Some(fault) = self.heading.fault(record.len(), is_empty) {
-            return Err(RowError::new(record.line, fault));
+    fn row(&self, record: &CsvRecord) -> Result<RawRow, ImportRowError> {
+        let is_empty = |index: usize| record.cell(index).trim_ascii().is_empty();
+        if let Some(fault) = self.header.width_error(record.len(), is_empty) {
+            return Err(ImportRowError::new(record.line, fault));
         }
-        let cell = |place: &usize| {
-            let text = std::str::from_utf8(record.cell(*place));
-            text.map(Value::from).map_err(|_| RowError::new(record.line, not_utf8(&self.heading.names[*place])))
+        let cell = |index: &usize| {
+            let text = std::str::from_utf8(record.cell(*index));
+            text.map(Value::from).map_err(|_| ImportRowError::new(record.line, not_utf8(&self.header.names[*index])))
         };
-        let cells = self.heading.places.iter().map(cell).collect::<Result<_, _>>()?;
+        let cells = self.header.column_indexes.iter().map(cell).collect::<Result<_, _>>()?;
         let content = xxh3_64_with_seed(record.text(), record.len() as u64);
-        let earlier =
-            (self.separator == b',').then(|| Earlier { content: xxh3_128(record.text()), line: record.feeds });
-        Ok(Row { line: record.line, bytes: record.text().len(), said: Said::Cells(cells), content, earlier })
+        let legacy_id = (self.separator == b',')
+            .then(|| LegacyId { content_hash: xxh3_128(record.text()), line: record.legacy_line });
+        Ok(RawRow {
+            line: record.line,
+            bytes: record.text().len(),
+            data: RowData::Cells(cells),
+            content_hash: content,
+            legacy_id,
+        })
     }
 }
 
@@ -122,20 +130,20 @@ mod tests {
     use super::*;
 
     fn check(text: &str, sources: &[&str], expected: &[&str]) {
-        let table = CsvTable::find(text.as_bytes(), sources, &[]).unwrap();
-        let told = |row: Result<Row, RowError>| match row {
-            Ok(Row { line, said: Said::Cells(cells), .. }) => {
+        let table = CsvTable::detect(text.as_bytes(), sources, &[]).unwrap();
+        let declared = |row: Result<RawRow, ImportRowError>| match row {
+            Ok(RawRow { line, data: RowData::Cells(cells), .. }) => {
                 let cells: Vec<&str> = cells.iter().filter_map(Value::as_str).collect();
                 format!("{line}: {}", cells.join("|"))
             }
             Ok(row) => panic!("{row:?}"),
             Err(error) => error.to_string(),
         };
-        assert_eq!(table.rows(text.as_bytes()).map(told).collect::<Vec<_>>(), expected, "{text:?}");
+        assert_eq!(table.rows(text.as_bytes()).map(declared).collect::<Vec<_>>(), expected, "{text:?}");
     }
 
     #[test]
-    fn whatever_separates_the_cells() {
+    fn every_separator_is_detected() {
         check("id,total\n1,\"2,5\"\n", &["total", "id"], &["2: 2,5|1"]);
         check("id;total\n1;2,5\n", &["total", "id"], &["2: 2,5|1"]);
         check("id\ttotal\n1\t2,5\n", &["id", "total"], &["2: 1|2,5"]);
@@ -145,15 +153,15 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_row_of_the_table() {
+    fn blank_rows_are_skipped_and_ragged_rows_rejected() {
         check("Orders,,\n\nid,total\n1,2\n,,\n   \n3,4,\n", &["id"], &["4: 1", "7: 3"]);
         let fields = |line, count| format!("line {line}: expected 2 fields as in the header, found {count}");
         check("id,total,\n1\n1,2,3\n1,2\n", &["id"], &[&fields(2, 1), &fields(3, 3), "4: 1"]);
     }
 
     #[test]
-    fn an_empty_file_has_no_heading() {
-        let error = CsvTable::find(b"\n", &["id"], &[]).unwrap_err().to_string();
+    fn an_empty_file_has_no_header() {
+        let error = CsvTable::detect(b"\n", &["id"], &[]).unwrap_err().to_string();
         assert_eq!(error, "line 1: the file is empty: expected a header row");
     }
 }

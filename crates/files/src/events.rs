@@ -1,16 +1,16 @@
-//! The events of a file, one after the other, each with a message id and its place.
+//! Reads the events of a file, each with a message id and its position.
 
 use baton_wire::pb::v1 as pb;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::doubts::Doubts;
-use super::names::Names;
-use super::progress::Place;
-use super::{Import, Row, RowError, Rows, ids};
+use super::message_ids::MessageIdGenerator;
+use super::progress::FilePosition;
+use super::warnings::DataWarnings;
+use super::{FileImport, ImportRowError, RawRow, Rows, ids};
 
-/// An event and where it stands.
+/// An event and its position in the file.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Imported {
+pub struct ImportedEvent {
     /// Its line, from 1.
     pub line: u64,
     /// About how many bytes of the file it takes.
@@ -20,74 +20,81 @@ pub struct Imported {
 }
 
 /// Reads the events of a file.
-pub struct Events<'a> {
-    import: &'a Import,
+pub struct EventReader<'a> {
+    import: &'a FileImport,
     rows: Rows,
-    names: Names,
-    /// Names the rows that `--integer-ids` changes as an import without it does.
-    names_as_written: Names,
-    doubts: Doubts,
-    place: Place,
+    message_ids: MessageIdGenerator,
+    /// For rows that `--integer-ids` changes, generates the ids that they would get without it.
+    message_ids_as_written: MessageIdGenerator,
+    warnings: DataWarnings,
+    position: FilePosition,
 }
 
-impl<'a> Events<'a> {
-    pub(super) fn new(import: &'a Import, rows: Rows) -> Self {
+impl<'a> EventReader<'a> {
+    pub(super) fn new(import: &'a FileImport, rows: Rows) -> Self {
         // With `--integer-ids` the same rows are other events, so an import without it is not resumed.
-        let place = Place { content: import.options.file.integer_ids.into(), ..Place::default() };
-        let doubts = Doubts::new(&import.options);
-        Self { import, rows, names: Names::new(), names_as_written: Names::new(), doubts, place }
+        let position = FilePosition { content_hash: import.options.file.integer_ids.into(), ..FilePosition::default() };
+        let warnings = DataWarnings::new(&import.options);
+        Self {
+            import,
+            rows,
+            message_ids: MessageIdGenerator::new(),
+            message_ids_as_written: MessageIdGenerator::new(),
+            warnings,
+            position,
+        }
     }
 
     /// How far the file is read.
-    pub fn place(&self) -> Place {
-        self.place
+    pub fn position(&self) -> FilePosition {
+        self.position
     }
 
-    /// What looks damaged in the rows that were read, one sentence for each column and kind of damage.
-    pub fn doubts(self) -> impl Iterator<Item = String> + use<> {
-        self.doubts.told()
+    /// Returns warnings about the rows read so far, one for each column and kind of damage.
+    pub fn warnings(self) -> impl Iterator<Item = String> + use<> {
+        self.warnings.into_messages()
     }
 
-    /// Those of the doubts that are about ids such as `7001.0`, oldest first.
+    /// Returns only the warnings about ids such as `7001.0`, oldest first.
     pub fn float_ids(&self) -> impl Iterator<Item = &str> {
-        self.doubts.floats()
+        self.warnings.floats()
     }
 
-    fn event(&mut self, mut row: Row) -> Result<Imported, RowError> {
+    fn event(&mut self, mut row: RawRow) -> Result<ImportedEvent, ImportRowError> {
         let line = row.line;
         let bytes = row.bytes;
-        let earlier = row.earlier;
+        let legacy_id = row.legacy_id;
         let options = &self.import.options;
         let as_written = if options.file.integer_ids {
             let as_written = row.clone();
-            ids::make_integers(&mut row.said, &options.columns).then_some(as_written)
+            ids::make_integers(&mut row.data, &options.columns).then_some(as_written)
         } else {
-            self.doubts.add_floats(&mut row, &options.columns);
+            self.warnings.add_floats(&mut row, &options.columns);
             None
         };
         let mut event = self.import.event(row)?;
-        self.names.name(&mut event, earlier);
-        // What an import without `--integer-ids` has sent stays a duplicate.
+        self.message_ids.assign(&mut event, legacy_id);
+        // An event that was imported without `--integer-ids` must still be recognised as a duplicate.
         if let Some(mut former) = as_written.and_then(|row| self.import.event(row).ok()) {
-            self.names_as_written.name(&mut former, None);
+            self.message_ids_as_written.assign(&mut former, None);
             if former.message_id != event.message_id {
                 event.former_message_id = former.message_id;
             }
         }
-        Ok(Imported { line, bytes, event })
+        Ok(ImportedEvent { line, bytes, event })
     }
 }
 
-impl Iterator for Events<'_> {
-    type Item = Result<Imported, RowError>;
+impl Iterator for EventReader<'_> {
+    type Item = Result<ImportedEvent, ImportRowError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let row = self.rows.next()?;
-        let (line, content) = row.as_ref().map_or_else(|error| (error.line, 0), |row| (row.line, row.content));
+        let (line, content) = row.as_ref().map_or_else(|error| (error.line, 0), |row| (row.line, row.content_hash));
         if !row.as_ref().is_err_and(|error| error.ends_file) {
-            let content = xxh3_64_with_seed(&content.to_be_bytes(), self.place.content);
-            self.place = Place { line, rows: self.place.rows + 1, content };
+            let content = xxh3_64_with_seed(&content.to_be_bytes(), self.position.content_hash);
+            self.position = FilePosition { line, rows: self.position.rows + 1, content_hash: content };
         }
-        Some(row.inspect(|row| self.doubts.add(row)).and_then(|row| self.event(row)))
+        Some(row.inspect(|row| self.warnings.add(row)).and_then(|row| self.event(row)))
     }
 }

@@ -21,7 +21,7 @@ pub struct FileOptions {
 }
 
 impl FileOptions {
-    /// From the names that a form gives. Each can be empty.
+    /// Parses the options from the fields of a web form. Each can be empty.
     pub fn parse(timezone: &str, character_encoding: &str, sheet: &str) -> Result<Self, String> {
         Ok(Self {
             timezone: (!timezone.is_empty()).then(|| zone(timezone)).transpose()?,

@@ -1,15 +1,16 @@
-//! Ids that were damaged on their way into a file. pandas stores a column of integers as floats once a cell is empty, and writes `7001.0`.
+//! Ids that were damaged on their way into a file. pandas stores a column of integers as floats once a cell is empty,
+//! and writes `7001.0`.
 
 use serde_json::Value;
 
-use super::reading::trimmed;
-use super::{Mapping, Said};
+use super::cell::trimmed;
+use super::{ColumnMapping, RowData};
 
-/// From here on a float does not have every integer.
+/// Above this value, a float cannot represent every integer.
 const EXACT_END: u64 = 1 << 53;
 
 /// Whether a field of that name holds ids or phone numbers: `id`, `order_id`, `userId`, `phone`.
-pub(super) fn is_name_of_id(name: &str) -> bool {
+pub(super) fn is_id_field(name: &str) -> bool {
     let lower = name.to_ascii_lowercase();
     // Not `PAID`.
     let has_suffix = name.strip_suffix("ID").is_some_and(|stem| !stem.ends_with(char::is_uppercase));
@@ -28,26 +29,26 @@ pub(super) fn integer(cell: &Value) -> Option<Value> {
 }
 
 /// Drops the fraction of each id of a row that is written as a float. `false` if there is none.
-pub(super) fn make_integers(said: &mut Said, columns: &[Mapping]) -> bool {
+pub(super) fn make_integers(data: &mut RowData, columns: &[ColumnMapping]) -> bool {
     let mut is_changed = false;
-    each_float(said, columns, &mut |_, cell, integer| (*cell, is_changed) = (integer, true));
+    each_float(data, columns, &mut |_, cell, integer| (*cell, is_changed) = (integer, true));
     is_changed
 }
 
-/// Is given the column or path of an id, its cell, and its [`integer`].
-type Visit<'a> = dyn FnMut(&str, &mut Value, Value) + 'a;
+/// A callback that gets the column or path of an id, its cell, and its [`integer`].
+type FloatVisitor<'a> = dyn FnMut(&str, &mut Value, Value) + 'a;
 
 /// Visits each id of a row that is written as a float, in JSON at any depth.
-pub(super) fn each_float(said: &mut Said, columns: &[Mapping], visit: &mut Visit<'_>) {
-    match said {
-        Said::Cells(cells) => {
+pub(super) fn each_float(data: &mut RowData, columns: &[ColumnMapping], visit: &mut FloatVisitor<'_>) {
+    match data {
+        RowData::Cells(cells) => {
             for (mapping, cell) in columns.iter().zip(cells) {
                 if let Some(integer) = integer(cell).filter(|_| mapping.holds_ids()) {
                     visit(&mapping.source, cell, integer);
                 }
             }
         }
-        Said::Object(object) => {
+        RowData::Object(object) => {
             for (name, value) in object {
                 each_float_in("", name, value, columns, visit);
             }
@@ -55,8 +56,9 @@ pub(super) fn each_float(said: &mut Said, columns: &[Mapping], visit: &mut Visit
     }
 }
 
-/// The same for the field `name`, whose path begins with `prefix`. Where it is mapped, the mapping says whether it is an id.
-fn each_float_in(prefix: &str, name: &str, value: &mut Value, columns: &[Mapping], visit: &mut Visit<'_>) {
+/// The same for the field `name`, whose path begins with `prefix`. Where it is mapped, the mapping says whether it is
+/// an id.
+fn each_float_in(prefix: &str, name: &str, value: &mut Value, columns: &[ColumnMapping], visit: &mut FloatVisitor<'_>) {
     match value {
         Value::Object(object) => {
             let prefix = format!("{prefix}{name}.");
@@ -68,15 +70,15 @@ fn each_float_in(prefix: &str, name: &str, value: &mut Value, columns: &[Mapping
         _ => {
             let Some(integer) = integer(value) else { return };
             let path = format!("{prefix}{name}");
-            let mapped = columns.iter().filter(|mapping| mapping.source == path).map(Mapping::holds_ids).max();
-            if mapped.unwrap_or_else(|| is_name_of_id(name)) {
+            let mapped = columns.iter().filter(|mapping| mapping.source == path).map(ColumnMapping::holds_ids).max();
+            if mapped.unwrap_or_else(|| is_id_field(name)) {
                 visit(&path, value, integer);
             }
         }
     }
 }
 
-/// Refuses an id of which decoding has lost characters, since different ids would become one.
+/// Refuses an id that lost characters in decoding, because different ids could become equal.
 pub(super) fn check_decoded(id: &str) -> Result<(), String> {
     if id.contains(char::REPLACEMENT_CHARACTER) {
         return Err(format!(

@@ -1,5 +1,4 @@
-//! Where the bytes of an import come from, and what they are in plain UTF-8: a file or a stream, perhaps packed by gzip, perhaps in
-//! another encoding.
+//! Reads the input of an import from a file or stream, decompresses gzip, and converts it to UTF-8.
 
 use std::cell::RefCell;
 use std::fs::File;
@@ -10,49 +9,49 @@ use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
 
-use crate::StoredFile;
+use crate::InputFile;
 
-/// So much of a stream is kept, to look at it before it is read.
-const BEGINNING_BYTES: u64 = 64 * 1024;
+/// How much of the input is buffered, so that it can be inspected before it is read.
+const HEAD_BYTES: u64 = 64 * 1024;
 
 /// The buffer of a file that is read.
 const BUFFER_BYTES: usize = 64 * 1024;
 
 /// A file, or a stream that can be read once.
-pub(super) struct Source {
-    file: StoredFile,
-    /// The first bytes as they are.
-    beginning: Vec<u8>,
-    /// What comes after them, if it can be had only once.
+pub(super) struct ByteSource {
+    file: InputFile,
+    /// The first raw bytes.
+    head: Vec<u8>,
+    /// The remainder of a stream; `None` for a file.
     rest: Option<RefCell<Option<Box<dyn Read>>>>,
     encoding: Option<&'static Encoding>,
 }
 
-impl Source {
+impl ByteSource {
     /// Opens a file; `-` is standard input.
     pub(super) fn open(path: &Path, encoding: Option<&'static Encoding>) -> io::Result<Self> {
         let mut file: Box<dyn Read> =
             if path.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(File::open(path)?) };
-        let mut beginning = Vec::new();
-        file.by_ref().take(BEGINNING_BYTES).read_to_end(&mut beginning)?;
+        let mut head = Vec::new();
+        file.by_ref().take(HEAD_BYTES).read_to_end(&mut head)?;
         let is_stream = !path.metadata().is_ok_and(|file| file.is_file());
         let rest = is_stream.then(|| RefCell::new(Some(file)));
-        Ok(Self { file: StoredFile::at(path), beginning, rest, encoding })
+        Ok(Self { file: InputFile::from_path(path), head, rest, encoding })
     }
 
-    pub(super) fn stored(file: StoredFile, encoding: Option<&'static Encoding>) -> io::Result<Self> {
-        let mut beginning = Vec::new();
-        file.read()?.take(BEGINNING_BYTES).read_to_end(&mut beginning)?;
-        Ok(Self { file, beginning, rest: None, encoding })
+    pub(super) fn from_file(file: InputFile, encoding: Option<&'static Encoding>) -> io::Result<Self> {
+        let mut head = Vec::new();
+        file.read()?.take(HEAD_BYTES).read_to_end(&mut head)?;
+        Ok(Self { file, head, rest: None, encoding })
     }
 
-    /// The first bytes as they are.
-    pub(super) fn beginning(&self) -> &[u8] {
-        &self.beginning
+    /// Returns the first raw bytes.
+    pub(super) fn head(&self) -> &[u8] {
+        &self.head
     }
 
-    /// What its ending says it is, in lower case and without that of a packed file.
-    pub(super) fn ending(&self) -> String {
+    /// Returns the file's extension in lower case, ignoring `.gz`.
+    pub(super) fn extension(&self) -> String {
         let name = self.file.name.to_lowercase();
         let name = name.strip_suffix(".gz").unwrap_or(&name);
         name.rsplit_once('.').map(|(_, ending)| ending.to_owned()).unwrap_or_default()
@@ -63,48 +62,49 @@ impl Source {
         self.rest.is_some()
     }
 
-    /// The bytes of all of it. A stream gives them once, and only its beginning after that.
+    /// Returns all raw bytes. A stream yields them once, and only its head after that.
     pub(super) fn bytes(&self) -> io::Result<Box<dyn Read>> {
         let Some(rest) = &self.rest else { return self.file.read() };
         let rest = rest.take().unwrap_or_else(|| Box::new(io::empty()));
-        Ok(Box::new(Cursor::new(self.beginning.clone()).chain(rest)))
+        Ok(Box::new(Cursor::new(self.head.clone()).chain(rest)))
     }
 
-    /// What can be read as often as needed: a file, or the beginning of a stream.
-    pub(super) fn again(&self) -> io::Result<Box<dyn Read>> {
-        if self.rest.is_some() { Ok(Box::new(Cursor::new(self.beginning.clone()))) } else { self.bytes() }
+    /// Returns the bytes that can be read repeatedly: a whole file, or the head of a stream.
+    pub(super) fn rereadable_bytes(&self) -> io::Result<Box<dyn Read>> {
+        if self.rest.is_some() { Ok(Box::new(Cursor::new(self.head.clone()))) } else { self.bytes() }
     }
 
-    /// Whether [`Self::again`] gives all of it.
-    pub(super) fn is_seen_whole(&self) -> bool {
-        self.rest.is_none() || (self.beginning.len() as u64) < BEGINNING_BYTES
+    /// Whether [`Self::rereadable_bytes`] returns the whole input.
+    pub(super) fn is_fully_rereadable(&self) -> bool {
+        self.rest.is_none() || (self.head.len() as u64) < HEAD_BYTES
     }
 
-    /// Its text from bytes of [`Self::bytes`] or [`Self::again`]. What is not UTF-8, and is not said to be something else, stays as it is.
+    /// Decompresses and decodes raw bytes of this source. Invalid UTF-8 is passed through unless another encoding is
+    /// known.
     pub(super) fn text(&self, bytes: Box<dyn Read>) -> Box<dyn BufRead> {
-        let bytes = unpacked(&self.beginning, bytes);
-        let encoding = self.encoding.or_else(|| self.wide());
+        let bytes = decompress(&self.head, bytes);
+        let encoding = self.encoding.or_else(|| self.detect_utf16());
         let mut decoder = DecodeReaderBytesBuilder::new();
         decoder.encoding(encoding).bom_override(true).strip_bom(true).utf8_passthru(encoding.is_none());
         Box::new(BufReader::with_capacity(BUFFER_BYTES, decoder.build(bytes)))
     }
 
     /// The first bytes of the text.
-    pub(super) fn text_beginning(&self) -> Vec<u8> {
+    pub(super) fn text_head(&self) -> Vec<u8> {
         let mut text = Vec::new();
-        // A packed beginning ends in the middle: what could be unpacked is enough.
-        let _ = self.text(Box::new(Cursor::new(self.beginning.clone()))).take(BEGINNING_BYTES).read_to_end(&mut text);
+        // The head of a compressed file ends mid-stream. The part that could be decompressed is enough.
+        let _ = self.text(Box::new(Cursor::new(self.head.clone()))).take(HEAD_BYTES).read_to_end(&mut text);
         text
     }
 
-    /// Whether a spreadsheet wrote it for its user's country.
-    pub(super) fn is_of_spreadsheet(&self) -> bool {
-        self.encoding.is_some() || self.wide().is_some() || self.beginning.starts_with(b"\xff\xfe")
+    /// Whether the encoding suggests a spreadsheet, which formats values for its user's locale.
+    pub(super) fn is_from_spreadsheet(&self) -> bool {
+        self.encoding.is_some() || self.detect_utf16().is_some() || self.head.starts_with(b"\xff\xfe")
     }
 
-    /// UTF-16 without a mark: every other byte of a plain text is 0.
-    fn wide(&self) -> Option<&'static Encoding> {
-        let is_zero = |place: usize| self.beginning.get(place).is_some_and(|byte| *byte == 0);
+    /// Detects UTF-16 without a byte-order mark, in which every other byte of ASCII text is 0.
+    fn detect_utf16(&self) -> Option<&'static Encoding> {
+        let is_zero = |place: usize| self.head.get(place).is_some_and(|byte| *byte == 0);
         match [0, 1, 2, 3].map(is_zero) {
             [false, true, false, true] => Some(UTF_16LE),
             [true, false, true, false] => Some(UTF_16BE),
@@ -113,6 +113,6 @@ impl Source {
     }
 }
 
-fn unpacked(beginning: &[u8], bytes: Box<dyn Read>) -> Box<dyn Read> {
-    if beginning.starts_with(b"\x1f\x8b") { Box::new(MultiGzDecoder::new(BufReader::new(bytes))) } else { bytes }
+fn decompress(head: &[u8], bytes: Box<dyn Read>) -> Box<dyn Read> {
+    if head.starts_with(b"\x1f\x8b") { Box::new(MultiGzDecoder::new(BufReader::new(bytes))) } else { bytes }
 }

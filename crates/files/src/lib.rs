@@ -1,36 +1,35 @@
-//! Reads events, contacts and items from what spreadsheets, shops, CRMs and warehouses export. A row is understood, or
-//! refused with its line and what to write instead.
+//! Reads events, contacts and items from the exports of spreadsheets, shops, CRMs and warehouses. Each row is either
+//! converted, or refused with its line and advice.
 //!
-//! ```text
-//! bytes (source) → rows (csv_table, workbook, json_rows) → cells by their reading → one JSON object → event
-//! ```
+//! The bytes (`input`) are split into rows (`csv_table`, `workbook`, `json_rows`). The cells are parsed by their type
+//! (`cell`) into one JSON object, which becomes the event (`row_to_event`).
 //!
-//! Every form ends in the same object, so an event means the same whichever way it comes. Rows come one by one, whatever the size of
-//! the file; only a workbook is held whole.
+//! Every format leads to the same object, so an event means the same in all of them. Rows are streamed; only a workbook
+//! is loaded whole.
 
+mod cell;
 mod columns;
 pub mod contacts;
 mod csv_records;
 mod csv_table;
-mod doubts;
 mod events;
+mod file_format;
 mod file_options;
-mod form;
-mod heading;
+mod header;
 mod ids;
 mod input;
+mod input_file;
 mod items;
 mod json_rows;
-mod json_texts;
+mod json_splitter;
 mod mapping;
-mod names;
+mod message_ids;
 mod occurrences;
 mod preview;
 mod progress;
-mod reading;
 mod row;
-mod stored_file;
-mod understanding;
+mod row_to_event;
+mod warnings;
 mod workbook;
 
 use std::cell::OnceCell;
@@ -38,109 +37,109 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::sync::Arc;
 
+use cell::ColumnEvidence;
+pub use cell::DayOrder;
 use csv_table::CsvTable;
-pub use events::{Events, Imported};
+pub use events::{EventReader, ImportedEvent};
+use file_format::FileFormat;
 pub use file_options::FileOptions;
-use form::Form;
-use input::Source;
+use input::ByteSource;
+pub use input_file::InputFile;
 pub use items::ImportedItem;
 use json_rows::JsonRows;
-pub use mapping::{Mapping, MappingError};
-pub use preview::{Preview, PreviewColumn};
-pub use progress::{Counts, Place, Progress, ProgressError};
-pub use reading::DayOrder;
-use reading::Proofs;
-use row::Said;
-pub use row::{Row, RowError};
-pub use stored_file::StoredFile;
+pub use mapping::{ColumnMapping, ColumnMappingError};
+pub use preview::{ImportPreview, PreviewColumn};
+pub use progress::{FilePosition, ImportCounts, ProgressFile, ProgressFileError};
+use row::RowData;
+pub use row::{ImportRowError, RawRow};
 use workbook::Workbook;
 
-/// What is said about a file on the command line.
+/// The user's options for importing a file.
 #[derive(Debug, Clone, Default)]
-pub struct Options {
+pub struct ImportOptions {
     /// Which column becomes which field.
-    pub columns: Vec<Mapping>,
+    pub columns: Vec<ColumnMapping>,
     /// Fields that are the same in every event; the source of each is its value.
-    pub constants: Vec<Mapping>,
+    pub constants: Vec<ColumnMapping>,
     /// How the file is read.
     pub file: FileOptions,
 }
 
 /// Why a file cannot be imported at all.
 #[derive(Debug, thiserror::Error)]
-pub enum OpenError {
+pub enum ImportOpenError {
     /// It cannot be read.
     #[error(transparent)]
     File(#[from] io::Error),
-    /// Its columns do not say whose a row is.
+    /// No column is mapped to the customer id.
     #[error("no column is mapped to the customer ID")]
     NoCustomer,
-    /// It is no file of events, or not as it was said to be.
+    /// The format is unsupported, or the content does not match the options.
     #[error("{0}")]
     Refused(String),
 }
 
-/// A file of events, and how it is understood.
-pub struct Import {
-    source: Source,
-    table: Table,
-    options: Options,
-    /// What each mapped column proves, once somebody had to ask.
-    proofs: OnceCell<Vec<Proofs>>,
+/// An open file, with its format and column mappings.
+pub struct FileImport {
+    source: ByteSource,
+    table: RowFormat,
+    options: ImportOptions,
+    /// The decimal sign and date order that each mapped column implies. Computed on first use.
+    evidence: OnceCell<Vec<ColumnEvidence>>,
 }
 
-/// What the rows of a file are.
-enum Table {
+/// The detected format, with the state needed to read its rows.
+enum RowFormat {
     Json,
     Csv(CsvTable),
     Workbook(Workbook),
 }
 
-type Rows = Box<dyn Iterator<Item = Result<Row, RowError>>>;
+type Rows = Box<dyn Iterator<Item = Result<RawRow, ImportRowError>>>;
 
-impl Import {
-    /// Opens a file of any form; `-` is standard input.
-    pub fn open(path: &Path, options: Options) -> Result<Self, OpenError> {
-        let import = Self::look(path, options)?;
+impl FileImport {
+    /// Opens a file of events in any supported format; `-` is standard input.
+    pub fn open(path: &Path, options: ImportOptions) -> Result<Self, ImportOpenError> {
+        let import = Self::open_unchecked(path, options)?;
         let mut mappings = import.options.columns.iter().chain(&import.options.constants);
-        if !matches!(import.table, Table::Json) && !mappings.any(Mapping::is_of_customer) {
-            return Err(OpenError::NoCustomer);
+        if !matches!(import.table, RowFormat::Json) && !mappings.any(ColumnMapping::is_customer_id) {
+            return Err(ImportOpenError::NoCustomer);
         }
         import.check()?;
         Ok(import)
     }
 
     /// Opens a file, whether or not its rows can be events.
-    fn look(path: &Path, options: Options) -> Result<Self, OpenError> {
-        Self::of_source(Source::open(path, options.file.encoding)?, options, &[])
+    fn open_unchecked(path: &Path, options: ImportOptions) -> Result<Self, ImportOpenError> {
+        Self::from_source(ByteSource::open(path, options.file.encoding)?, options, &[])
     }
 
     /// `hints` are names by which the header row is recognised, but which it need not have.
-    fn of_source(source: Source, options: Options, hints: &[&str]) -> Result<Self, OpenError> {
-        let beginning = source.text_beginning();
-        let form = form::of(
-            source.beginning(),
+    fn from_source(source: ByteSource, options: ImportOptions, hints: &[&str]) -> Result<Self, ImportOpenError> {
+        let beginning = source.text_head();
+        let form = file_format::detect(
+            source.head(),
             &beginning,
-            &source.ending(),
+            &source.extension(),
             !options.columns.is_empty() || !hints.is_empty(),
         );
-        let form = form.map_err(|what| OpenError::Refused(format!("the file is {what}")))?;
+        let form = form.map_err(|what| ImportOpenError::Refused(format!("the file is {what}")))?;
         let sources: Vec<&str> = options.columns.iter().map(|mapping| mapping.source.as_str()).collect();
-        let refused = |error: RowError| OpenError::Refused(error.to_string());
+        let refused = |error: ImportRowError| ImportOpenError::Refused(error.to_string());
         let table = match form {
-            Form::Json => Table::Json,
-            Form::Csv => Table::Csv(CsvTable::find(&beginning, &sources, hints).map_err(refused)?),
-            Form::Workbook => {
+            FileFormat::Json => RowFormat::Json,
+            FileFormat::Csv => RowFormat::Csv(CsvTable::detect(&beginning, &sources, hints).map_err(refused)?),
+            FileFormat::Workbook => {
                 let workbook = Workbook::read(source.bytes()?, options.file.sheet.as_deref(), &sources, hints);
-                Table::Workbook(workbook.map_err(OpenError::Refused)?)
+                RowFormat::Workbook(workbook.map_err(ImportOpenError::Refused)?)
             }
         };
-        Ok(Self { source, table, options, proofs: OnceCell::new() })
+        Ok(Self { source, table, options, evidence: OnceCell::new() })
     }
 
-    /// Its events from the beginning. A stream gives them once. `watch` sees the bytes that are read.
-    pub fn events(&self, watch: impl FnOnce(Box<dyn Read>) -> Box<dyn Read>) -> io::Result<Events<'_>> {
-        Ok(Events::new(self, self.rows(watch(self.source.bytes()?))))
+    /// Reads the events from the start, which a stream allows only once. `wrap_reader` can observe the raw bytes.
+    pub fn events(&self, wrap_reader: impl FnOnce(Box<dyn Read>) -> Box<dyn Read>) -> io::Result<EventReader<'_>> {
+        Ok(EventReader::new(self, self.rows(wrap_reader(self.source.bytes()?))))
     }
 
     /// Whether it can be read only once.
@@ -148,21 +147,21 @@ impl Import {
         self.source.is_stream()
     }
 
-    /// The rows of the whole file, or of what its bytes are.
+    /// Parses `bytes` into rows. A workbook's rows are already loaded.
     fn rows(&self, bytes: Box<dyn Read>) -> Rows {
         match &self.table {
-            Table::Json => Box::new(JsonRows::new(self.source.text(bytes))),
-            Table::Csv(table) => Box::new(table.rows(self.source.text(bytes))),
-            Table::Workbook(workbook) => Box::new(workbook.rows()),
+            RowFormat::Json => Box::new(JsonRows::new(self.source.text(bytes))),
+            RowFormat::Csv(table) => Box::new(table.rows(self.source.text(bytes))),
+            RowFormat::Workbook(workbook) => Box::new(workbook.rows()),
         }
     }
 
-    /// The heading of a table.
-    fn heading(&self) -> Option<&Arc<heading::Heading>> {
+    /// Returns the header of a table; `None` for JSON.
+    fn header(&self) -> Option<&Arc<header::TableHeader>> {
         match &self.table {
-            Table::Json => None,
-            Table::Csv(table) => Some(&table.heading),
-            Table::Workbook(workbook) => Some(&workbook.heading),
+            RowFormat::Json => None,
+            RowFormat::Csv(table) => Some(&table.header),
+            RowFormat::Workbook(workbook) => Some(&workbook.header),
         }
     }
 }

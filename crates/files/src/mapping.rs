@@ -3,107 +3,108 @@
 use baton_wire::segment;
 use serde_json::{Map, Value};
 
-use super::reading::{DayOrder, DecimalSign, Reading};
+use super::cell::{CellType, DayOrder, DecimalSign};
 
-/// The fields that a column can become; those with a point after them hold others.
+/// The fields that a column can be mapped to. Those that end in a dot are prefixes of nested fields.
 const FIELDS: [&str; 8] =
     ["customer_id", "message_id", "type", "name", "timestamp", "properties.", "context.", "traits."];
 
-/// What may stand after a column, and how it is read then.
-const READINGS: [(&str, Reading); 12] = [
-    ("email", Reading::Email),
-    ("text", Reading::Verbatim),
-    ("number", Reading::Number(None)),
-    ("number-comma", Reading::Number(Some(DecimalSign::Comma))),
-    ("number-point", Reading::Number(Some(DecimalSign::Point))),
-    ("bool", Reading::Truth),
-    ("time", Reading::Time(None)),
-    ("time-dmy", Reading::Time(Some(DayOrder::DayFirst))),
-    ("time-mdy", Reading::Time(Some(DayOrder::MonthFirst))),
-    ("date", Reading::Date(None)),
-    ("date-dmy", Reading::Date(Some(DayOrder::DayFirst))),
-    ("date-mdy", Reading::Date(Some(DayOrder::MonthFirst))),
+/// The type suffixes that may follow a column's name.
+const CELL_TYPES: [(&str, CellType); 12] = [
+    ("email", CellType::Email),
+    ("text", CellType::Verbatim),
+    ("number", CellType::Number(None)),
+    ("number-comma", CellType::Number(Some(DecimalSign::Comma))),
+    ("number-point", CellType::Number(Some(DecimalSign::Point))),
+    ("bool", CellType::Bool),
+    ("time", CellType::Time(None)),
+    ("time-dmy", CellType::Time(Some(DayOrder::DayFirst))),
+    ("time-mdy", CellType::Time(Some(DayOrder::MonthFirst))),
+    ("date", CellType::Date(None)),
+    ("date-dmy", CellType::Date(Some(DayOrder::DayFirst))),
+    ("date-mdy", CellType::Date(Some(DayOrder::MonthFirst))),
 ];
 
-/// One `FIELD=COLUMN[:READING]`.
+/// One `FIELD=COLUMN[:TYPE]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Mapping {
-    /// The field, by the names on the way to it: `traits`, `address`, `country`.
+pub struct ColumnMapping {
+    /// The path of the field, such as `traits`, `address`, `country`.
     path: Vec<String>,
-    /// The column's heading or the path in a JSON object; for `--set` the value.
+    /// The column's header or a path in a JSON object. For `--set`, the value itself.
     pub source: String,
-    /// How the column is read, if it was said.
-    pub(super) reading: Option<Reading>,
+    /// The column's type, if the user specified one.
+    pub(super) cell_type: Option<CellType>,
 }
 
-/// A mapping that cannot be meant.
+/// Why a mapping is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum MappingError {
-    /// Not two sides.
+pub enum ColumnMappingError {
+    /// The mapping has no `=`.
     #[error(
         "missing `=` in `{0}`: expected FIELD=COLUMN, such as `customer_id=id` or `properties.total=amount:number`"
     )]
-    NoSides(String),
+    MissingEquals(String),
     /// The field does not exist.
     #[error(
         "unknown event field `{0}`: expected customer_id, message_id, type, name, timestamp, properties.X, context.X \
          or traits.X"
     )]
-    Field(String),
+    UnknownField(String),
 }
 
-impl std::str::FromStr for Mapping {
-    type Err = MappingError;
+impl std::str::FromStr for ColumnMapping {
+    type Err = ColumnMappingError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let (field, source) = text.split_once('=').ok_or_else(|| MappingError::NoSides(text.to_owned()))?;
+        let (field, source) = text.split_once('=').ok_or_else(|| ColumnMappingError::MissingEquals(text.to_owned()))?;
         let holds = |known: &&str| known.ends_with('.') && field.len() > known.len() && field.starts_with(*known);
         let path: Vec<String> = field.split('.').map(str::to_owned).collect();
         if !FIELDS.contains(&field) && !FIELDS.iter().any(holds) || path.iter().any(String::is_empty) {
-            return Err(MappingError::Field(field.to_owned()));
+            return Err(ColumnMappingError::UnknownField(field.to_owned()));
         }
-        let named = |ending: &str| READINGS.iter().find(|(name, _)| *name == ending).map(|(_, reading)| *reading);
-        let (source, reading) = match source.rsplit_once(':').map(|(source, ending)| (source, named(ending))) {
-            Some((source, Some(reading))) => (source, Some(reading)),
+        let named = |ending: &str| CELL_TYPES.iter().find(|(name, _)| *name == ending).map(|(_, cell_type)| *cell_type);
+        let (source, cell_type) = match source.rsplit_once(':').map(|(source, ending)| (source, named(ending))) {
+            Some((source, Some(cell_type))) => (source, Some(cell_type)),
             _ => (source, None),
         };
-        Ok(Self { path, source: source.to_owned(), reading })
+        Ok(Self { path, source: source.to_owned(), cell_type })
     }
 }
 
-impl Mapping {
-    /// `FIELD=COLUMN[:READING]` of an item, which may have any field.
-    pub fn of_item(text: &str) -> Result<Self, String> {
+impl ColumnMapping {
+    /// Parses `FIELD=COLUMN[:TYPE]` for an item, which may have any field.
+    pub fn for_item(text: &str) -> Result<Self, String> {
         let sides = text.split_once('=').filter(|(field, _)| !field.is_empty());
         let (field, source) = sides.ok_or("expected FIELD=COLUMN, such as `price=Price:number`")?;
         let mapping: Self =
-            format!("properties.field={source}").parse().map_err(|error: MappingError| error.to_string())?;
-        Ok(Self { reading: mapping.reading, ..Self::of_column(field.to_owned(), &mapping.source) })
+            format!("properties.field={source}").parse().map_err(|error: ColumnMappingError| error.to_string())?;
+        Ok(Self { cell_type: mapping.cell_type, ..Self::for_column(field.to_owned(), &mapping.source) })
     }
 
-    /// A column as a field of an item. Its path is no field of an event, whatever it is called.
-    pub(super) fn of_column(field: String, source: &str) -> Self {
-        Self { path: vec![String::new(), field], source: source.to_owned(), reading: None }
+    /// Maps a column to a field of an item. The path starts with an empty name, so that it never matches an event
+    /// field.
+    pub(super) fn for_column(field: String, source: &str) -> Self {
+        Self { path: vec![String::new(), field], source: source.to_owned(), cell_type: None }
     }
 
     /// The column with the ids of items.
-    pub(super) fn of_id(source: &str) -> Self {
-        Self { reading: Some(Reading::Id), ..Self::of_column(String::new(), source) }
+    pub(super) fn for_id(source: &str) -> Self {
+        Self { cell_type: Some(CellType::Id), ..Self::for_column(String::new(), source) }
     }
 
-    /// Whether it says whose a row is.
-    pub fn is_of_customer(&self) -> bool {
+    /// Whether the mapping sets the customer id.
+    pub fn is_customer_id(&self) -> bool {
         self.path == ["customer_id"]
     }
 
-    /// Whether its values are ids or phone numbers, and it was not told how to read them.
+    /// Whether the column contains ids or phone numbers, by its type or, without one, by the field's name.
     pub(super) fn holds_ids(&self) -> bool {
-        let by_name = || self.path.last().is_some_and(|name| super::ids::is_name_of_id(name));
-        self.reading.map_or_else(by_name, |reading| reading == Reading::Id)
+        let by_name = || self.path.last().is_some_and(|name| super::ids::is_id_field(name));
+        self.cell_type.map_or_else(by_name, |cell_type| cell_type == CellType::Id)
     }
 
-    /// Whether it says when a row happened.
-    pub(super) fn is_of_time(&self) -> bool {
+    /// Whether the mapping sets the event's timestamp.
+    pub(super) fn is_timestamp(&self) -> bool {
         self.path == ["timestamp"]
     }
 
@@ -112,15 +113,16 @@ impl Mapping {
         self.path[usize::from(self.path[0].is_empty())..].join(".")
     }
 
-    /// How its column is read. In a table everything is text unless something else was said; JSON has types.
-    pub(super) fn reading(&self, is_typed: bool) -> Reading {
-        match (self.reading, self.path[0].as_str()) {
-            (Some(Reading::Time(order)), "timestamp") => Reading::Moment(order),
-            (Some(reading), _) => reading,
-            (None, "timestamp") => Reading::Moment(None),
-            (None, "customer_id" | "message_id") => Reading::Id,
-            (None, _) if is_typed => Reading::AsItIs,
-            (None, _) => Reading::Text,
+    /// Returns the column's type. Ordinary fields default to text in a table, and keep their own types in JSON
+    /// (`is_typed`).
+    pub(super) fn cell_type(&self, is_typed: bool) -> CellType {
+        match (self.cell_type, self.path[0].as_str()) {
+            (Some(CellType::Time(order)), "timestamp") => CellType::EventTime(order),
+            (Some(cell_type), _) => cell_type,
+            (None, "timestamp") => CellType::EventTime(None),
+            (None, "customer_id" | "message_id") => CellType::Id,
+            (None, _) if is_typed => CellType::Json,
+            (None, _) => CellType::Text,
         }
     }
 

@@ -1,29 +1,29 @@
-//! How often a row has come: the second of two equal rows is a second event.
+//! Counts equal rows, because the second of two equal rows is a separate event.
 //!
-//! A file of ten million rows has to fit, so a row takes little more than five bytes: its hash is spread over short sorted lists.
+//! Ten million rows must fit in memory, so a row takes little more than five bytes: hashes are spread over short sorted
+//! lists.
 
 use std::collections::BTreeMap;
 
-/// There are so many lists that each stays short: the first sixteen bits of a hash say which one.
+/// Enough lists to keep each short. The first sixteen bits of a hash select the list.
 const LISTS: usize = 1 << 16;
 
-/// The next forty bits of a hash. Among ten million rows, two different ones are taken for equal in one file of a thousand.
-type Rest = [u8; 5];
+/// The next forty bits of a hash. With ten million rows, one file in a thousand has a collision.
+type HashSuffix = [u8; 5];
 
-/// The rows that have come.
-pub(super) struct Occurrences {
-    lists: Vec<Vec<Rest>>,
-    /// How often those have come that came again.
-    repeated: BTreeMap<(u16, Rest), u64>,
+/// The hashes of the rows seen so far.
+pub(super) struct OccurrenceCounter {
+    lists: Vec<Vec<HashSuffix>>,
+    /// The counts of the rows that occurred more than once.
+    repeated: BTreeMap<(u16, HashSuffix), u64>,
 }
 
-impl Occurrences {
-    /// Before the first row.
+impl OccurrenceCounter {
     pub(super) fn new() -> Self {
         Self { lists: vec![Vec::new(); LISTS], repeated: BTreeMap::new() }
     }
 
-    /// Counts a row by its hash. The first is 1.
+    /// Counts a row by its hash. Returns 1 for its first occurrence.
     pub(super) fn count(&mut self, hash: u128) -> u64 {
         let bytes = hash.to_be_bytes();
         let list = u16::from_be_bytes([bytes[0], bytes[1]]);
@@ -34,7 +34,7 @@ impl Occurrences {
             *count += 1;
             return *count;
         };
-        // Lists grow by an eighth, not by their double.
+        // Grow by an eighth instead of doubling, to save memory.
         if known.len() == known.capacity() {
             known.reserve_exact(known.len() / 8 + 4);
         }
@@ -49,7 +49,7 @@ mod tests {
 
     #[test]
     fn equal_rows_are_counted() {
-        let mut occurrences = Occurrences::new();
+        let mut occurrences = OccurrenceCounter::new();
         // The first 56 bits count.
         let counts = [7, 8, 7, 7 << 30, 7, 8].map(|hash: u128| occurrences.count(hash << 72));
         assert_eq!(counts, [1, 1, 2, 1, 3, 2]);

@@ -6,117 +6,120 @@ use std::sync::Arc;
 use baton_wire::event::CustomerEvent;
 use serde_json::Value;
 
-use super::heading::Heading;
-use super::reading::trimmed;
-use super::{CsvTable, Import, Imported, Mapping, OpenError, Options, Row, RowError, Rows, Said, Table, ids};
+use super::cell::trimmed;
+use super::header::TableHeader;
+use super::{
+    ColumnMapping, CsvTable, FileImport, ImportOpenError, ImportOptions, ImportRowError, ImportedEvent, RawRow,
+    RowData, RowFormat, Rows, ids,
+};
 
-/// So many events are shown, and so many values of each column.
+/// How many events, and how many values of each column, are shown.
 const SHOWN_MAX: usize = 3;
 
 /// A longer value is cut where it is shown.
 const VALUE_CHARS_MAX: usize = 30;
 
-/// What is known of a file.
+/// How a file would be imported.
 #[derive(Debug)]
-pub struct Preview {
+pub struct ImportPreview {
     /// What the file is, such as `CSV delimited by tabs, with the header on line 1`.
-    pub form: String,
+    pub format: String,
     /// Its columns; for JSON the paths that are mapped.
     pub columns: Vec<PreviewColumn>,
     /// The first events.
-    pub events: Vec<Imported>,
-    /// How many rows are events that a node would take.
-    pub good: u64,
-    /// Whether rows could be events at all: a column says whose they are.
+    pub events: Vec<ImportedEvent>,
+    /// The number of rows that a node would accept as events.
+    pub valid: u64,
+    /// Whether the rows have a customer id, without which they cannot be events.
     pub has_customers: bool,
-    /// The other rows.
-    pub bad: u64,
-    /// The first of those.
-    pub problems: Vec<RowError>,
-    /// What can be read, and looks damaged all the same.
-    pub doubts: Vec<String>,
+    /// The number of invalid rows.
+    pub invalid: u64,
+    /// The errors of the first invalid rows.
+    pub problems: Vec<ImportRowError>,
+    /// Warnings about values that are readable but look damaged.
+    pub warnings: Vec<String>,
 }
 
 /// How a column is understood.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PreviewColumn {
-    /// Its heading.
+    /// Its header.
     pub name: String,
     /// The field that it becomes; empty if it is not imported.
     pub field: String,
     /// How it is read.
-    pub reading: String,
+    pub cell_type: String,
     /// Its first values.
     pub examples: Vec<String>,
 }
 
-impl Preview {
-    /// Reads a file to its end. At most `problems_max` problems are told one by one.
-    pub fn of(path: &Path, options: Options, problems_max: usize) -> Result<Self, OpenError> {
-        let import = Import::look(path, options)?;
+impl ImportPreview {
+    /// Reads the whole file, and lists at most `problems_max` problems.
+    pub fn from_file(path: &Path, options: ImportOptions, problems_max: usize) -> Result<Self, ImportOpenError> {
+        let import = FileImport::open_unchecked(path, options)?;
         import.check()?;
         let mut mappings = import.options.columns.iter().chain(&import.options.constants);
-        let has_customers = matches!(import.table, Table::Json) || mappings.any(Mapping::is_of_customer);
+        let has_customers = matches!(import.table, RowFormat::Json) || mappings.any(ColumnMapping::is_customer_id);
         let mut preview = Self {
-            form: import.form(),
+            format: import.format(),
             columns: import.columns()?,
             events: Vec::new(),
-            good: 0,
+            valid: 0,
             has_customers,
-            bad: 0,
+            invalid: 0,
             problems: Vec::new(),
-            doubts: import.heading().map(|heading| doubles(heading)).unwrap_or_default(),
+            warnings: import.header().map(|header| duplicate_column_warnings(header)).unwrap_or_default(),
         };
         if !has_customers {
             return Ok(preview);
         }
         let mut events = import.events(|bytes| bytes)?;
         for event in &mut events {
-            match event.and_then(checked) {
+            match event.and_then(validate_event) {
                 Ok(event) => {
-                    preview.good += 1;
+                    preview.valid += 1;
                     if preview.events.len() < SHOWN_MAX {
                         preview.events.push(event);
                     }
                 }
                 Err(error) => {
-                    preview.bad += 1;
+                    preview.invalid += 1;
                     if preview.problems.len() < problems_max {
                         preview.problems.push(error);
                     }
                 }
             }
         }
-        preview.doubts.extend(events.doubts());
+        preview.warnings.extend(events.warnings());
         Ok(preview)
     }
 }
 
-/// What a node would say of the event.
-fn checked(imported: Imported) -> Result<Imported, RowError> {
+/// Validates an event as a node would.
+fn validate_event(imported: ImportedEvent) -> Result<ImportedEvent, ImportRowError> {
     match CustomerEvent::try_from(imported.event.clone()) {
         Ok(_) => Ok(imported),
-        Err(error) => Err(RowError::new(imported.line, error.to_string())),
+        Err(error) => Err(ImportRowError::new(imported.line, error.to_string())),
     }
 }
 
-fn doubles(heading: &Heading) -> Vec<String> {
-    heading.doubles().into_iter().map(|name| format!("two columns are named `{name}`")).collect()
+fn duplicate_column_warnings(header: &TableHeader) -> Vec<String> {
+    header.duplicate_names().into_iter().map(|name| format!("two columns are named `{name}`")).collect()
 }
 
-impl Import {
-    fn form(&self) -> String {
+impl FileImport {
+    fn format(&self) -> String {
         match &self.table {
-            Table::Json => "JSON".to_owned(),
-            Table::Csv(table) => {
+            RowFormat::Json => "JSON".to_owned(),
+            RowFormat::Csv(table) => {
                 let separator = match table.separator {
                     b'\t' => "tabs".to_owned(),
                     separator => format!("`{}`", char::from(separator)),
                 };
-                format!("CSV delimited by {separator}, with the header on line {}", table.heading.line)
+                format!("CSV delimited by {separator}, with the header on line {}", table.header.line)
             }
-            Table::Workbook(workbook) => {
-                let line = workbook.heading.line;
+            RowFormat::Workbook(workbook) => {
+                let line = workbook.header.line;
                 let sheet = &workbook.sheet;
                 format!("Excel workbook, with the header on line {line} of sheet `{sheet}`")
             }
@@ -124,51 +127,54 @@ impl Import {
     }
 
     /// All columns with their first values.
-    fn columns(&self) -> Result<Vec<PreviewColumn>, OpenError> {
+    fn columns(&self) -> Result<Vec<PreviewColumn>, ImportOpenError> {
         let mappings = &self.options.columns;
-        let names: Vec<String> = match self.heading() {
-            Some(heading) => heading.names.clone(),
+        let names: Vec<String> = match self.header() {
+            Some(header) => header.names.clone(),
             None => mappings.iter().map(|mapping| mapping.source.clone()).collect(),
         };
         let mut examples = vec![Vec::<Value>::new(); names.len()];
         for row in self.first_rows()? {
-            let cells = match row.said {
-                Said::Cells(cells) => cells,
-                Said::Object(object) => self.cells(&object),
+            let cells = match row.data {
+                RowData::Cells(cells) => cells,
+                RowData::Object(object) => self.cells(&object),
             };
             for (examples, cell) in examples.iter_mut().zip(cells) {
                 examples.push(cell);
             }
         }
-        let column = |(place, (name, examples)): (usize, (String, Vec<Value>))| {
+        let column = |(index, (name, examples)): (usize, (String, Vec<Value>))| {
             // In a table a column may become several fields.
-            let is_it =
-                |mapping: usize| self.heading().map_or(mapping == place, |heading| heading.places[mapping] == place);
+            let is_it = |mapping: usize| {
+                self.header().map_or(mapping == index, |header| header.column_indexes[mapping] == index)
+            };
             let mapped: Vec<usize> = (0..mappings.len()).filter(|mapping| is_it(*mapping)).collect();
             let fields: Vec<String> = mapped.iter().map(|mapping| mappings[*mapping].field()).collect();
-            let readings: Vec<String> = mapped.iter().map(|mapping| self.reading_of(*mapping)).collect();
+            let readings: Vec<String> = mapped.iter().map(|mapping| self.describe_type(*mapping)).collect();
             let is_converted =
                 self.options.file.integer_ids && mapped.iter().any(|mapping| mappings[*mapping].holds_ids());
-            let example = |cell: &Value| shown(ids::integer(cell).filter(|_| is_converted).as_ref().unwrap_or(cell));
+            let example =
+                |cell: &Value| format_cell(ids::integer(cell).filter(|_| is_converted).as_ref().unwrap_or(cell));
             let examples = examples.iter().filter_map(example).collect();
-            PreviewColumn { name, field: fields.join(", "), reading: readings.join(", "), examples }
+            PreviewColumn { name, field: fields.join(", "), cell_type: readings.join(", "), examples }
         };
         Ok(names.into_iter().zip(examples).enumerate().map(column).collect())
     }
 
     /// The first rows, with all cells of a table.
-    fn first_rows(&self) -> Result<Vec<Row>, OpenError> {
-        let all =
-            |heading: &Heading| Arc::new(Heading { places: (0..heading.names.len()).collect(), ..heading.clone() });
+    fn first_rows(&self) -> Result<Vec<RawRow>, ImportOpenError> {
+        let all = |header: &TableHeader| {
+            Arc::new(TableHeader { column_indexes: (0..header.names.len()).collect(), ..header.clone() })
+        };
         let rows: Rows = match &self.table {
-            Table::Json => self.rows(self.source.again()?),
-            Table::Csv(table) => {
-                let table = CsvTable { heading: all(&table.heading), ..table.clone() };
-                Box::new(table.rows(self.source.text(self.source.again()?)))
+            RowFormat::Json => self.rows(self.source.rereadable_bytes()?),
+            RowFormat::Csv(table) => {
+                let table = CsvTable { header: all(&table.header), ..table.clone() };
+                Box::new(table.rows(self.source.text(self.source.rereadable_bytes()?)))
             }
-            Table::Workbook(workbook) => {
+            RowFormat::Workbook(workbook) => {
                 let mut workbook = workbook.clone();
-                workbook.heading = all(&workbook.heading);
+                workbook.header = all(&workbook.header);
                 Box::new(workbook.rows())
             }
         };
@@ -177,7 +183,7 @@ impl Import {
 }
 
 /// A value for a table on a terminal.
-fn shown(cell: &Value) -> Option<String> {
+fn format_cell(cell: &Value) -> Option<String> {
     let text = match cell {
         Value::Null => return None,
         Value::String(text) => trimmed(text).replace(['\r', '\n', '\t'], " "),

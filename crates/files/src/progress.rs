@@ -1,142 +1,142 @@
-//! How far an import has come and what became of its rows, in a file, so that it can continue after an interruption.
+//! The progress file, from which an interrupted import resumes.
 //!
-//! The note is written after each batch and replaced as a whole. It may be behind what the cluster has taken, never ahead
-//! of it; what is sent again is a duplicate. Each row is counted once, so an import that was interrupted ends with the
-//! numbers of the whole file, and a row that was refused before the interruption is not forgotten.
+//! It is replaced as a whole after each batch. It may be behind what the cluster has accepted, but never ahead, and
+//! events that are sent again are duplicates. Each row is counted once, so a resumed import reports the counts of the
+//! whole file, including rows that were refused before the interruption.
 //!
-//! A note belongs to content, not to a name: the next export under the same name begins at its first row.
+//! Progress is tied to the content, so a new export with the same file name starts at its first row.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
-/// What the file says.
+/// The content of a progress file.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Note {
+struct ProgressRecord {
     /// The file that is imported.
     source: String,
-    /// Every row up to this line is answered.
+    /// Every row up to this line has a final result.
     line: u64,
-    /// So many rows; 0 in a note that knows only the line.
+    /// The number of those rows; 0 if the file records only the line.
     #[serde(default)]
     rows: u64,
-    /// A hash of what they say.
+    /// A hash of those rows.
     #[serde(default)]
     content: u64,
-    /// What became of the rows up to there.
+    /// The outcomes of those rows.
     #[serde(default)]
-    counts: Counts,
+    counts: ImportCounts,
 }
 
 /// How far a file is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Place {
+pub struct FilePosition {
     /// The line of the last row.
     pub line: u64,
-    /// The rows up to there.
+    /// The number of rows read.
     pub rows: u64,
-    /// A hash of what they say.
-    pub content: u64,
+    /// A hash of those rows.
+    pub content_hash: u64,
 }
 
-impl Place {
+impl FilePosition {
     /// Whether the same rows were read up to here.
     pub fn is_after_same_rows(&self, other: &Self) -> bool {
-        (self.rows, self.content) == (other.rows, other.content)
+        (self.rows, self.content_hash) == (other.rows, other.content_hash)
     }
 }
 
-/// How many rows of an import ended how.
+/// The number of rows with each outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Counts {
-    /// Events that were taken.
+pub struct ImportCounts {
+    /// Events that were accepted.
     pub accepted: u64,
-    /// Events that had been taken before.
+    /// Events that had been accepted before.
     pub duplicates: u64,
-    /// Events that never will be taken.
+    /// Events that were permanently rejected.
     pub rejected: u64,
-    /// Rows that are no events.
+    /// Rows that could not be converted to events.
     pub unreadable: u64,
 }
 
-/// The note of one import.
+/// The progress file of one import.
 #[derive(Debug)]
-pub struct Progress {
+pub struct ProgressFile {
     path: PathBuf,
-    note: Note,
+    record: ProgressRecord,
 }
 
-/// Why a note cannot be used.
+/// Why a progress file cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub enum ProgressError {
+pub enum ProgressFileError {
     /// It cannot be read or written.
     #[error("{path}: {source}")]
     File {
-        /// The note.
+        /// The path of the progress file.
         path: String,
-        /// Why.
+        /// The I/O error.
         source: io::Error,
     },
-    /// It is no note.
+    /// It is not a progress file.
     #[error("{path} is not an import progress file: {source}")]
     Malformed {
-        /// The note.
+        /// The path of the progress file.
         path: String,
-        /// Why.
+        /// The parser's error.
         source: serde_json::Error,
     },
-    /// It is of another import.
+    /// It belongs to another import.
     #[error("{path} belongs to the import of {of}: pass a different file to --resume, or delete it")]
-    Other {
-        /// The note.
+    OtherImport {
+        /// The path of the progress file.
         path: String,
-        /// The file it is about.
+        /// The input file of the other import.
         of: String,
     },
 }
 
-impl Progress {
-    /// Reads the note of the import of `source`, or begins one.
-    pub fn open(path: &Path, source: &str) -> Result<Self, ProgressError> {
+impl ProgressFile {
+    /// Reads the progress of the import of `source`, or starts from zero.
+    pub fn open(path: &Path, source: &str) -> Result<Self, ProgressFileError> {
         let name = path.display().to_string();
-        let note = match fs::read(path) {
+        let record = match fs::read(path) {
             Ok(text) => serde_json::from_slice(&text)
-                .map_err(|source| ProgressError::Malformed { path: name.clone(), source })?,
+                .map_err(|source| ProgressFileError::Malformed { path: name.clone(), source })?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                Note { source: source.to_owned(), ..Note::default() }
+                ProgressRecord { source: source.to_owned(), ..ProgressRecord::default() }
             }
-            Err(source) => return Err(ProgressError::File { path: name, source }),
+            Err(source) => return Err(ProgressFileError::File { path: name, source }),
         };
-        if note.source != source {
-            return Err(ProgressError::Other { path: name, of: note.source });
+        if record.source != source {
+            return Err(ProgressFileError::OtherImport { path: name, of: record.source });
         }
-        Ok(Self { path: path.to_owned(), note })
+        Ok(Self { path: path.to_owned(), record })
     }
 
-    /// The last row that is answered. A note that knows only the line has no rows.
-    pub fn place(&self) -> Place {
-        Place { line: self.note.line, rows: self.note.rows, content: self.note.content }
+    /// Returns the position of the last finished row. `rows` is 0 if the file records only the line.
+    pub fn position(&self) -> FilePosition {
+        FilePosition { line: self.record.line, rows: self.record.rows, content_hash: self.record.content }
     }
 
-    /// What became of the rows up to there.
-    pub fn counts(&self) -> Counts {
-        self.note.counts
+    /// Returns the outcomes of the finished rows.
+    pub fn counts(&self) -> ImportCounts {
+        self.record.counts
     }
 
-    /// Begins the note anew, for a file of other content.
-    pub fn begin_anew(&mut self) {
-        self.note = Note { source: std::mem::take(&mut self.note.source), ..Note::default() };
+    /// Resets the progress, because the input has different content.
+    pub fn reset(&mut self) {
+        self.record = ProgressRecord { source: std::mem::take(&mut self.record.source), ..ProgressRecord::default() };
     }
 
-    /// Notes that every row up to there is answered, and what became of all of them.
-    pub fn advance(&mut self, place: Place, counts: Counts) -> Result<(), ProgressError> {
-        let Place { line, rows, content } = place;
-        self.note = Note { source: std::mem::take(&mut self.note.source), line, rows, content, counts };
-        let failed = |source| ProgressError::File { path: self.path.display().to_string(), source };
-        let text = serde_json::to_vec(&self.note).map_err(|error| failed(error.into()))?;
+    /// Records that every row up to `position` is finished, with the total counts.
+    pub fn advance(&mut self, position: FilePosition, counts: ImportCounts) -> Result<(), ProgressFileError> {
+        let FilePosition { line, rows, content_hash: content } = position;
+        self.record = ProgressRecord { source: std::mem::take(&mut self.record.source), line, rows, content, counts };
+        let failed = |source| ProgressFileError::File { path: self.path.display().to_string(), source };
+        let text = serde_json::to_vec(&self.record).map_err(|error| failed(error.into()))?;
         let new = self.path.with_extension("new");
         fs::write(&new, text).and_then(|()| fs::rename(&new, &self.path)).map_err(failed)
     }

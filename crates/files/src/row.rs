@@ -2,61 +2,62 @@
 
 use serde_json::{Map, Value};
 
-/// A row, before anybody asks what it means.
+/// A row whose cells have not been interpreted yet.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Row {
+pub struct RawRow {
     /// Its line, from 1.
     pub line: u64,
     /// About how many bytes it has.
     pub(super) bytes: usize,
-    /// What it says.
-    pub(super) said: Said,
-    /// A hash of its content, whatever ends its line.
-    pub(super) content: u64,
-    /// Where ids came from places in files, if it could be read then.
-    pub(super) earlier: Option<Earlier>,
+    /// Its cells or its JSON object.
+    pub(super) data: RowData,
+    /// A hash of its content, without the line ending.
+    pub(super) content_hash: u64,
+    /// Its id under the legacy scheme, if the release with that scheme could read such a row.
+    pub(super) legacy_id: Option<LegacyId>,
 }
 
-/// What ids of imported events were made of as long as they came from places in files: such events are known by them.
+/// The inputs of the line-based message ids that earlier releases derived. Nodes still know events from those imports
+/// by them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Earlier {
+pub(super) struct LegacyId {
     /// A hash of the line, or of all cells.
-    pub(super) content: u128,
-    /// The line, as it was counted.
+    pub(super) content_hash: u128,
+    /// The line, as those releases counted it.
     pub(super) line: u64,
 }
 
-impl Earlier {
-    /// The id.
+impl LegacyId {
+    /// Formats the message id.
     pub(super) fn id(self) -> String {
-        format!("import-{:032x}-{}", self.content, self.line)
+        format!("import-{:032x}-{}", self.content_hash, self.line)
     }
 }
 
-/// What a row says.
+/// The content of a row.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Said {
-    /// Of a table: the cells of the columns that are mapped, in the order of the mappings.
+pub(super) enum RowData {
+    /// The mapped cells of a table row, in the order of the mappings.
     Cells(Vec<Value>),
-    /// Of JSON.
+    /// A JSON object.
     Object(Map<String, Value>),
 }
 
-/// A row that is no event.
+/// Why a row cannot be imported.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {message}")]
-pub struct RowError {
+pub struct ImportRowError {
     /// Its line, from 1.
     pub line: u64,
     /// What is wrong and what to write instead.
     pub message: String,
-    /// The file itself cannot be read on.
+    /// The rest of the file cannot be read.
     pub ends_file: bool,
     /// The cells of a row that does not fit its table.
     pub(crate) cells: Vec<String>,
 }
 
-impl RowError {
+impl ImportRowError {
     pub(super) fn new(line: u64, message: impl Into<String>) -> Self {
         Self { line, message: message.into(), ends_file: false, cells: Vec::new() }
     }

@@ -1,4 +1,4 @@
-//! Files in, events or errors out.
+//! Tests the events and errors that importing whole files gives.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -11,32 +11,37 @@ use serde_json::json;
 
 use super::*;
 
-/// A file under that name, imported with `--map` and `--set`.
+/// Imports `content` as a file called `name`, with `columns` as `--map` and `constants` as `--set`.
 fn import(
     name: &str,
     content: &[u8],
     columns: &[&str],
     constants: &[&str],
-) -> Result<Vec<Result<Imported, RowError>>, OpenError> {
-    let options = Options { columns: mappings(columns), constants: mappings(constants), ..Options::default() };
+) -> Result<Vec<Result<ImportedEvent, ImportRowError>>, ImportOpenError> {
+    let options =
+        ImportOptions { columns: mappings(columns), constants: mappings(constants), ..ImportOptions::default() };
     import_with(name, content, options)
 }
 
-fn import_with(name: &str, content: &[u8], options: Options) -> Result<Vec<Result<Imported, RowError>>, OpenError> {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join(name);
+fn import_with(
+    name: &str,
+    content: &[u8],
+    options: ImportOptions,
+) -> Result<Vec<Result<ImportedEvent, ImportRowError>>, ImportOpenError> {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join(name);
     std::fs::write(&path, content).unwrap();
-    let import = Import::open(&path, options)?;
+    let import = FileImport::open(&path, options)?;
     Ok(import.events(|bytes| bytes)?.collect())
 }
 
-fn mappings(texts: &[&str]) -> Vec<Mapping> {
+fn mappings(texts: &[&str]) -> Vec<ColumnMapping> {
     texts.iter().map(|text| text.parse().unwrap()).collect()
 }
 
-fn told(rows: Vec<Result<Imported, RowError>>) -> Vec<String> {
-    let told = |row: Result<Imported, RowError>| match row {
-        Ok(Imported { line, event, .. }) => {
+fn format_rows(rows: Vec<Result<ImportedEvent, ImportRowError>>) -> Vec<String> {
+    let format_row = |row: Result<ImportedEvent, ImportRowError>| match row {
+        Ok(ImportedEvent { line, event, .. }) => {
             let derived = event.message_id.starts_with("import-");
             let event = pb::Event { former_message_id: String::new(), ..event };
             let mut event = json::as_set(&event);
@@ -47,17 +52,17 @@ fn told(rows: Vec<Result<Imported, RowError>>) -> Vec<String> {
         }
         Err(error) => error.to_string(),
     };
-    rows.into_iter().map(told).collect()
+    rows.into_iter().map(format_row).collect()
 }
 
 fn json_lines(text: &str) -> Vec<String> {
-    told(import("events.jsonl", text.as_bytes(), &[], &[]).unwrap())
+    format_rows(import("events.jsonl", text.as_bytes(), &[], &[]).unwrap())
 }
 
 const ORDER: &[&str] = &["customer_id=customer", "timestamp=when", "properties.total=total:number"];
 
 #[test]
-fn json_lines_have_the_names_of_the_contract_or_of_segment() {
+fn json_lines_accept_baton_and_segment_field_names() {
     let rows = json_lines(concat!(
         r#"{"customer_id":"a","message_id":"1","type":"track","name":"Order Completed","properties":{"total":2.5}}"#,
         "\n\n",
@@ -76,7 +81,7 @@ fn json_lines_have_the_names_of_the_contract_or_of_segment() {
 }
 
 #[test]
-fn the_events_of_an_archive_happened_when_they_say() {
+fn sent_at_does_not_shift_imported_timestamps() {
     let call = r#"{"userId":"a","messageId":"1","event":"Seen","timestamp":"2025-05-01T09:00:00Z"}"#;
     let rows = json_lines(&format!(r#"{{"batch":[{call}],"sentAt":"2025-05-01T09:00:05Z"}}"#));
     let event = r#"{"customer_id":"a","message_id":"1","name":"Seen","timestamp":"2025-05-01T09:00:00Z","type":"EVENT_TYPE_TRACK"}"#;
@@ -96,7 +101,7 @@ fn a_bad_line_is_named_and_the_others_are_read() {
 
 /// The same two orders, as programs and spreadsheets write them.
 #[test]
-fn every_form_of_a_file_gives_the_same_events() {
+fn every_file_format_gives_the_same_events() {
     let csv = "customer,when,total\nk1,2026-03-01T09:00:00Z,1042.5\nk2,2026-03-01T10:00:00Z,7\n";
     let expected = ids(import("a.csv", csv.as_bytes(), ORDER, &["name=Order Completed"]).unwrap());
     assert_eq!(expected.len(), 2);
@@ -135,12 +140,14 @@ fn every_form_of_a_file_gives_the_same_events() {
     }
 }
 
-/// Ids come from what events say, so equal ids are equal events.
-fn ids(rows: Vec<Result<Imported, RowError>>) -> BTreeSet<(String, String)> {
+/// Returns the customer id and message id of each event. Message ids derive from the content, so equal ids mean equal
+/// events.
+fn ids(rows: Vec<Result<ImportedEvent, ImportRowError>>) -> BTreeSet<(String, String)> {
     rows.into_iter().map(|row| row.unwrap().event).map(|event| (event.customer_id, event.message_id)).collect()
 }
 
-/// Saved by a spreadsheet: a title, dates, an id that was rounded, a second sheet with the same columns and one without.
+/// Saved by a spreadsheet: a title, dates, an id that was rounded, a second sheet with the same columns and one
+/// without.
 const WORKBOOK: &[u8] = include_bytes!("../data/orders.xlsx");
 
 #[test]
@@ -152,7 +159,7 @@ fn a_workbook_has_dates_and_sheets() {
         let sheet = sheet.map(str::to_owned);
         let file = FileOptions { timezone: baton_model::time::zone("Europe/Berlin"), sheet, ..FileOptions::default() };
         let constants = mappings(&["name=Seen"]);
-        import_with("orders.xlsx", WORKBOOK, Options { columns, constants, file })
+        import_with("orders.xlsx", WORKBOOK, ImportOptions { columns, constants, file })
     };
     let error = read(&[], None).err().unwrap().to_string();
     assert_eq!(error, "several sheets match: add --sheet with one of Orders, Orders Copy");
@@ -160,11 +167,11 @@ fn a_workbook_has_dates_and_sheets() {
     assert_eq!(error, "sheet `Notes`, line 1: column `customer` not found; the header has hello");
 
     let events = read(&[], Some("Orders")).unwrap().into_iter().map(|row| row.unwrap());
-    let told = events.map(|Imported { line, event, .. }| {
-        let said = json::as_set(&event);
+    let told = events.map(|ImportedEvent { line, event, .. }| {
+        let data = json::as_set(&event);
         format!(
             "{line} {} {} {} {}",
-            event.customer_id, event.timestamp, said["properties"]["total"], said["traits"]["birthday"]
+            event.customer_id, event.timestamp, data["properties"]["total"], data["traits"]["birthday"]
         )
     });
     assert_eq!(
@@ -175,7 +182,7 @@ fn a_workbook_has_dates_and_sheets() {
             "7 k3 2026-03-01T09:00:00Z 1250.5 \"1990-03-25\"",
         ]
     );
-    let rounded = told_errors(read(&["properties.ref=ref"], Some("Orders")).unwrap());
+    let rounded = format_errors(read(&["properties.ref=ref"], Some("Orders")).unwrap());
     assert_eq!(rounded.len(), 1);
     assert!(
         rounded[0]
@@ -183,7 +190,7 @@ fn a_workbook_has_dates_and_sheets() {
     );
 }
 
-fn told_errors(rows: Vec<Result<Imported, RowError>>) -> Vec<String> {
+fn format_errors(rows: Vec<Result<ImportedEvent, ImportRowError>>) -> Vec<String> {
     rows.into_iter().filter_map(Result::err).map(|error| error.to_string()).collect()
 }
 
@@ -193,7 +200,7 @@ fn columns_become_fields() {
     let columns =
         ["customer_id=id", "timestamp=when", "properties.total=amount:number", "properties.gift.is=gift:bool"];
     assert_eq!(
-        told(import("a.csv", text.as_bytes(), &columns, &["name=Order Completed"]).unwrap()),
+        format_rows(import("a.csv", text.as_bytes(), &columns, &["name=Order Completed"]).unwrap()),
         [
             r#"2: {"customer_id":"7","message_id":"derived","name":"Order Completed","properties":{"gift":{"is":true},"total":11.77},"timestamp":"1997-01-01T09:00:00Z","type":"EVENT_TYPE_TRACK"}"#,
             "line 3: `x` in column `amount` is not a number",
@@ -219,7 +226,7 @@ fn json_is_mapped_by_paths() {
 }
 
 #[test]
-fn a_file_that_cannot_be_meant_is_refused_before_anything_is_sent() {
+fn invalid_file_is_refused_before_anything_is_sent() {
     let check = |name: &str, text: &str, columns: &[&str], expected: &str| {
         let error = import(name, text.as_bytes(), columns, &[]).err().unwrap().to_string();
         assert!(error.starts_with(expected), "{error}");
@@ -242,11 +249,11 @@ fn text_that_is_not_unicode_is_read_if_its_encoding_is_named() {
     let text = b"id;city\n1;K\xf6ln\n";
     let columns = &["customer_id=id", "traits.city=city"];
     let constants = &["type=identify"];
-    let refused = told(import("a.csv", text, columns, constants).unwrap());
+    let refused = format_rows(import("a.csv", text, columns, constants).unwrap());
     assert!(refused[0].starts_with("line 2: column `city` is not UTF-8: save the file as `CSV UTF-8`"), "{refused:?}");
     let file = FileOptions { encoding: Some(encoding_rs::WINDOWS_1252), ..FileOptions::default() };
-    let options = Options { columns: mappings(columns), constants: mappings(constants), file };
-    assert!(told(import_with("a.csv", text, options).unwrap())[0].contains("\"Köln\""));
+    let options = ImportOptions { columns: mappings(columns), constants: mappings(constants), file };
+    assert!(format_rows(import_with("a.csv", text, options).unwrap())[0].contains("\"Köln\""));
 }
 
 #[test]
@@ -255,32 +262,37 @@ fn an_id_that_the_named_encoding_cannot_decode_is_refused() {
     let rows = import_with(
         "a.jsonl",
         b"{\"userId\": \"Zo\xeb\", \"event\": \"Seen\"}",
-        Options { file, ..Options::default() },
+        ImportOptions { file, ..ImportOptions::default() },
     );
-    assert!(told(rows.unwrap())[0].contains("has undecodable characters"));
+    assert!(format_rows(rows.unwrap())[0].contains("has undecodable characters"));
 }
 
 #[test]
 fn only_ids_lose_a_fraction_of_zero_and_only_on_request() {
     let file = FileOptions { integer_ids: true, ..FileOptions::default() };
     let columns = ["customer_id=id", "properties.order_id=id", "properties.price=id", "properties.raw_id=id:text"];
-    let options = Options { columns: mappings(&columns), constants: mappings(&["name=Seen"]), file: file.clone() };
+    let options =
+        ImportOptions { columns: mappings(&columns), constants: mappings(&["name=Seen"]), file: file.clone() };
     let rows = import_with("a.csv", b"id\n7001.0\n7.000\n1.5\nv1.0\n", options).unwrap();
     let events: Vec<_> = rows.into_iter().map(|row| json::as_set(&row.unwrap().event)).collect();
     assert_eq!(events.iter().map(|event| &event["customer_id"]).collect::<Vec<_>>(), ["7001", "7.000", "1.5", "v1.0"]);
     assert_eq!(events[0]["properties"], json!({"order_id": "7001", "price": "7001.0", "raw_id": "7001.0"}));
-    let rows =
-        import_with("a.jsonl", br#"{"userId": 7001.0, "event": "Seen"}"#, Options { file, ..Options::default() });
+    let rows = import_with(
+        "a.jsonl",
+        br#"{"userId": 7001.0, "event": "Seen"}"#,
+        ImportOptions { file, ..ImportOptions::default() },
+    );
     assert_eq!(rows.unwrap().remove(0).unwrap().event.customer_id, "7001");
 }
 
 #[test]
-fn times_without_an_offset_are_of_the_zone_that_is_named() {
+fn times_without_an_offset_use_the_given_zone() {
     let text = "id,when,Created (UTC)\n1,01.03.2026 10:00,2026-03-01 09:00\n";
     let file = FileOptions { timezone: baton_model::time::zone("Europe/Berlin"), ..FileOptions::default() };
-    let options = Options { columns: mappings(&["customer_id=id", "timestamp=when"]), file, ..Options::default() };
+    let options =
+        ImportOptions { columns: mappings(&["customer_id=id", "timestamp=when"]), file, ..ImportOptions::default() };
     let named = mappings(&["name=Seen"]);
-    let rows = import_with("a.csv", text.as_bytes(), Options { constants: named, ..options }).unwrap();
+    let rows = import_with("a.csv", text.as_bytes(), ImportOptions { constants: named, ..options }).unwrap();
     assert_eq!(rows[0].as_ref().unwrap().event.timestamp, "2026-03-01T09:00:00Z");
     let rows =
         import("a.csv", text.as_bytes(), &["customer_id=id", "timestamp=Created (UTC)"], &["name=Seen"]).unwrap();
@@ -289,7 +301,7 @@ fn times_without_an_offset_are_of_the_zone_that_is_named() {
 
 /// Nodes keep ids for as long as events: the same event has the same id in every release.
 #[test]
-fn ids_stay_what_they_are() {
+fn derived_ids_are_stable() {
     let rows =
         import("a.csv", b"customer,when,total\r\nk1,2026-03-01T09:00:00Z,12.5\r\n", ORDER, &["name=Order Completed"])
             .unwrap();
@@ -306,15 +318,16 @@ fn ids_stay_what_they_are() {
 }
 
 #[test]
-fn the_same_row_as_another_event_is_another_event() {
+fn same_row_imported_as_another_event_gets_another_id() {
     let ids = |constants: &[&str]| ids(import("a.csv", b"id\n1\n", &["customer_id=id"], constants).unwrap());
     assert!(ids(&["type=identify"]).is_disjoint(&ids(&["name=Signed Up"])));
 }
 
 proptest! {
-    /// Two exports of a shop, with orders added, removed and in another order: each order counts once, and equal ones are several.
+    /// Across two exports with orders added, removed and reordered, each order counts once. Equal rows within one
+    /// export are separate orders.
     #[test]
-    fn an_export_that_comes_again_repeats_its_events(
+    fn overlapping_exports_give_the_same_ids(
         kept in vec((0..3_u8, 0..3_u8), 0..12),
         removed in vec((0..3_u8, 0..3_u8), 0..4),
         added in vec((0..3_u8, 0..3_u8), 0..4),
@@ -343,9 +356,9 @@ proptest! {
 }
 
 #[test]
-fn a_mapping_that_cannot_be_meant_says_what_to_write() {
+fn invalid_mapping_gives_advice() {
     let check = |text: &str, expected: &str| {
-        let error = text.parse::<Mapping>().unwrap_err().to_string();
+        let error = text.parse::<ColumnMapping>().unwrap_err().to_string();
         assert!(error.starts_with(expected), "{error}");
     };
     check("customer_id", "missing `=` in `customer_id`: expected FIELD=COLUMN");
@@ -356,39 +369,43 @@ fn a_mapping_that_cannot_be_meant_says_what_to_write() {
 }
 
 #[test]
-fn a_note_brings_an_import_back_to_where_it_was() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("import.json");
-    let mut progress = Progress::open(&path, "orders.jsonl").unwrap();
-    assert_eq!(progress.place(), Place::default());
-    let counts = Counts { accepted: 497, rejected: 3, ..Counts::default() };
-    let place = Place { line: 502, rows: 500, content: 7 };
+fn progress_file_restores_the_position() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("import.json");
+    let mut progress = ProgressFile::open(&path, "orders.jsonl").unwrap();
+    assert_eq!(progress.position(), FilePosition::default());
+    let counts = ImportCounts { accepted: 497, rejected: 3, ..ImportCounts::default() };
+    let place = FilePosition { line: 502, rows: 500, content_hash: 7 };
     progress.advance(place, counts).unwrap();
-    let again = Progress::open(&path, "orders.jsonl").unwrap();
-    assert_eq!((again.place(), again.counts()), (place, counts));
-    let other = Progress::open(&path, "other.jsonl").unwrap_err().to_string();
+    let again = ProgressFile::open(&path, "orders.jsonl").unwrap();
+    assert_eq!((again.position(), again.counts()), (place, counts));
+    let other = ProgressFile::open(&path, "other.jsonl").unwrap_err().to_string();
     assert!(other.ends_with("belongs to the import of orders.jsonl: pass a different file to --resume, or delete it"));
     std::fs::write(
         &path,
         r#"{"source":"orders.jsonl","line":500,"counts":{"accepted":500,"duplicates":0,"rejected":0,"unreadable":0}}"#,
     )
     .unwrap();
-    let plain = Progress::open(&path, "orders.jsonl").unwrap();
-    assert_eq!(plain.place(), Place { line: 500, rows: 0, content: 0 }, "a note that knows only the line");
+    let plain = ProgressFile::open(&path, "orders.jsonl").unwrap();
+    assert_eq!(
+        plain.position(),
+        FilePosition { line: 500, rows: 0, content_hash: 0 },
+        "a note that knows only the line"
+    );
     std::fs::write(&path, "nonsense").unwrap();
-    assert!(matches!(Progress::open(&path, "orders.jsonl"), Err(ProgressError::Malformed { .. })));
+    assert!(matches!(ProgressFile::open(&path, "orders.jsonl"), Err(ProgressFileError::Malformed { .. })));
 }
 
 #[test]
-fn the_place_in_a_file_is_that_of_its_content() {
+fn file_position_depends_on_content() {
     let place = |text: &str, rows: usize| {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("a.jsonl");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a.jsonl");
         std::fs::write(&path, text).unwrap();
-        let import = Import::open(&path, Options::default()).unwrap();
+        let import = FileImport::open(&path, ImportOptions::default()).unwrap();
         let mut events = import.events(|bytes| bytes).unwrap();
         events.by_ref().take(rows).for_each(drop);
-        events.place()
+        events.position()
     };
     let monday = place("{\"userId\":\"a\"}\n{\"userId\":\"b\"}\n", 2);
     assert!(monday.is_after_same_rows(&place("{\"userId\":\"a\"}\r\n{\"userId\":\"b\"}\r\n{\"userId\":\"c\"}", 2)));

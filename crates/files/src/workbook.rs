@@ -1,4 +1,4 @@
-//! Tables in Excel's workbooks. A sheet is held whole: it has at most a million rows.
+//! Reads tables from Excel workbooks. A sheet is loaded whole, and has at most a million rows.
 
 use std::io::{Cursor, Read};
 use std::sync::Arc;
@@ -8,14 +8,14 @@ use jiff::civil::{Date, DateTime, Time};
 use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::heading::{self, Heading};
-use super::reading::trimmed;
-use super::row::{Row, RowError, Said};
+use super::cell::trimmed;
+use super::header::{self, TableHeader};
+use super::row::{ImportRowError, RawRow, RowData};
 
-/// No larger file is read, since it is in memory and unpacked to many times its size.
+/// The largest workbook, which is read into memory and expands to many times its size.
 const BYTES_MAX: u64 = 128 * 1024 * 1024;
 
-/// No sheet with more cells is held: it would take gigabytes.
+/// The most cells of a sheet. More would take gigabytes of memory.
 const CELLS_MAX: usize = 20_000_000;
 
 /// Spreadsheets keep fifteen digits of a number; longer ones end in zeros.
@@ -25,7 +25,7 @@ const EXACT_BELOW: f64 = 1e15;
 #[derive(Debug, Clone)]
 pub(super) struct Workbook {
     /// Its columns.
-    pub(super) heading: Arc<Heading>,
+    pub(super) header: Arc<TableHeader>,
     /// The name of the sheet.
     pub(super) sheet: String,
     rows: Arc<Vec<SheetRow>>,
@@ -38,7 +38,7 @@ struct SheetRow {
 }
 
 impl Workbook {
-    /// Reads the sheet of that name, or else the one that has the columns that are asked for.
+    /// Reads the named sheet, or else the one that has the requested columns.
     pub(super) fn read(file: impl Read, sheet: Option<&str>, sources: &[&str], hints: &[&str]) -> Result<Self, String> {
         let mut bytes = Vec::new();
         file.take(BYTES_MAX + 1)
@@ -59,48 +59,53 @@ impl Workbook {
         };
         let mut found = Vec::new();
         for name in names {
-            let beginning = rows(&mut workbook, &name, heading::ROWS_MAX)?;
+            let beginning = rows(&mut workbook, &name, header::ROWS_MAX)?;
             let texts = beginning.into_iter().map(|row| (row.line, row.cells.iter().map(text).collect()));
-            found.extend(heading::find(texts, &[sources, hints].concat()).map(|candidate| (name, candidate)));
+            found.extend(header::find(texts, &[sources, hints].concat()).map(|candidate| (name, candidate)));
         }
-        let best = found.iter().map(|(_, candidate)| candidate.fit().0).max().ok_or("the workbook is empty")?;
-        found.retain(|(_, candidate)| candidate.fit().0 == best);
+        let best = found.iter().map(|(_, candidate)| candidate.score().0).max().ok_or("the workbook is empty")?;
+        found.retain(|(_, candidate)| candidate.score().0 == best);
         if found.len() > 1 && !(sources.is_empty() && hints.is_empty()) {
             let names: Vec<&str> = found.iter().map(|(name, _)| name.as_str()).collect();
             return Err(format!("several sheets match: add --sheet with one of {}", names.join(", ")));
         }
         let (sheet, candidate) = found.swap_remove(0);
-        let heading = candidate.heading(sources).map_err(|error| format!("sheet `{sheet}`, {error}"))?;
+        let header = candidate.into_header(sources).map_err(|error| format!("sheet `{sheet}`, {error}"))?;
         let rows = rows(&mut workbook, &sheet, usize::MAX)?;
-        Ok(Self { heading: Arc::new(heading), sheet, rows: Arc::new(rows) })
+        Ok(Self { header: Arc::new(header), sheet, rows: Arc::new(rows) })
     }
 
-    /// The rows below the heading.
-    pub(super) fn rows(&self) -> impl Iterator<Item = Result<Row, RowError>> + use<> {
-        let Self { heading, rows, .. } = self.clone();
-        (heading.rows_above_data()..rows.len()).map(move |place| row(&heading, &rows[place]))
+    /// Returns the rows below the header.
+    pub(super) fn rows(&self) -> impl Iterator<Item = Result<RawRow, ImportRowError>> + use<> {
+        let Self { header, rows, .. } = self.clone();
+        (header.rows_above_data()..rows.len()).map(move |index| row(&header, &rows[index]))
     }
 }
 
-fn row(heading: &Heading, row: &SheetRow) -> Result<Row, RowError> {
-    let cell = |place: usize| row.cells.get(place).unwrap_or(&Value::Null);
+fn row(header: &TableHeader, row: &SheetRow) -> Result<RawRow, ImportRowError> {
+    let cell = |index: usize| row.cells.get(index).unwrap_or(&Value::Null);
     // Cells after the last that has a value are not written.
-    if let Some(fault) = heading.fault(row.cells.len().max(heading.names.len()), |place| text(cell(place)).is_empty()) {
-        return Err(RowError { cells: row.cells.iter().map(text).collect(), ..RowError::new(row.line, fault) });
+    if let Some(fault) =
+        header.width_error(row.cells.len().max(header.names.len()), |index| text(cell(index)).is_empty())
+    {
+        return Err(ImportRowError {
+            cells: row.cells.iter().map(text).collect(),
+            ..ImportRowError::new(row.line, fault)
+        });
     }
     let text = Value::from(row.cells.clone()).to_string();
-    let cells = heading.places.iter().map(|place| cell(*place).clone()).collect();
-    Ok(Row {
+    let cells = header.column_indexes.iter().map(|index| cell(*index).clone()).collect();
+    Ok(RawRow {
         line: row.line,
         bytes: text.len(),
-        said: Said::Cells(cells),
-        content: xxh3_64(text.as_bytes()),
-        earlier: None,
+        data: RowData::Cells(cells),
+        content_hash: xxh3_64(text.as_bytes()),
+        legacy_id: None,
     })
 }
 
 /// The first rows of a sheet that have a value.
-fn rows(workbook: &mut Xlsx<Cursor<Vec<u8>>>, sheet: &str, most: usize) -> Result<Vec<SheetRow>, String> {
+fn rows(workbook: &mut Xlsx<Cursor<Vec<u8>>>, sheet: &str, rows_max: usize) -> Result<Vec<SheetRow>, String> {
     let broken = |error: XlsxError| format!("sheet `{sheet}` cannot be read: {error}");
     let mut cells = workbook.worksheet_cells_reader(sheet).map_err(broken)?;
     let mut rows = Vec::<SheetRow>::new();
@@ -113,7 +118,7 @@ fn rows(workbook: &mut Xlsx<Cursor<Vec<u8>>>, sheet: &str, most: usize) -> Resul
         }
         let line = u64::from(row) + 1;
         if rows.last().is_none_or(|last| last.line != line) {
-            if rows.len() == most {
+            if rows.len() == rows_max {
                 break;
             }
             rows.push(SheetRow { line, cells: Vec::new() });
@@ -134,7 +139,7 @@ fn too_large() -> String {
     "the workbook is too large to load into memory: save the sheet as `CSV UTF-8`".to_owned()
 }
 
-/// A cell as the other formats have it: a date is a text without a zone.
+/// Converts a cell to JSON. A date becomes a string without a time zone.
 fn value(cell: &Data) -> Value {
     match cell {
         Data::Empty => Value::Null,

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use crate::document::{Document, Journey, Segment};
-use crate::graph::{Graph, Outline, slug};
-use crate::report::{PURPOSE, Report};
+use crate::document::{ImportedDocument, ImportedJourney, ImportedSegment};
+use crate::graph::{NodeOutline, StepGraph, slug};
+use crate::report::{ConversionReport, PURPOSE};
 use crate::rule;
 
 /// The types of a journey's `entryNode`; all others begin a segment.
@@ -20,19 +20,19 @@ const ENTRIES: [&str; 2] = ["EntryNode", "EventEntryNode"];
 const EXIT: &str = "ExitNode";
 
 /// The ids of the segments in the files, by the ids that Dittofeed gave them.
-pub(crate) struct Segments(BTreeMap<String, String>);
+pub(crate) struct SegmentIds(BTreeMap<String, String>);
 
-impl Segments {
-    /// Those among some resources.
-    pub(crate) fn of<'a>(resources: impl Iterator<Item = &'a Value>) -> Self {
+impl SegmentIds {
+    /// Collects the segments among `resources`.
+    pub(crate) fn from_resources<'a>(resources: impl Iterator<Item = &'a Value>) -> Self {
         let named = resources
             .filter(|resource| is_segment(resource))
             .filter_map(|resource| Some((resource["id"].as_str()?.to_owned(), slug(resource["name"].as_str()?))));
         Self(named.collect())
     }
 
-    /// The id of the document. Without one, somebody has to write it.
-    pub(crate) fn id(&self, id: &str, report: &mut Report) -> String {
+    /// Returns the Baton id of a segment. If the files lack it, notes that the user must supply it.
+    pub(crate) fn id(&self, id: &str, report: &mut ConversionReport) -> String {
         self.0.get(id).cloned().unwrap_or_else(|| {
             let text = "this segment is not in the files: also pass the file that defines it, or write a `Segment` \
                         with this ID";
@@ -51,7 +51,7 @@ fn entry_type(resource: &Value) -> Option<&str> {
     definition(resource)["entryNode"]["type"].as_str()
 }
 
-/// Something with a name that nobody has finished yet.
+/// Whether the resource has a name and an id, but no definition yet.
 pub(crate) fn is_draft(resource: &Value) -> bool {
     resource["name"].is_string() && resource["id"].is_string() && resource["definition"].is_null()
 }
@@ -65,7 +65,7 @@ pub(crate) fn is_segment(resource: &Value) -> bool {
 }
 
 /// Adds a segment.
-pub(crate) fn segment(resource: &Value, segments: &Segments, report: &mut Report) {
+pub(crate) fn segment(resource: &Value, segments: &SegmentIds, report: &mut ConversionReport) {
     let id = resource["id"].as_str().and_then(|id| segments.0.get(id).cloned());
     let id = id.unwrap_or_else(|| slug(resource["name"].as_str().unwrap_or_default()));
     let definition = definition(resource);
@@ -84,27 +84,29 @@ pub(crate) fn segment(resource: &Value, segments: &Segments, report: &mut Report
     }
     let rule = segment::rule(definition, &id).unwrap_or_else(|what| {
         report.note(&format!("segment {id}"), format!("the condition is a placeholder: cannot convert {what}"));
-        rule::open(&what)
+        rule::placeholder(&what)
     });
-    report.add(Document::Segment(Segment { id, rule }));
+    report.add(ImportedDocument::Segment(ImportedSegment { id, rule }));
 }
 
-/// Adds a journey and what it names.
-pub(crate) fn journey(resource: &Value, file: &str, segments: &Segments, report: &mut Report) {
+/// Adds a journey and the documents that it refers to.
+pub(crate) fn journey(resource: &Value, file: &str, segments: &SegmentIds, report: &mut ConversionReport) {
     let definition = definition(resource);
     let id = slug(resource["name"].as_str().unwrap_or(file));
-    let place = format!("journey {id}");
+    let location = format!("journey {id}");
     let nodes: BTreeMap<&str, &Value> = definition["nodes"]
         .as_array()
         .into_iter()
         .flatten()
         .filter_map(|node| Some((node["id"].as_str()?, node)))
         .collect();
-    let outlines: Vec<Outline<'_>> =
-        nodes.iter().map(|(key, node)| Outline { key, wanted: step::wanted(node), links: step::links(node) }).collect();
-    let graph = Graph::new(definition["entryNode"]["child"].as_str().unwrap_or(EXIT), &outlines);
+    let outlines: Vec<NodeOutline<'_>> = nodes
+        .iter()
+        .map(|(key, node)| NodeOutline { key, preferred_id: step::preferred_id(node), links: step::links(node) })
+        .collect();
+    let graph = StepGraph::new(definition["entryNode"]["child"].as_str().unwrap_or(EXIT), &outlines);
     for outline in outlines.iter().filter(|outline| !graph.reaches(outline.key)) {
-        report.note(&place, format!("skipped the node `{}` because it is unreachable", outline.key));
+        report.note(&location, format!("skipped the node `{}` because it is unreachable", outline.key));
     }
     let reached = nodes.iter().filter(|(key, _)| graph.reaches(key));
     let topics: Vec<&str> = reached.filter_map(|(_, node)| node["subscriptionGroupId"].as_str()).collect();
@@ -120,37 +122,60 @@ pub(crate) fn journey(resource: &Value, file: &str, segments: &Segments, report:
     } else {
         let text = "its messages have no subscription group, so it was imported as transactional: topics, consent and \
                     frequency caps do not apply. If it is marketing, set `category: marketing`, `topic` and `purpose`";
-        report.note(&place, text);
+        report.note(&location, text);
     }
     let steps = graph.steps(|key| {
-        let place = format!("{place}, step {}", graph.id(key));
-        step::draw(nodes[key], &graph, topic.as_deref(), segments, &mut step::Place { place: &place, report })
+        let location = format!("{location}, step {}", graph.id(key));
+        step::convert(
+            nodes[key],
+            &graph,
+            topic.as_deref(),
+            segments,
+            &mut step::StepNotes { location: &location, report },
+        )
     });
     if resource["status"].as_str().is_some_and(|status| status != "Running") {
         let text = format!(
             "it is not running in Dittofeed (status {}), but will start when published: remove it to prevent that",
             resource["status"]
         );
-        report.note(&place, text);
+        report.note(&location, text);
     }
-    let (entry, reentry) = entry(resource, &place, segments, report);
-    let exit = unsubscribed(&nodes);
+    let (entry, reentry) = entry(resource, &location, segments, report);
+    let exit = unsubscribe_exits(&nodes);
     let timezone = nodes.values().find_map(|node| step::timezone(node));
-    let journey =
-        Journey { id, category, topic, purpose, entry, audience: None, reentry, exit, goal: None, timezone, steps };
-    report.add(Document::Journey(Box::new(journey)));
+    let journey = ImportedJourney {
+        id,
+        category,
+        topic,
+        purpose,
+        entry,
+        audience: None,
+        reentry,
+        exit,
+        goal: None,
+        timezone,
+        steps,
+    };
+    report.add(ImportedDocument::Journey(Box::new(journey)));
 }
 
-/// Whoever does not want a message leaves the journey there, unless it says otherwise.
-fn unsubscribed(nodes: &BTreeMap<&str, &Value>) -> Vec<Value> {
+/// Returns an exit for each topic. In Dittofeed, an unsubscribed customer leaves the journey at a message, unless it
+/// has `skipOnFailure`.
+fn unsubscribe_exits(nodes: &BTreeMap<&str, &Value>) -> Vec<Value> {
     let strict = nodes.values().filter(|node| node["skipOnFailure"].as_bool() != Some(true));
     let topics: BTreeSet<&str> = strict.filter_map(|node| node["subscriptionGroupId"].as_str()).collect();
     let exit = |topic| json!({"when": {"not": {"subscribed": topic}}, "reason": "unsubscribed"});
     topics.into_iter().map(exit).collect()
 }
 
-/// What lets customers in, and whether they may come back: by default not.
-fn entry(resource: &Value, place: &str, segments: &Segments, report: &mut Report) -> (Value, Option<Value>) {
+/// Returns the journey's `entry` and `reentry`. By default, Dittofeed allows no re-entry.
+fn entry(
+    resource: &Value,
+    location: &str,
+    segments: &SegmentIds,
+    report: &mut ConversionReport,
+) -> (Value, Option<Value>) {
     let entry = &definition(resource)["entryNode"];
     let once = Some(json!({"policy": "never"}));
     let several = resource["canRunMultiple"] == true;
@@ -158,11 +183,11 @@ fn entry(resource: &Value, place: &str, segments: &Segments, report: &mut Report
         let Some(key) = entry["key"].as_str() else {
             let text = "a customer has one enrolment at a time, whereas Dittofeed starts a run for each event: to \
                         allow several, set `key` under `entry` to a value that distinguishes them";
-            report.note(place, text);
+            report.note(location, text);
             return (json!({"event": event}), None);
         };
         let key = path::field("event.properties", key).unwrap_or_else(|what| {
-            report.note(place, format!("the `key` under `entry` is a placeholder: cannot convert {what}"));
+            report.note(location, format!("the `key` under `entry` is a placeholder: cannot convert {what}"));
             format!("? {what}")
         });
         let fields = json!({"event": event, "key": key});
@@ -171,8 +196,8 @@ fn entry(resource: &Value, place: &str, segments: &Segments, report: &mut Report
     let segment = segments.id(entry["segment"].as_str().unwrap_or_default(), report);
     let text = "customers who are already in the segment when you publish do not enter, because they may have \
                 completed the journey: set `existing: enter` under `entry` to enrol them";
-    report.note(place, text);
-    // A definition alone says only the one of two things.
+    report.note(location, text);
+    // A bare definition has `reEnter`, but not the resource's `canRunMultiple`.
     let returns = entry["reEnter"] == true && (several || resource.get("definition").is_none());
     (json!({"segment": {"enters": segment}}), once.filter(|_| !returns))
 }

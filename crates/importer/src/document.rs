@@ -1,4 +1,4 @@
-//! What is written, with its fields in the order in which people read them.
+//! The documents that the importer writes, with their fields in reading order.
 
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -7,18 +7,18 @@ use serde_json::{Map, Value};
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(tag = "kind")]
 #[expect(missing_docs, reason = "the kinds of documents")]
-pub enum Document {
-    Channel(Channel),
-    Topic(Topic),
-    Purpose(Purpose),
-    Segment(Segment),
-    Template(Template),
-    Journey(Box<Journey>),
+pub enum ImportedDocument {
+    Channel(ImportedChannel),
+    Topic(ImportedTopic),
+    Purpose(ImportedPurpose),
+    Segment(ImportedSegment),
+    Template(ImportedTemplate),
+    Journey(Box<ImportedJourney>),
 }
 
-/// A way to customers.
+/// A channel, such as email or SMS.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Channel {
+pub struct ImportedChannel {
     pub(crate) id: String,
     #[serde(rename = "type")]
     pub(crate) address: String,
@@ -26,28 +26,28 @@ pub struct Channel {
 
 /// What customers subscribe to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Topic {
+pub struct ImportedTopic {
     pub(crate) id: String,
     pub(crate) default: &'static str,
 }
 
 /// What customers consent to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Purpose {
+pub struct ImportedPurpose {
     pub(crate) id: &'static str,
     pub(crate) legal_basis: &'static str,
 }
 
 /// Customers for whom a rule holds.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct Segment {
+pub struct ImportedSegment {
     pub(crate) id: String,
     pub(crate) rule: Value,
 }
 
 /// The texts of a message.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct Template {
+pub struct ImportedTemplate {
     pub(crate) id: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) subject: Option<String>,
@@ -60,7 +60,7 @@ pub struct Template {
 
 /// A journey.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct Journey {
+pub struct ImportedJourney {
     pub(crate) id: String,
     pub(crate) category: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -78,16 +78,16 @@ pub struct Journey {
     pub(crate) goal: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) timezone: Option<String>,
-    pub(crate) steps: Vec<Step>,
+    pub(crate) steps: Vec<ImportedStep>,
 }
 
 /// A step.
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct Step {
+pub struct ImportedStep {
     pub(crate) id: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) name: Option<String>,
-    /// What it does, under its type; empty where that is left open.
+    /// The step's type with its fields; empty for a placeholder that the user must fill in.
     #[serde(flatten)]
     pub(crate) action: Map<String, Value>,
     #[serde(skip_serializing_if = "Option::is_none")]

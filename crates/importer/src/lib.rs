@@ -1,6 +1,6 @@
 //! Converts Dittofeed journeys and PostHog workflows to Baton documents, and reports what could not be converted.
 //!
-//! [`import`] takes [`SourceFile`]s and returns [`Imported`]: the [`Document`]s, and [`Note`]s for the user to review.
+//! [`import`] takes [`VendorFile`]s and returns [`ConversionResult`]: the [`ImportedDocument`]s, and [`ConversionNote`]s for the user to review.
 //! The crate does no I/O and depends on no other Baton crate, except in its tests.
 //!
 //! ```text
@@ -24,38 +24,38 @@ use std::path::Path;
 
 use serde_json::Value;
 
-pub use document::Document;
-pub use report::Note;
+pub use document::ImportedDocument;
+pub use report::ConversionNote;
 
-use report::Report;
+use report::ConversionReport;
 
-/// A file of the other system.
+/// A file exported from Dittofeed or PostHog.
 #[derive(Debug, Clone)]
-pub struct SourceFile {
-    /// Its path, for errors. What it ends in names a journey that has no name of its own.
+pub struct VendorFile {
+    /// Its path, for errors. The file stem names a journey that has no name of its own.
     pub name: String,
     /// JSON or YAML.
     pub text: String,
 }
 
-/// What became of the files.
+/// The result of converting the files.
 #[derive(Debug, Clone, PartialEq, serde::Serialize)]
-pub struct Imported {
-    /// The documents, those that others name first.
-    pub documents: Vec<Document>,
-    /// What a person has to look at.
-    pub notes: Vec<Note>,
+pub struct ConversionResult {
+    /// The documents, with dependencies first.
+    pub documents: Vec<ImportedDocument>,
+    /// The points that the user must review.
+    pub notes: Vec<ConversionNote>,
 }
 
-/// Why files are not taken.
+/// Why the files cannot be converted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ImportError {
+pub enum JourneyImportError {
     /// Neither JSON nor YAML.
     #[error("{file}: not valid JSON or YAML: {reason}")]
     Unreadable {
         /// The file.
         file: String,
-        /// What the parser says.
+        /// The parser's error.
         reason: String,
     },
     /// An empty list.
@@ -64,7 +64,7 @@ pub enum ImportError {
         /// The file.
         file: String,
     },
-    /// Something else.
+    /// The content is not a recognised export.
     #[error(
         "{file}: unrecognised format: expected a Dittofeed journey or segment (`entryNode`, `nodes`) or a PostHog \
          workflow (`actions`, `edges`)"
@@ -75,14 +75,14 @@ pub enum ImportError {
     },
 }
 
-/// Turns files into documents. They may hold one journey, workflow or segment each, or what the other system's API answers when it
-/// is asked for all. Segments are found by their ids, so they belong to the same call as the journeys that name them.
-pub fn import(files: &[SourceFile]) -> Result<Imported, ImportError> {
+/// Converts files to documents. Each may contain one journey, workflow or segment, or a list response of the vendor's
+/// API. Segments are resolved by id, so they must be passed together with the journeys that use them.
+pub fn import(files: &[VendorFile]) -> Result<ConversionResult, JourneyImportError> {
     let mut found = Vec::new();
     for file in files {
         let unreadable = |error: serde_saphyr::Error| {
             let reason = error.to_string().trim_start_matches("error: ").to_owned();
-            ImportError::Unreadable {
+            JourneyImportError::Unreadable {
                 file: file.name.clone(),
                 reason: reason.lines().next().unwrap_or_default().to_owned(),
             }
@@ -90,12 +90,12 @@ pub fn import(files: &[SourceFile]) -> Result<Imported, ImportError> {
         let value: Value = serde_saphyr::from_str(&file.text).map_err(unreadable)?;
         let resources = resources(value);
         if resources.is_empty() {
-            return Err(ImportError::Empty { file: file.name.clone() });
+            return Err(JourneyImportError::Empty { file: file.name.clone() });
         }
         found.extend(resources.into_iter().map(|resource| (file.name.as_str(), resource)));
     }
-    let mut report = Report::default();
-    let segments = dittofeed::Segments::of(found.iter().map(|(_, resource)| resource));
+    let mut report = ConversionReport::default();
+    let segments = dittofeed::SegmentIds::from_resources(found.iter().map(|(_, resource)| resource));
     for (file, resource) in &found {
         if posthog::is_workflow(resource) {
             posthog::workflow(resource, stem(file), &mut report);
@@ -106,18 +106,18 @@ pub fn import(files: &[SourceFile]) -> Result<Imported, ImportError> {
         } else if dittofeed::is_draft(resource) {
             report.note(&format!("journey {}", resource["name"]), "skipped because it is an unfinished draft");
         } else {
-            return Err(ImportError::Unknown { file: (*file).to_owned() });
+            return Err(JourneyImportError::Unknown { file: (*file).to_owned() });
         }
     }
     Ok(report.finish())
 }
 
-/// The name of a file, without folders and ending.
+/// Returns a file's name without its directory and extension.
 fn stem(path: &str) -> &str {
     Path::new(path).file_stem().and_then(|stem| stem.to_str()).unwrap_or(path)
 }
 
-/// What a file holds: one thing, a list of them, or a page of an API's answer.
+/// Returns the resources in a file, which has one resource, a list, or a page of an API response.
 fn resources(value: Value) -> Vec<Value> {
     match value {
         Value::Array(items) => items,
@@ -134,11 +134,12 @@ fn resources(value: Value) -> Vec<Value> {
     }
 }
 
-impl Imported {
+impl ConversionResult {
     /// The documents as one file, with the notes at its head.
     pub fn to_yaml(&self) -> String {
         let heading = (!self.notes.is_empty()).then(|| "# Review before publishing:\n".to_owned());
-        let notes = self.notes.iter().map(|Note { place, text }| format!("# * {place}: {text}\n"));
+        let notes =
+            self.notes.iter().map(|ConversionNote { place: location, text }| format!("# * {location}: {text}\n"));
         let documents = self.documents.iter().map(|document| serde_saphyr::to_string(document).unwrap_or_default());
         heading.into_iter().chain(notes).collect::<String>() + &documents.collect::<Vec<_>>().join("---\n")
     }

@@ -11,8 +11,8 @@ use std::error::Error;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use baton_backup::archive::{Archive, Base, Round};
-use baton_backup::{Address, Place, Recipients, Server};
+use baton_backup::archive::{ArchiveBase, ArchiveRound, ClusterArchive};
+use baton_backup::{AgeRecipients, S3Config, StoreAddress, StoreDirectory};
 use baton_config::ArchiveConfig;
 use baton_consensus::group::GroupHandle;
 use baton_consensus::group::leadership::GroupLeadership;
@@ -40,9 +40,9 @@ type Result<T, E = Box<dyn Error + Send + Sync>> = std::result::Result<T, E>;
 
 /// The validated `archive` section of the configuration.
 pub struct ArchiveTarget {
-    address: Address,
-    server: Server,
-    recipients: Recipients,
+    address: StoreAddress,
+    server: S3Config,
+    recipients: AgeRecipients,
     config: ArchiveConfig,
 }
 
@@ -50,12 +50,14 @@ impl ArchiveTarget {
     /// `None` if no archive is configured.
     pub fn from_config(config: &ArchiveConfig) -> Result<Option<Self>, String> {
         let Some(location) = &config.location else { return Ok(None) };
-        let address =
-            location.parse().map(Address::absolute).map_err(|error| format!("archive.location is invalid: {error}"))?;
-        let recipients = Recipients::parse(&config.recipients)
+        let address = location
+            .parse()
+            .map(StoreAddress::absolute)
+            .map_err(|error| format!("archive.location is invalid: {error}"))?;
+        let recipients = AgeRecipients::parse(&config.recipients)
             .map_err(|error| format!("archive.recipients is invalid: {error}: {}", error.advice))?;
 
-        let server = Server { s3_endpoint: config.s3_endpoint.clone(), variables: ArchiveConfig::environment() };
+        let server = S3Config { s3_endpoint: config.s3_endpoint.clone(), variables: ArchiveConfig::environment() };
         Ok(Some(Self { address, server, recipients, config: config.clone() }))
     }
 }
@@ -66,10 +68,10 @@ pub struct Archiver {
     customers: Arc<LocalCustomers>,
     list: Arc<SuppressionList>,
     peers: PeerChannels,
-    location: OnceCell<Place>,
+    location: OnceCell<StoreDirectory>,
     base_slots: Semaphore,
     /// The newest base that this node has written of each group, with the name of its archive.
-    bases: Mutex<BTreeMap<u32, (String, Base)>>,
+    bases: Mutex<BTreeMap<u32, (String, ArchiveBase)>>,
 }
 
 impl Archiver {
@@ -103,17 +105,20 @@ impl Archiver {
         ]
     }
 
-    async fn open(&self, name: &str) -> Result<Archive> {
-        let location = self.location.get_or_try_init(|| Place::make(&self.target.address, &self.target.server)).await?;
-        let place = location.within(name);
+    async fn open(&self, name: &str) -> Result<ClusterArchive> {
+        let location = self
+            .location
+            .get_or_try_init(|| StoreDirectory::open_or_create(&self.target.address, &self.target.server))
+            .await?;
+        let place = location.subdirectory(name);
         place.prepare()?;
-        Ok(Archive { place })
+        Ok(ClusterArchive { location: place })
     }
 
     /// The newest round that this node knows to be committed.
-    async fn stored_round(&self) -> Result<Option<Round>> {
+    async fn stored_round(&self) -> Result<Option<ArchiveRound>> {
         let text = self.customers.system.read(|records| archive::round(records)).await?;
-        Ok(text.as_deref().map(Round::from_text).transpose()?)
+        Ok(text.as_deref().map(ArchiveRound::from_text).transpose()?)
     }
 
     fn led_shards(&self) -> Vec<GroupHandle> {

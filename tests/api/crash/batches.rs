@@ -1,6 +1,6 @@
 //! A client that sends batches, some of them twice at once, as one does whose first try seems lost.
 
-use baton_ctl::Connection;
+use baton_ctl::ClusterConnection;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;
 use tonic::Status;
@@ -9,7 +9,7 @@ use super::client::{Client, PAUSE};
 use crate::harness::ingest;
 
 /// Sends until the connection is gone.
-pub(super) async fn run(client: &mut Client, connection: &Connection, another: &Connection) {
+pub(super) async fn run(client: &mut Client, connection: &ClusterConnection, another: &ClusterConnection) {
     loop {
         let batch = client.batch();
         // Two tries in flight at once: whichever is acknowledged, the events must be there once.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use baton_ctl::Connection;
+use baton_ctl::ClusterConnection;
 use baton_testkit::seeded::Seeded;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
@@ -69,7 +69,7 @@ impl Client {
     }
 
     /// Sends until the connection is gone.
-    pub(super) async fn run(mut self, connection: Connection, another: Connection) -> Self {
+    pub(super) async fn run(mut self, connection: ClusterConnection, another: ClusterConnection) -> Self {
         match self.way {
             Way::Batches => batches::run(&mut self, &connection, &another).await,
             Way::Stream => streams::run(&mut self, &connection).await,
@@ -78,7 +78,7 @@ impl Client {
     }
 
     /// Ends its work on a node that nobody kills any more.
-    pub(super) async fn finish(&mut self, connection: &Connection) {
+    pub(super) async fn finish(&mut self, connection: &ClusterConnection) {
         match self.way {
             Way::Batches => {}
             Way::Stream => streams::finish(self, connection).await,

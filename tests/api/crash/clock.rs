@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use baton_ctl::Connection;
+use baton_ctl::ClusterConnection;
 use baton_providers::file::read;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
@@ -110,13 +110,13 @@ async fn populated() -> Node {
     node
 }
 
-async fn step(connection: &Connection, to: Timestamp) -> Result<(), Status> {
+async fn step(connection: &ClusterConnection, to: Timestamp) -> Result<(), Status> {
     let request = admin::AdvanceClockRequest { to: Some(instant::to_pb(to)), settle: false, by: "a test".to_owned() };
     connection.cluster().advance_clock(request).await.map(|_| ())
 }
 
 /// Steps customer time over everything that will ever be due.
-async fn step_to_the_end(connection: Connection) -> Result<(), Status> {
+async fn step_to_the_end(connection: ClusterConnection) -> Result<(), Status> {
     step(&connection, start() + SignedDuration::from_hours(24 * 30)).await
 }
 

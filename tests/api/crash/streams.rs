@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use baton_ctl::Connection;
+use baton_ctl::ClusterConnection;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;
 use futures::SinkExt;
@@ -42,7 +42,7 @@ struct Session {
 }
 
 /// Streams until the connection is gone.
-pub(super) async fn run(client: &mut Client, connection: &Connection) {
+pub(super) async fn run(client: &mut Client, connection: &ClusterConnection) {
     while let Ok(mut session) = Session::open(connection).await {
         let batches = 1 + client.choices.below(BATCHES_MAX);
         let sent = session.send(client, batches).await;
@@ -59,7 +59,7 @@ pub(super) async fn run(client: &mut Client, connection: &Connection) {
 }
 
 /// Streams what is left until all of it is acknowledged.
-pub(super) async fn finish(client: &mut Client, connection: &Connection) {
+pub(super) async fn finish(client: &mut Client, connection: &ClusterConnection) {
     let finishing = async {
         while !client.again.is_empty() {
             let mut session = Session::open(connection).await.unwrap();
@@ -73,7 +73,7 @@ pub(super) async fn finish(client: &mut Client, connection: &Connection) {
 
 impl Session {
     /// Opens a stream; the first response grants the first credits.
-    async fn open(connection: &Connection) -> Result<Self, Status> {
+    async fn open(connection: &ClusterConnection) -> Result<Self, Status> {
         let (requests, stream) = mpsc::channel(1);
         let responses = connection.events().ingest_stream(stream).await?.into_inner();
         let under_way = VecDeque::new();

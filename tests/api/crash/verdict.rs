@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_ctl::Connection;
+use baton_ctl::ClusterConnection;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;
 use tests::enrolments;
@@ -57,7 +57,7 @@ impl Verdict {
     }
 
     /// Whatever was acknowledged is a repeat when it comes again.
-    async fn judge_repeats(&mut self, connection: &Connection, client: &Client, customer: &str) {
+    async fn judge_repeats(&mut self, connection: &ClusterConnection, client: &Client, customer: &str) {
         let acknowledged =
             client.sent[customer].iter().filter(|number| client.is_acknowledged(&client.message_id(**number)));
         let again: Vec<pb::Event> = acknowledged.map(|number| client.event(customer, *number)).collect();
@@ -106,7 +106,7 @@ impl Verdict {
 }
 
 /// Waits until nothing is left to happen to a customer.
-async fn settled(connection: &Connection, customer: &str) {
+async fn settled(connection: &ClusterConnection, customer: &str) {
     let request =
         pb::GetCustomerRequest { workspace: 0, customer_id: customer.to_owned(), stale: false, overview: false };
     eventually(&format!("{customer} has nothing left to wait for"), async || {

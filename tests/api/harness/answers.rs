@@ -1,12 +1,12 @@
 //! Sending events and reading what became of them.
 
-use baton_ctl::Connection;
+use baton_ctl::ClusterConnection;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;
 use tonic::Status;
 
 /// Sends a batch; one answer per event.
-pub(crate) async fn ingest(connection: &Connection, events: Vec<pb::Event>) -> Result<Vec<Answer>, Status> {
+pub(crate) async fn ingest(connection: &ClusterConnection, events: Vec<pb::Event>) -> Result<Vec<Answer>, Status> {
     let count = events.len();
     let answered = connection
         .events()
@@ -18,12 +18,12 @@ pub(crate) async fn ingest(connection: &Connection, events: Vec<pb::Event>) -> R
 }
 
 /// Sends one event.
-pub(crate) async fn result(connection: &Connection, event: pb::Event) -> Answer {
+pub(crate) async fn result(connection: &ClusterConnection, event: pb::Event) -> Answer {
     ingest(connection, vec![event]).await.unwrap().remove(0)
 }
 
 /// Sends events that must all be taken; returns where.
-pub(crate) async fn accepted(connection: &Connection, events: Vec<pb::Event>) -> Vec<pb::ShardPosition> {
+pub(crate) async fn accepted(connection: &ClusterConnection, events: Vec<pb::Event>) -> Vec<pb::ShardPosition> {
     let position = |answer| match answer {
         Answer::Accepted(accepted) => accepted.position.unwrap(),
         other => panic!("{other:?} instead of accepted"),

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
-use baton_ctl::{Connection, Endpoints};
+use baton_ctl::{ClusterConnection, Endpoints};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
@@ -57,7 +57,7 @@ pub(crate) struct Node {
 struct Process {
     child: Child,
     http: SocketAddr,
-    connection: Connection,
+    connection: ClusterConnection,
     endpoint: String,
 }
 
@@ -123,12 +123,12 @@ impl Node {
     }
 
     /// A connection; clones share it.
-    pub(crate) fn connection(&self) -> &Connection {
+    pub(crate) fn connection(&self) -> &ClusterConnection {
         &self.process.connection
     }
 
     /// A connection of its own.
-    pub(crate) async fn another_connection(&self) -> Connection {
+    pub(crate) async fn another_connection(&self) -> ClusterConnection {
         connect(&self.process.endpoint).await
     }
 
@@ -243,8 +243,8 @@ fn count(folder: &Path) -> usize {
     entries.map(|entry| 1 + count(&entry.path())).sum()
 }
 
-async fn connect(endpoint: &str) -> Connection {
-    Connection::open(&Endpoints { urls: vec![endpoint.to_owned()] }).await.unwrap()
+async fn connect(endpoint: &str) -> ClusterConnection {
+    ClusterConnection::open(&Endpoints { urls: vec![endpoint.to_owned()] }).await.unwrap()
 }
 
 /// The addresses, if that is the line of the log that tells them.

@@ -10,19 +10,20 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 
-use super::rows::{self, Rows};
-use crate::{BackupError, ErrorKind};
+use super::rows::{self, RowStream};
+use crate::{BackupError, BackupErrorKind};
 
-/// The changes of all groups that are sorted at a time.
+/// How many bytes of changes, over all groups, are sorted in memory at a time.
 const BUFFER_BYTES: usize = if cfg!(test) { 2_000 } else { 128 << 20 };
 
 /// A merge holds one block of each run.
 const BLOCK_BYTES: usize = 64 << 10;
 
-/// The offset and length of each block.
+/// A sorted run: the offset and length of each of its blocks.
 type Run = Vec<(u64, usize)>;
 
-pub(super) struct Changes {
+/// An external sort of row changes, for each Raft group.
+pub(super) struct ChangeSorter {
     file: File,
     file_bytes: u64,
     runs: BTreeMap<u32, Vec<Run>>,
@@ -30,9 +31,9 @@ pub(super) struct Changes {
     buffer_bytes: usize,
 }
 
-impl Changes {
+impl ChangeSorter {
     pub fn new() -> Result<Self, BackupError> {
-        let file = tempfile::tempfile().map_err(|error| failed(&error))?;
+        let file = tempfile::tempfile().map_err(|error| temporary_file_error(&error))?;
         Ok(Self { file, file_bytes: 0, runs: BTreeMap::new(), buffer: BTreeMap::new(), buffer_bytes: 0 })
     }
 
@@ -49,7 +50,7 @@ impl Changes {
             let rows: Vec<_> = rows.into_iter().map(|(key, value)| RowWrite { key, value }).collect();
             let run = self.runs.entry(group).or_default().push_mut(Run::new());
             for block in rows::split(&rows, BLOCK_BYTES) {
-                self.file.write_all_at(&block, self.file_bytes).map_err(|error| failed(&error))?;
+                self.file.write_all_at(&block, self.file_bytes).map_err(|error| temporary_file_error(&error))?;
                 run.push((self.file_bytes, block.len()));
                 self.file_bytes += block.len() as u64;
             }
@@ -58,10 +59,10 @@ impl Changes {
     }
 
     /// The last flushed change of each key, in the order of the keys.
-    pub fn of(&self, group: u32) -> Rows<'_> {
+    pub fn sorted_rows(&self, group: u32) -> RowStream<'_> {
         let read = move |&(offset, length): &(u64, usize)| {
             let mut block = vec![0; length];
-            self.file.read_exact_at(&mut block, offset).map_err(|error| failed(&error))?;
+            self.file.read_exact_at(&mut block, offset).map_err(|error| temporary_file_error(&error))?;
             Ok(block.into())
         };
         let runs = self.runs.get(&group).into_iter().flatten();
@@ -69,7 +70,7 @@ impl Changes {
     }
 }
 
-fn failed(error: &std::io::Error) -> BackupError {
+fn temporary_file_error(error: &std::io::Error) -> BackupError {
     let advice = "set TMPDIR to a directory with room for the log since the last base";
-    BackupError::new(ErrorKind::Failed, format!("cannot use a temporary file: {error}"), advice)
+    BackupError::new(BackupErrorKind::Failed, format!("cannot use a temporary file: {error}"), advice)
 }

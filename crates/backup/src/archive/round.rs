@@ -1,15 +1,16 @@
-//! The manifest of a round, and how it follows from the previous one. It has all the state of archiving.
+//! The manifest of a *round*, in which the nodes archive the new changes of every Raft group. Each manifest follows
+//! from the previous one, and has all the state of archiving.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::{StoredFile, manifest};
+use crate::{BackupFile, manifest};
 
 /// One round. Groups are named by their numbers in the Raft log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Round {
+pub struct ArchiveRound {
     format: u32,
     /// The name of its archive.
     pub archive: String,
@@ -28,11 +29,11 @@ pub struct Round {
     /// The public keys that new files are encrypted to.
     pub recipients: Vec<String>,
     /// How far each group is archived.
-    pub groups: BTreeMap<u32, GroupState>,
+    pub groups: BTreeMap<u32, ArchivedGroup>,
     /// The changes in this round.
-    pub logs: Vec<LogFile>,
+    pub logs: Vec<ArchiveLog>,
     /// The bases that were finished in it.
-    pub bases: Vec<Base>,
+    pub bases: Vec<ArchiveBase>,
     /// The round since which every group needs a new base, and its time.
     renewal: (u64, Timestamp),
     /// The first round that a restore needed at each time, within the retention.
@@ -41,9 +42,9 @@ pub struct Round {
 
 /// How far a group is archived.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GroupState {
+pub struct ArchivedGroup {
     /// Its last archived entry.
-    pub position: Position,
+    pub position: ArchivedPosition,
     /// The round in which it was last read.
     pub round: u64,
     /// After this round its log has no gap.
@@ -56,57 +57,58 @@ pub struct GroupState {
     pub adopted_version: u64,
 }
 
-/// An entry of a Raft log, and the gate after it.
+/// The position of a Raft log entry, and the state of the group's gate (which rejects batches of former leaders) after
+/// it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Position {
+pub struct ArchivedPosition {
     /// The replica from which the shard was last rebuilt, or 0. After a rebuild, an index can name another entry.
     pub rebuild: u64,
     /// The index of the entry.
     pub index: u64,
-    /// The gate's epoch.
+    /// The epoch, which identifies the leader's activation.
     pub epoch: u64,
-    /// Its last batch.
+    /// The number of the last batch in that epoch.
     pub seq: u64,
-    /// Its documents.
+    /// The version of the documents in use.
     pub definitions_version: u64,
-    /// Its customer time.
+    /// The customer time of the last batch.
     pub at: Timestamp,
 }
 
 /// The changes that one node has read in a round.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogFile {
-    /// The groups whose pieces count.
+pub struct ArchiveLog {
+    /// The groups whose pieces a restore uses. Other pieces in the files are ignored.
     pub groups: BTreeSet<u32>,
-    /// Usually one.
-    pub files: Vec<StoredFile>,
+    /// The files with the changes; usually one.
+    pub files: Vec<BackupFile>,
 }
 
 /// All rows of a group. Applying changes that a base already has is harmless, so its exact position is not recorded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Base {
+pub struct ArchiveBase {
     /// The group.
     pub group: u32,
     /// It has all changes of this round, and none beyond the round that lists it.
     pub after_round: u64,
     /// Its rows in the order of their keys.
-    pub files: Vec<StoredFile>,
+    pub files: Vec<BackupFile>,
 }
 
 /// What one node has done in a round.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Report {
+pub struct RoundReport {
     /// The new state of the groups that it has read.
-    pub groups: BTreeMap<u32, GroupState>,
+    pub groups: BTreeMap<u32, ArchivedGroup>,
     /// Their changes.
-    pub log: LogFile,
+    pub log: ArchiveLog,
     /// The bases that it had finished before it read them.
-    pub bases: Vec<Base>,
+    pub bases: Vec<ArchiveBase>,
 }
 
 /// The settings that rounds depend on.
 #[derive(Debug, Clone, Default)]
-pub struct Schedule {
+pub struct ArchiveSchedule {
     /// The time from one base to the next.
     pub base_every: SignedDuration,
     /// When an operator last asked for a base.
@@ -117,7 +119,7 @@ pub struct Schedule {
     pub recipients: Vec<String>,
 }
 
-impl Round {
+impl ArchiveRound {
     /// The state before the first round of a new archive.
     pub fn begin(cluster: String, now: Timestamp) -> Self {
         Self {
@@ -131,7 +133,7 @@ impl Round {
 
     /// The next round, before any node has reported.
     #[must_use]
-    pub fn next(&self, now: Timestamp, schedule: &Schedule) -> Self {
+    pub fn next(&self, now: Timestamp, schedule: &ArchiveSchedule) -> Self {
         let mut next = Self {
             number: self.number + 1,
             time: now,
@@ -151,8 +153,8 @@ impl Round {
         next
     }
 
-    /// Sets the groups of the current shards, and forgets retired ones. The `children` of running splits are archived while they are
-    /// copied, so that they need no base when they take over.
+    /// Sets the groups of the current shards, and forgets retired ones. The `children` of running splits are archived
+    /// while they are copied, so that they need no base when they take over.
     pub fn set_shards(&mut self, shards: BTreeSet<u32>, children: &[u32]) {
         self.shards = shards;
         let kept: BTreeSet<_> = self.all_groups().chain(children.iter().copied()).collect();
@@ -160,17 +162,17 @@ impl Round {
     }
 
     /// Whether a base of the group is missing or old.
-    pub fn needs_base(&self, state: &GroupState) -> bool {
+    pub fn needs_base(&self, state: &ArchivedGroup) -> bool {
         state.base_after.is_none_or(|round| !self.accepts_base(state, round))
     }
 
     /// Whether a base that was read after that round is new enough.
-    pub fn accepts_base(&self, state: &GroupState, after_round: u64) -> bool {
+    pub fn accepts_base(&self, state: &ArchivedGroup, after_round: u64) -> bool {
         after_round >= state.log_start.max(self.renewal.0)
     }
 
     /// Adds a report. If leadership has moved and two nodes report a group, the first counts.
-    pub fn add(&mut self, Report { mut groups, mut log, bases }: Report) {
+    pub fn add(&mut self, RoundReport { mut groups, mut log, bases }: RoundReport) {
         groups.retain(|group, _| self.groups.get(group).is_none_or(|known| known.round < self.number));
         log.groups.retain(|group| groups.contains_key(group));
         self.logs.extend((!log.groups.is_empty()).then_some(log));
@@ -211,10 +213,10 @@ impl Round {
     }
 
     pub(super) fn all_groups(&self) -> impl Iterator<Item = u32> {
-        self.shards.iter().copied().chain([super::SYSTEM, super::LIST])
+        self.shards.iter().copied().chain([super::SYSTEM_GROUP, super::SUPPRESSION_GROUP])
     }
 
-    pub(super) fn log_of(&self, group: u32) -> Option<&LogFile> {
+    pub(super) fn log_of(&self, group: u32) -> Option<&ArchiveLog> {
         self.logs.iter().find(|log| log.groups.contains(&group))
     }
 
@@ -225,6 +227,6 @@ impl Round {
 
     /// Reads what [`Self::to_text`] wrote.
     pub fn from_text(text: &str) -> Result<Self, String> {
-        manifest::of_text(text).map_err(|error| error.to_string())
+        manifest::from_text(text).map_err(|error| error.to_string())
     }
 }

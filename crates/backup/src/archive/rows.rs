@@ -1,4 +1,4 @@
-//! Streams of rows, and the pieces that hold them.
+//! Streams of rows, and their encoding as *pieces*, the records of backup files.
 
 use std::pin::Pin;
 
@@ -7,12 +7,12 @@ use baton_storage::chunk::RowChunk;
 use bytes::{Buf, Bytes};
 use futures::stream::{self, LocalBoxStream, StreamExt, TryStreamExt};
 
-use crate::{BackupError, ErrorKind, Pieces};
+use crate::{BackupError, BackupErrorKind, PieceStream};
 
 /// A piece ends with the row that brings it to this size.
 pub const PIECE_BYTES: usize = 1 << 20;
 
-pub(super) type Rows<'a> = LocalBoxStream<'a, Result<RowWrite, BackupError>>;
+pub(super) type RowStream<'a> = LocalBoxStream<'a, Result<RowWrite, BackupError>>;
 
 /// A piece of a log file: the group (u32, big endian), 1 for offsets or else 0, and a chunk.
 #[derive(Debug)]
@@ -33,8 +33,8 @@ impl LogPiece {
     }
 
     pub(super) fn decode(mut piece: Bytes) -> Result<Self, BackupError> {
-        let group = piece.try_get_u32().map_err(unreadable)?;
-        let is_offsets = piece.try_get_u8().map_err(unreadable)? == 1;
+        let group = piece.try_get_u32().map_err(decode_error)?;
+        let is_offsets = piece.try_get_u8().map_err(decode_error)? == 1;
         Ok(Self { group, is_offsets, rows: decode(piece)? })
     }
 }
@@ -49,16 +49,16 @@ pub(super) fn split(rows: &[RowWrite], bytes_max: usize) -> impl Iterator<Item =
     rows.split_inclusive(is_full).map(|rows| RowChunk::from_writes(0, false, rows).into_compressed_bytes())
 }
 
-pub(super) fn from_pieces(pieces: Pieces<'_>) -> Rows<'_> {
+pub(super) fn from_pieces(pieces: PieceStream<'_>) -> RowStream<'_> {
     pieces.map(|piece| Ok::<_, BackupError>(from_vec(decode(piece?)?))).try_flatten().boxed_local()
 }
 
-pub(super) fn from_vec(rows: Vec<RowWrite>) -> Rows<'static> {
+pub(super) fn from_vec(rows: Vec<RowWrite>) -> RowStream<'static> {
     stream::iter(rows).map(Ok).boxed_local()
 }
 
 /// The pieces that a backup of these rows would have. The last row is in the piece that is marked as the last.
-pub(super) fn to_pieces(rows: Rows<'_>) -> Pieces<'_> {
+pub(super) fn to_pieces(rows: RowStream<'_>) -> PieceStream<'_> {
     stream::try_unfold((rows.peekable(), Some(0)), async |(mut rest, number)| {
         let Some(number) = number else { return Ok(None) };
         let mut rows = Vec::new();
@@ -78,7 +78,7 @@ pub(super) fn to_pieces(rows: Rows<'_>) -> Pieces<'_> {
 }
 
 /// Merges runs that are ordered by key. Of equal keys, that of the latest run is kept.
-pub(super) fn merge(mut runs: Vec<Rows<'_>>) -> Rows<'_> {
+pub(super) fn merge(mut runs: Vec<RowStream<'_>>) -> RowStream<'_> {
     if runs.len() <= 1 {
         return runs.pop().unwrap_or_else(|| from_vec(Vec::new()));
     }
@@ -102,14 +102,14 @@ pub(super) fn size(row: &RowWrite) -> usize {
     row.key.len() + row.value.as_ref().map_or(0, Bytes::len)
 }
 
-pub(super) fn unreadable(error: impl std::fmt::Display) -> BackupError {
+pub(super) fn decode_error(error: impl std::fmt::Display) -> BackupError {
     BackupError::new(
-        ErrorKind::Refused,
+        BackupErrorKind::Refused,
         format!("cannot decode the archive: {error}"),
         "use the version of Baton that wrote it",
     )
 }
 
 fn decode(piece: Bytes) -> Result<Vec<RowWrite>, BackupError> {
-    RowChunk::from_bytes(piece).and_then(|chunk| chunk.rows()).map_err(unreadable)
+    RowChunk::from_bytes(piece).and_then(|chunk| chunk.rows()).map_err(decode_error)
 }

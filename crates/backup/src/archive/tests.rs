@@ -1,4 +1,5 @@
-//! A simulated cluster archives random changes in real files, while groups lag, lose their log and get new bases at different times.
+//! A simulated cluster archives random changes in real files, while groups lag, lose their log and get new bases at
+//! different times.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +11,13 @@ use jiff::SignedDuration;
 use proptest::prelude::*;
 
 use super::*;
-use crate::{Address, Identities, Server};
+use crate::{AgeIdentities, S3Config, StoreAddress};
 
 /// In the order in which a round reads them.
-const GROUPS: [u32; 4] = [1, 2, LIST, SYSTEM];
+const GROUPS: [u32; 4] = [1, 2, SUPPRESSION_GROUP, SYSTEM_GROUP];
 
+/// What goes wrong with a group in a round: it is not read, is read only in part, has lost its log, or is read by two
+/// nodes.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Fault {
     None,
@@ -24,24 +27,27 @@ enum Fault {
     TwoLeaders,
 }
 
-/// Each group commits one entry before each round, under new documents. So an index is also a version, a round and a time.
-struct Cluster {
-    archive: Archive,
-    round: Round,
-    schedule: Schedule,
+/// Each group commits one entry before each round, under new documents. So an index is also a version, a round and a
+/// time.
+struct FakeCluster {
+    archive: ClusterArchive,
+    round: ArchiveRound,
+    schedule: ArchiveSchedule,
     logs: BTreeMap<u32, Vec<RowWrite>>,
 }
 
-impl Cluster {
-    async fn new(folder: &std::path::Path, retention: i64) -> Self {
-        let schedule = Schedule {
+impl FakeCluster {
+    async fn new(directory: &std::path::Path, retention: i64) -> Self {
+        let schedule = ArchiveSchedule {
             base_every: SignedDuration::from_secs(4),
             retention: SignedDuration::from_secs(retention),
-            ..Schedule::default()
+            ..ArchiveSchedule::default()
         };
         Self {
-            archive: Archive {
-                place: Place::open(&Address::Folder(folder.to_owned()), &Server::default()).await.unwrap(),
+            archive: ClusterArchive {
+                location: StoreDirectory::open(&StoreAddress::Directory(directory.to_owned()), &S3Config::default())
+                    .await
+                    .unwrap(),
             },
             round: first_round(),
             schedule,
@@ -49,6 +55,7 @@ impl Cluster {
         }
     }
 
+    /// Runs one round. Each entry has a group's key to write, its value (`None` deletes) and its fault.
     async fn step(&mut self, entries: [(u8, Option<u8>, Fault); 4]) {
         let request =
             self.round.next(Timestamp::from_second(self.round.number.cast_signed() + 1).unwrap(), &self.schedule);
@@ -71,22 +78,22 @@ impl Cluster {
         self.archive.expire(self.round.first_retained()).await.unwrap();
     }
 
-    async fn read(&self, round: &Round, group: u32, fault: Fault) -> Report {
-        let mut report = Report::default();
+    async fn read(&self, round: &ArchiveRound, group: u32, fault: Fault) -> RoundReport {
+        let mut report = RoundReport::default();
         let known = round.groups.get(&group).copied();
         if let Some(state) = known.filter(|state| round.needs_base(state)) {
-            let mut writer = self.archive.base_writer(group, state.round, &Recipients::default());
+            let mut writer = self.archive.base_writer(group, state.round, &AgeRecipients::default());
             writer
                 .push(RowChunk::from_writes(0, true, &self.rows_at(group, round.number)).into_compressed_bytes())
                 .await
                 .unwrap();
-            report.bases.push(Base { group, after_round: state.round, files: writer.finish().await.unwrap() });
+            report.bases.push(ArchiveBase { group, after_round: state.round, files: writer.finish().await.unwrap() });
         }
         let mut state = known
             .filter(|_| fault != Fault::Gap)
-            .unwrap_or(GroupState { log_start: round.number, ..GroupState::default() });
+            .unwrap_or(ArchivedGroup { log_start: round.number, ..ArchivedGroup::default() });
         let index = round.number - u64::from(fault == Fault::Backlog);
-        let mut writer = self.archive.log_writer(round.number, &Recipients::default());
+        let mut writer = self.archive.log_writer(round.number, &AgeRecipients::default());
         let entries = (1..=index)
             .zip(&self.logs[&group])
             .filter(|(index, _)| *index > state.position.index && fault != Fault::Gap);
@@ -95,9 +102,12 @@ impl Cluster {
         {
             writer.push(piece).await.unwrap();
         }
-        report.log = LogFile { groups: [group].into(), files: writer.finish().await.unwrap() };
-        state.position =
-            Position { index, definitions_version: if group == LIST { 0 } else { index }, ..Position::default() };
+        report.log = ArchiveLog { groups: [group].into(), files: writer.finish().await.unwrap() };
+        state.position = ArchivedPosition {
+            index,
+            definitions_version: if group == SUPPRESSION_GROUP { 0 } else { index },
+            ..ArchivedPosition::default()
+        };
         state.round = round.number;
         if index == round.number {
             state.complete = (round.number, round.time);
@@ -112,15 +122,15 @@ impl Cluster {
         rows.into_values().filter(|row| row.value.is_some()).cloned().collect()
     }
 
-    async fn check(&self, plan: Plan) {
-        let contents = Contents::load(self.archive.clone(), plan, Identities::default()).await.unwrap();
+    async fn check(&self, plan: RestorePlan) {
+        let contents = ArchiveContents::load(self.archive.clone(), plan, AgeIdentities::default()).await.unwrap();
         let plan = &contents.plan;
         let moment = plan.restorable_time.as_second().cast_unsigned();
         for (group, wanted) in &plan.groups {
             let index = wanted.end.position.index;
             assert!(index >= moment && wanted.offsets_round < Some(moment));
-            if *group != LIST {
-                assert!(index <= plan.groups[&SYSTEM].end.position.index, "a shard is ahead of its documents");
+            if *group != SUPPRESSION_GROUP {
+                assert!(index <= plan.groups[&SYSTEM_GROUP].end.position.index, "a shard is ahead of its documents");
                 assert_eq!(
                     contents.rows(*group, |_| true).try_collect::<Vec<_>>().await.unwrap(),
                     self.rows_at(*group, index)
@@ -148,12 +158,12 @@ proptest! {
 }
 
 async fn run(rounds: Vec<[(u8, Option<u8>, Fault); 4]>, retention: i64, victim: prop::sample::Index) {
-    let folder = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::new(folder.path(), retention).await;
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = FakeCluster::new(directory.path(), retention).await;
     for entries in rounds {
         cluster.step(entries).await;
     }
-    let Inspection { plan, damage, last_round } =
+    let ArchiveInspection { plan, damage, last_round } =
         cluster.archive.inspect(cluster.archive.newest_number().await.unwrap(), &drop).await.unwrap();
     assert_eq!((damage, last_round), (Vec::new(), cluster.round.number));
     assert!(plan.as_ref().map(|plan| plan.restorable_time) >= cluster.round.restorable_time);
@@ -163,8 +173,8 @@ async fn run(rounds: Vec<[(u8, Option<u8>, Fault); 4]>, retention: i64, victim: 
     cluster.check(plan).await;
 
     let lost = victim.get(&files);
-    cluster.archive.place.remove(lost).await.unwrap();
-    let Inspection { plan, damage, .. } = cluster.archive.inspect(last_round, &drop).await.unwrap();
+    cluster.archive.location.remove(lost).await.unwrap();
+    let ArchiveInspection { plan, damage, .. } = cluster.archive.inspect(last_round, &drop).await.unwrap();
     assert!(damage.iter().any(|line| line.contains(lost)), "{lost}: {damage:?}");
     if let Some(plan) = plan {
         cluster.check(plan).await;
@@ -173,13 +183,13 @@ async fn run(rounds: Vec<[(u8, Option<u8>, Fault); 4]>, retention: i64, victim: 
 
 #[tokio::test]
 async fn a_round_is_written_once_and_old_bases_expire() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::new(folder.path(), 0).await;
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = FakeCluster::new(directory.path(), 0).await;
     for _ in 0..11 {
         cluster.step([(0, Some(0), Fault::None); 4]).await;
     }
-    let Cluster { archive, round, .. } = &cluster;
-    let bases = archive.place.within("base").files().await.unwrap();
+    let FakeCluster { archive, round, .. } = &cluster;
+    let bases = archive.location.subdirectory("base").files().await.unwrap();
     assert!(round.first_retained() == 8 && bases.iter().all(|name| number_of(name) >= Some(8)), "{bases:?}");
     assert!(archive.round(7).await.is_err());
 
@@ -190,8 +200,8 @@ async fn a_round_is_written_once_and_old_bases_expire() {
     assert_eq!(archive.append(&of_copy).await, Ok(false));
 }
 
-fn first_round() -> Round {
-    let mut round = Round::begin(String::new(), Timestamp::UNIX_EPOCH);
+fn first_round() -> ArchiveRound {
+    let mut round = ArchiveRound::begin(String::new(), Timestamp::UNIX_EPOCH);
     round.set_shards([1, 2].into(), &[]);
     round
 }

@@ -1,4 +1,4 @@
-//! What arrived at the sink: which messages, how late, and under which ids.
+//! Tracks the messages that reach the benchmark's sink (its webhook receiver), with their ids and lateness.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -8,58 +8,58 @@ use std::time::Duration;
 use baton_model::ids::SendId;
 use jiff::Timestamp;
 
-use super::recorder::Recorder;
-use super::stream::Dues;
+use super::recorder::LatencyRecorder;
+use super::stream::TimerSchedule;
 
-/// Clocks of one machine agree to less than this; a message that is earlier came before its time.
+/// The tolerance for clock differences on one machine. A message that is earlier by more counts as early.
 const EARLY_MIN: Duration = Duration::from_millis(2);
 
-/// The account of a sink.
+/// The messages that the sink has received.
 #[derive(Debug)]
-pub(super) struct Arrivals {
-    /// By the number of the event that caused the message: the id under which it came first.
-    first: BTreeMap<u64, SendId>,
+pub(super) struct MessageArrivals {
+    /// The send id with which each message first arrived, by the number of the event that caused it.
+    first_ids: BTreeMap<u64, SendId>,
     /// Attempts under an id that had arrived before.
-    pub again: u64,
+    pub redeliveries: u64,
     /// Messages that came under one id after they had come under another.
     pub under_second_id: u64,
     /// Messages that came before they were due.
     pub early: u64,
-    /// When messages are due, if they are; then how late they come is recorded.
-    dues: Option<Dues>,
-    recorder: Rc<RefCell<Recorder>>,
+    /// When the messages are due. If set, their lateness is recorded.
+    schedule: Option<TimerSchedule>,
+    recorder: Rc<RefCell<LatencyRecorder>>,
 }
 
-impl Arrivals {
-    pub(super) fn new(recorder: Rc<RefCell<Recorder>>) -> Self {
-        Self { first: BTreeMap::new(), again: 0, under_second_id: 0, early: 0, dues: None, recorder }
+impl MessageArrivals {
+    pub(super) fn new(recorder: Rc<RefCell<LatencyRecorder>>) -> Self {
+        Self { first_ids: BTreeMap::new(), redeliveries: 0, under_second_id: 0, early: 0, schedule: None, recorder }
     }
 
-    /// Distinct messages.
+    /// Returns the number of distinct messages.
     pub(super) fn count(&self) -> u64 {
-        self.first.len() as u64
+        self.first_ids.len() as u64
     }
 
-    /// From now on messages are due then.
-    pub(super) fn expect(&mut self, dues: Dues) {
-        self.dues = Some(dues);
+    /// Sets the due times against which further messages are measured.
+    pub(super) fn set_schedule(&mut self, schedule: TimerSchedule) {
+        self.schedule = Some(schedule);
     }
 
-    /// The message of that event arrived.
-    pub(super) fn arrived(&mut self, number: u64, send: SendId, now: Timestamp) {
-        if let Some(first) = self.first.get(&number) {
+    /// Records the arrival of the message that event `number` caused.
+    pub(super) fn record(&mut self, number: u64, send: SendId, now: Timestamp) {
+        if let Some(first) = self.first_ids.get(&number) {
             if *first == send {
-                self.again += 1;
+                self.redeliveries += 1;
             } else {
                 self.under_second_id += 1;
             }
             return;
         }
-        self.first.insert(number, send);
-        if let Some(dues) = self.dues {
-            let late = now.duration_since(dues.of(number));
+        self.first_ids.insert(number, send);
+        if let Some(schedule) = self.schedule {
+            let late = now.duration_since(schedule.due_time(number));
             self.early += u64::from(late.unsigned_abs() > EARLY_MIN && late.is_negative());
-            self.recorder.borrow_mut().answered(Duration::try_from(late).unwrap_or_default(), 1);
+            self.recorder.borrow_mut().record(Duration::try_from(late).unwrap_or_default(), 1);
         }
     }
 }

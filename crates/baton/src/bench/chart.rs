@@ -1,5 +1,5 @@
-//! What happened in each second, as a picture: the rate, the times, the memory of each node, with and without its customers,
-//! and what others had of the processors, one below the other.
+//! Draws the per-second measurements as stacked panels: throughput, latency, each node's memory with and without its
+//! customers, and CPU steal time.
 
 use std::path::Path;
 
@@ -7,20 +7,20 @@ use anyhow::anyhow;
 use plotters::coord::Shift;
 use plotters::prelude::*;
 
-use super::figures::{float, readable};
-use super::recorder::{Mark, Moment, Recorder};
+use super::numbers::{float, format_number};
+use super::recorder::{ChartMark, LatencyRecorder, SecondStats};
 
-/// Pixels.
+/// The width and height in pixels.
 const SIZE: (u32, u32) = (1_100, 1_350);
 
-/// Told apart also by those who see no red or no green (Okabe and Ito).
+/// Colours from the Okabe-Ito palette, which is safe for red-green colour blindness.
 const COLOURS: [RGBColor; 4] =
     [RGBColor(0, 114, 178), RGBColor(230, 159, 0), RGBColor(213, 94, 0), RGBColor(0, 158, 115)];
 
-/// What a panel shows.
+/// One plot of the chart.
 struct Panel {
     title: &'static str,
-    /// Times of a millisecond and of a second fit one panel only by their logarithm.
+    /// Latencies from a millisecond to a second need a logarithmic axis.
     is_logarithmic: bool,
     lines: Vec<Line>,
 }
@@ -32,15 +32,15 @@ struct Line {
 
 type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 
-type Drawn = Result<(), DrawingAreaErrorKind<std::io::Error>>;
+type DrawResult = Result<(), DrawingAreaErrorKind<std::io::Error>>;
 
 /// Writes the chart of a run.
-pub(super) fn draw(file: &Path, title: &str, recorder: &Recorder) -> anyhow::Result<()> {
+pub(super) fn draw(file: &Path, title: &str, recorder: &LatencyRecorder) -> anyhow::Result<()> {
     let root = SVGBackend::new(file, SIZE).into_drawing_area();
     draw_panels(&root, title, recorder).map_err(|error| anyhow!("cannot write {}: {error}", file.display()))
 }
 
-fn draw_panels(root: &Area<'_>, title: &str, recorder: &Recorder) -> Drawn {
+fn draw_panels(root: &Area<'_>, title: &str, recorder: &LatencyRecorder) -> DrawResult {
     root.fill(&WHITE)?;
     let areas = root.titled(title, ("sans-serif", 17))?.split_evenly((5, 1));
     for (panel, area) in panels(&recorder.seconds).iter().zip(&areas) {
@@ -49,14 +49,14 @@ fn draw_panels(root: &Area<'_>, title: &str, recorder: &Recorder) -> Drawn {
     root.present()
 }
 
-fn panels(seconds: &[Moment]) -> [Panel; 5] {
-    let line = |name: &str, value: fn(&Moment) -> Option<f64>| Line {
+fn panels(seconds: &[SecondStats]) -> [Panel; 5] {
+    let line = |name: &str, value: fn(&SecondStats) -> Option<f64>| Line {
         name: name.to_owned(),
         points: seconds.iter().filter_map(|second| Some((second.seconds, value(second)?))).collect(),
     };
     let nodes = seconds.iter().map(|second| second.memory_mib.len()).max().unwrap_or_default();
-    let of_nodes = |value: fn(&Moment, usize) -> Option<u64>| -> Vec<Line> {
-        let point = |second: &Moment, node| Some((second.seconds, float(value(second, node)?)));
+    let of_nodes = |value: fn(&SecondStats, usize) -> Option<u64>| -> Vec<Line> {
+        let point = |second: &SecondStats, node| Some((second.seconds, float(value(second, node)?)));
         let points = |node| seconds.iter().filter_map(|second| point(second, node)).collect();
         (0..nodes).map(|node| Line { name: format!("node {}", node + 1), points: points(node) }).collect()
     };
@@ -95,8 +95,8 @@ fn panels(seconds: &[Moment]) -> [Panel; 5] {
     ]
 }
 
-fn draw_panel(area: &Area<'_>, panel: &Panel, marks: &[Mark]) -> Drawn {
-    // A tenth of a millisecond is the least that a logarithm is taken of.
+fn draw_panel(area: &Area<'_>, panel: &Panel, marks: &[ChartMark]) -> DrawResult {
+    // Clamp to 0.1 ms before taking the logarithm.
     let height = |value: f64| if panel.is_logarithmic { value.max(0.1).log10() } else { value };
     let points = || panel.lines.iter().flat_map(|line| &line.points);
     let width = points().map(|(at, _)| *at).fold(1.0, f64::max);
@@ -108,7 +108,7 @@ fn draw_panel(area: &Area<'_>, panel: &Panel, marks: &[Mark]) -> Drawn {
         .x_label_area_size(22)
         .y_label_area_size(62)
         .build_cartesian_2d(0.0..width, bottom..top)?;
-    let label = |value: &f64| readable(if panel.is_logarithmic { 10_f64.powf(*value) } else { *value });
+    let label = |value: &f64| format_number(if panel.is_logarithmic { 10_f64.powf(*value) } else { *value });
     chart
         .configure_mesh()
         .light_line_style(TRANSPARENT)
@@ -116,7 +116,7 @@ fn draw_panel(area: &Area<'_>, panel: &Panel, marks: &[Mark]) -> Drawn {
         .y_label_formatter(&label)
         .draw()?;
     let grey = BLACK.mix(0.4);
-    for Mark { seconds, what } in marks {
+    for ChartMark { seconds, what } in marks {
         chart.draw_series([PathElement::new(vec![(*seconds, bottom), (*seconds, top)], grey)])?;
         chart.draw_series([Text::new(what.clone(), (*seconds, top), ("sans-serif", 10).into_font().color(&grey))])?;
     }
@@ -138,14 +138,14 @@ mod tests {
 
     #[test]
     fn a_chart_shows_every_line_and_every_mark() {
-        let mut recorder = Recorder::new();
+        let mut recorder = LatencyRecorder::new();
         for milliseconds in [1, 20, 3_000] {
-            recorder.answered(Duration::from_millis(milliseconds), 50);
+            recorder.record(Duration::from_millis(milliseconds), 50);
             recorder.end_second(vec![100, 120, 140], vec![Some(40), None, Some(60)]);
         }
         recorder.mark("kill -9 of node 2");
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("chart.svg");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("chart.svg");
         draw(&file, "soak", &recorder).unwrap();
         let text = std::fs::read_to_string(file).unwrap();
         for shown in ["soak", "median", "maximum", "node 3", "excluding customer state", "stolen", "kill -9 of node 2"]

@@ -1,16 +1,16 @@
-//! What processes use of the machine, as `/proc` tells it. A process that is gone has used nothing.
+//! Reads resource usage from `/proc`. A process that has exited counts as zero.
 
 use std::fs;
 use std::time::Duration;
 
-use super::figures::float;
+use super::numbers::float;
 
 /// The unit of CPU times in `/proc`: `USER_HZ` is 100 on every Linux that Rust runs on.
 const TICK: Duration = Duration::from_millis(10);
 
-/// What some processes have used since they began.
+/// The resources that some processes have used since they started.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Usage {
+pub(super) struct ProcessUsage {
     /// All threads, in user and kernel mode.
     pub cpu: Duration,
     /// Bytes that went to a disk.
@@ -19,39 +19,38 @@ pub(super) struct Usage {
     pub wchar: u64,
 }
 
-/// Of those processes and their children together.
-pub(super) fn usage(processes: &[u32]) -> Usage {
-    let of = |process: u32| Usage {
+/// Returns the total usage of the processes and their children.
+pub(super) fn usage(processes: &[u32]) -> ProcessUsage {
+    let of = |process: u32| ProcessUsage {
         cpu: cpu(&process.to_string()),
         written: io(process, "write_bytes:"),
         wchar: io(process, "wchar:"),
     };
-    processes.iter().flat_map(|process| family(*process)).map(of).fold(Usage::default(), |sum, more| Usage {
-        cpu: sum.cpu + more.cpu,
-        written: sum.written + more.written,
-        wchar: sum.wchar + more.wchar,
+    processes.iter().flat_map(|process| process_tree(*process)).map(of).fold(ProcessUsage::default(), |sum, more| {
+        ProcessUsage { cpu: sum.cpu + more.cpu, written: sum.written + more.written, wchar: sum.wchar + more.wchar }
     })
 }
 
-/// What the processors of this machine did since it started.
+/// The machine's total CPU time and steal time since boot.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Processors {
+pub(super) struct CpuTicks {
     ticks: u64,
     stolen: u64,
 }
 
-impl Processors {
-    /// Now.
+impl CpuTicks {
+    /// Reads the current counters.
     pub(super) fn now() -> Self {
         let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
-        // Line 1 of proc(5): user, nice, system, idle, iowait, irq, softirq, steal; what follows is in user and nice already.
+        // The first line has user, nice, system, idle, iowait, irq, softirq and steal; see proc(5). Later fields are
+        // included in user and nice.
         let ticks = stat.lines().next().into_iter().flat_map(|all| all.split_whitespace().skip(1).take(8));
         let ticks: Vec<u64> = ticks.filter_map(|ticks| ticks.parse().ok()).collect();
         Self { ticks: ticks.iter().sum(), stolen: ticks.get(7).copied().unwrap_or_default() }
     }
 
-    /// How much of the time since `earlier` a virtual machine wanted its processors and others had them, in per cent: times that
-    /// were measured meanwhile say less about the program.
+    /// Returns the steal time since `earlier` in per cent: time in which the hypervisor ran other guests. It makes
+    /// measurements less reliable.
     pub(super) fn stolen_percent_since(self, earlier: Self) -> f64 {
         let stolen = self.stolen.saturating_sub(earlier.stolen);
         float(stolen) * 100.0 / float(self.ticks.saturating_sub(earlier.ticks).max(1))
@@ -63,17 +62,17 @@ pub(super) fn own_cpu() -> Duration {
     cpu("self")
 }
 
-/// What a process and its children hold in memory, in MiB. What several of them share counts once.
+/// Returns the memory of a process and its children in MiB. Shared pages count once.
 pub(super) fn memory_mib(process: u32) -> u64 {
-    let family = family(process);
-    // The kernel walks over all pages to tell shares; a process alone shares nothing worth the time.
+    let family = process_tree(process);
+    // PSS makes the kernel scan all pages, which is not worthwhile for a single process.
     let (file, name) = if family.len() > 1 { ("smaps_rollup", "Pss:") } else { ("status", "VmRSS:") };
-    let kib = family.iter().filter_map(|process| line(&format!("/proc/{process}/{file}"), name));
+    let kib = family.iter().filter_map(|process| read_field(&format!("/proc/{process}/{file}"), name));
     kib.sum::<u64>() / 1024
 }
 
 /// A process and everything that it started.
-fn family(process: u32) -> Vec<u32> {
+fn process_tree(process: u32) -> Vec<u32> {
     let mut family = vec![process];
     let mut next = 0;
     while let Some(process) = family.get(next) {
@@ -96,11 +95,11 @@ fn cpu(process: &str) -> Duration {
 }
 
 fn io(process: u32, name: &str) -> u64 {
-    line(&format!("/proc/{process}/io"), name).unwrap_or_default()
+    read_field(&format!("/proc/{process}/io"), name).unwrap_or_default()
 }
 
-/// The number on the line that begins so.
-fn line(path: &str, name: &str) -> Option<u64> {
+/// Reads the number on the line that starts with `name`.
+fn read_field(path: &str, name: &str) -> Option<u64> {
     let text = fs::read_to_string(path).ok()?;
     let value = text.lines().find_map(|line| line.strip_prefix(name))?;
     value.split_whitespace().next()?.parse().ok()

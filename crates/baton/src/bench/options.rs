@@ -1,4 +1,4 @@
-//! What can be asked for.
+//! The command-line options of the benchmarks.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use crate::nodes::NODES_MAX;
 
 /// A kind of load.
 #[derive(Debug, Clone, clap::Subcommand)]
-pub(crate) enum Workload {
+pub(crate) enum BenchWorkload {
     /// Measure event throughput at saturation, then latency at half that rate
     Ingest(IngestLoad),
     /// Measure events of customers who have a history and are not in memory
@@ -27,9 +27,9 @@ pub(crate) enum Workload {
     Soak(SoakLoad),
 }
 
-impl Workload {
-    /// What is loaded.
-    pub(super) fn target(&self) -> &Target {
+impl BenchWorkload {
+    /// Returns the options that select the cluster under test.
+    pub(super) fn target(&self) -> &BenchTarget {
         match self {
             Self::Ingest(load) => &load.target,
             Self::Aged(load) => &load.target,
@@ -41,7 +41,7 @@ impl Workload {
 
 /// What is loaded, and where it is drawn.
 #[derive(Debug, Clone, clap::Args)]
-pub(crate) struct Target {
+pub(crate) struct BenchTarget {
     /// Number of nodes in a temporary cluster, which is used even if `--endpoint` is set
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=NODES_MAX as u64))]
     pub nodes: Option<u64>,
@@ -61,20 +61,20 @@ pub(crate) struct Target {
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["nodes", "dir"])]
     pub crash_with: Option<String>,
     /// SVG file to write a chart of the per-second measurements to
-    #[arg(long, value_name = "FILE", value_parser = in_a_folder)]
+    #[arg(long, value_name = "FILE", value_parser = parse_output_path)]
     pub plot: Option<PathBuf>,
 }
 
-/// Refuses a file whose folder is missing, before anything is measured for it.
-fn in_a_folder(file: &str) -> Result<PathBuf, String> {
-    let folder = Path::new(file).parent().unwrap_or(Path::new(""));
-    let is_there = folder.as_os_str().is_empty() || folder.is_dir();
-    is_there.then(|| file.into()).ok_or_else(|| format!("directory `{}` does not exist", folder.display()))
+/// Refuses a file whose directory is missing, before the benchmark runs.
+fn parse_output_path(file: &str) -> Result<PathBuf, String> {
+    let directory = Path::new(file).parent().unwrap_or(Path::new(""));
+    let is_there = directory.as_os_str().is_empty() || directory.is_dir();
+    is_there.then(|| file.into()).ok_or_else(|| format!("directory `{}` does not exist", directory.display()))
 }
 
 /// How events are sent.
 #[derive(Debug, Clone, Copy, clap::Args)]
-pub(crate) struct Calls {
+pub(crate) struct CallArgs {
     /// Number of events per call
     #[arg(long, value_name = "COUNT", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub batch: u32,
@@ -92,7 +92,7 @@ const EVENTS_IN_FLIGHT: u32 = 3_200;
 /// More calls than this on few connections queue in the client.
 const CALLS_MAX: u32 = 256;
 
-impl Calls {
+impl CallArgs {
     /// Calls in flight at once at saturation.
     pub(super) fn at_once(self) -> u32 {
         self.at_once.unwrap_or((EVENTS_IN_FLIGHT / self.batch).clamp(1, CALLS_MAX))
@@ -103,9 +103,9 @@ impl Calls {
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct IngestLoad {
     #[command(flatten)]
-    pub target: Target,
+    pub target: BenchTarget,
     #[command(flatten)]
-    pub calls: Calls,
+    pub calls: CallArgs,
     /// Number of distinct customers
     #[arg(long, value_name = "COUNT", default_value_t = 100_000, value_parser = customers())]
     pub customers: u64,
@@ -124,9 +124,9 @@ pub(crate) struct IngestLoad {
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct AgedLoad {
     #[command(flatten)]
-    pub target: Target,
+    pub target: BenchTarget,
     #[command(flatten)]
-    pub calls: Calls,
+    pub calls: CallArgs,
     /// Number of customers
     #[arg(long, value_name = "COUNT", default_value_t = 50_000, value_parser = customers())]
     pub customers: u64,
@@ -139,9 +139,9 @@ pub(crate) struct AgedLoad {
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct TimerLoad {
     #[command(flatten)]
-    pub target: Target,
+    pub target: BenchTarget,
     #[command(flatten)]
-    pub calls: Calls,
+    pub calls: CallArgs,
     /// Number of timers, one per customer
     #[arg(long, value_name = "COUNT", default_value_t = 100_000, value_parser = customers())]
     pub timers: u64,
@@ -159,9 +159,9 @@ pub(crate) struct TimerLoad {
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct SoakLoad {
     #[command(flatten)]
-    pub target: Target,
+    pub target: BenchTarget,
     #[command(flatten)]
-    pub calls: Calls,
+    pub calls: CallArgs,
     /// Number of customers that are active at a time
     #[arg(long, value_name = "COUNT", default_value_t = 100_000, value_parser = customers())]
     pub customers: u64,

@@ -1,65 +1,65 @@
-//! One measured stretch of a run.
+//! Measures one phase of a benchmark run.
 
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::figures::float;
-use super::machine::{self, Processors, Usage};
-use super::stage::Stage;
+use super::harness::BenchHarness;
+use super::machine::{self, CpuTicks, ProcessUsage};
+use super::numbers::float;
 
-/// What a stretch came to. What nodes use is told if their processes are known.
+/// The measurements of one phase. The nodes' usage is `None` if their processes are unknown or have changed.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct Phase {
+pub(super) struct PhaseStats {
     pub name: &'static str,
     pub seconds: f64,
-    /// Answered for good, or timers that fired.
+    /// Events with a final result, or timers that fired.
     pub events: u64,
     pub events_per_second: f64,
-    /// Of one call, from when it should have left; or how late a timer fired.
+    /// The median latency of a call from its scheduled start, or the median lateness of a timer.
     pub p50_ms: f64,
     pub p99_ms: f64,
     pub max_ms: f64,
-    /// Of all nodes together.
+    /// The CPU time of all nodes together.
     pub nodes_cpu_seconds_per_1000_events: Option<f64>,
     /// Bytes that reached the disk, of all nodes together.
     pub nodes_written_bytes_per_event: Option<f64>,
     /// Bytes passed to system calls that write, of all nodes together.
     pub nodes_wchar_bytes_per_event: Option<f64>,
-    /// At the end, of all nodes together.
+    /// The memory of all nodes together, at the end of the phase.
     pub nodes_memory_mib: Option<u64>,
-    /// Of the load generator with its sink, which share the machine with the nodes.
+    /// The CPU time of the load generator and its sink, which share the machine with the nodes.
     pub bench_cpu_seconds_per_1000_events: f64,
-    /// Of the processors of this virtual machine, what others had while it wanted them.
+    /// The CPU steal time of this virtual machine.
     pub stolen_percent: f64,
 }
 
 /// Does the work and measures it.
 pub(super) async fn measure(
-    stage: &Stage,
+    harness: &BenchHarness,
     name: &'static str,
     work: impl Future<Output = anyhow::Result<()>>,
-) -> anyhow::Result<Phase> {
-    let processes = stage.subject.processes().await;
+) -> anyhow::Result<PhaseStats> {
+    let processes = harness.cluster.processes().await;
     {
-        let mut recorder = stage.recorder.borrow_mut();
+        let mut recorder = harness.recorder.borrow_mut();
         recorder.take_phase();
         recorder.mark(name);
     }
     let before = machine::usage(&processes);
     let own_before = machine::own_cpu();
     let began = Instant::now();
-    let machine_before = Processors::now();
+    let machine_before = CpuTicks::now();
     work.await?;
     let seconds = began.elapsed().as_secs_f64();
-    let stolen_percent = Processors::now().stolen_percent_since(machine_before);
+    let stolen_percent = CpuTicks::now().stolen_percent_since(machine_before);
     let after = machine::usage(&processes);
     let own_cpu = machine::own_cpu().saturating_sub(own_before);
-    let times = stage.recorder.borrow_mut().take_phase();
+    let times = harness.recorder.borrow_mut().take_phase();
     let events = float(times.events.max(1));
-    // A node that was killed meanwhile is another process now, and its times are lost.
-    let is_whole = !processes.is_empty() && stage.subject.processes().await == processes;
-    let of_nodes = |used: fn(Usage, Usage) -> f64| is_whole.then(|| used(before, after) / events);
-    Ok(Phase {
+    // A node that was restarted meanwhile is a new process, and its earlier usage is lost.
+    let has_usage = !processes.is_empty() && harness.cluster.processes().await == processes;
+    let of_nodes = |used: fn(ProcessUsage, ProcessUsage) -> f64| has_usage.then(|| used(before, after) / events);
+    Ok(PhaseStats {
         name,
         seconds,
         events: times.events,
@@ -72,7 +72,7 @@ pub(super) async fn measure(
         }),
         nodes_written_bytes_per_event: of_nodes(|before, after| float(after.written.saturating_sub(before.written))),
         nodes_wchar_bytes_per_event: of_nodes(|before, after| float(after.wchar.saturating_sub(before.wchar))),
-        nodes_memory_mib: is_whole.then(|| processes.iter().copied().map(machine::memory_mib).sum()),
+        nodes_memory_mib: has_usage.then(|| processes.iter().copied().map(machine::memory_mib).sum()),
         bench_cpu_seconds_per_1000_events: own_cpu.as_secs_f64() * 1_000.0 / events,
         stolen_percent,
     })

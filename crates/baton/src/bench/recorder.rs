@@ -1,4 +1,4 @@
-//! What is seen while the clock runs: how long things took in the current phase, and what a chart shows of each second.
+//! Records latencies during a run, for the current phase and for each second of the chart.
 
 use std::time::Duration;
 
@@ -6,63 +6,63 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::figures::{float, microseconds, milliseconds};
-use super::machine::Processors;
+use super::machine::CpuTicks;
+use super::numbers::{float, microseconds, milliseconds};
 
-/// The longest time that is told from a longer one.
-const TIME_MAX: Duration = Duration::from_mins(10);
+/// Longer latencies are clamped to this value.
+const LATENCY_MAX: Duration = Duration::from_mins(10);
 
-/// Times are kept to a tenth of a per cent.
-const DIGITS: u8 = 3;
+/// Gives the histograms a precision of 0.1 %.
+const SIGNIFICANT_DIGITS: u8 = 3;
 
-/// One second, or a little more if the machine was busy.
+/// The measurements of one second, or a little more if the machine was busy.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct Moment {
-    /// Since the start, at its end.
+pub(super) struct SecondStats {
+    /// The time from the start of the run to the end of this second.
     pub seconds: f64,
-    /// Answered for good, or timers that fired.
+    /// The rate of events with a final result, or of timers that fired.
     pub events_per_second: f64,
-    /// Of the times in it; none if there were none.
+    /// The median latency; `None` if nothing was recorded.
     pub p50_ms: Option<f64>,
     pub p99_ms: Option<f64>,
     pub max_ms: Option<f64>,
-    /// Of each node that is measured, in MiB.
+    /// The memory of each measured node.
     pub memory_mib: Vec<u64>,
-    /// What its customers take of that, as each node of the bench's own says while it can.
+    /// The part of that memory that customers use. Only reachable nodes that the benchmark started report it.
     pub customers_mib: Vec<Option<u64>>,
-    /// Of the processors of this virtual machine, what others had while it wanted them.
+    /// The CPU steal time of this virtual machine.
     pub stolen_percent: f64,
 }
 
-/// Something that happened, to be seen in the chart.
+/// A labelled point in time on the chart, such as a kill.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct Mark {
+pub(super) struct ChartMark {
     pub seconds: f64,
     pub what: String,
 }
 
-/// Collects times.
+/// Collects the measurements of a run.
 #[derive(Debug)]
-pub(super) struct Recorder {
+pub(super) struct LatencyRecorder {
     began: Instant,
-    phase: Times,
-    second: Times,
+    phase: Latencies,
+    second: Latencies,
     second_began: Instant,
-    processors: Processors,
-    pub seconds: Vec<Moment>,
-    pub marks: Vec<Mark>,
+    processors: CpuTicks,
+    pub seconds: Vec<SecondStats>,
+    pub marks: Vec<ChartMark>,
 }
 
-/// Times, and the events that they are about.
+/// A latency histogram, and the number of events that it covers.
 #[derive(Debug)]
-pub(super) struct Times {
+pub(super) struct Latencies {
     microseconds: Histogram<u64>,
     pub events: u64,
 }
 
-impl Times {
+impl Latencies {
     fn new() -> Self {
-        let microseconds = Histogram::new_with_max(microseconds(TIME_MAX), DIGITS);
+        let microseconds = Histogram::new_with_max(microseconds(LATENCY_MAX), SIGNIFICANT_DIGITS);
         Self { microseconds: microseconds.expect("the bounds are constants that fit"), events: 0 }
     }
 
@@ -71,7 +71,7 @@ impl Times {
         self.events += events;
     }
 
-    /// The time within which that share of them was over, in milliseconds.
+    /// Returns the latency at the quantile `share`, in milliseconds.
     pub(super) fn quantile_ms(&self, share: f64) -> f64 {
         milliseconds(self.microseconds.value_at_quantile(share))
     }
@@ -81,47 +81,47 @@ impl Times {
     }
 }
 
-impl Recorder {
+impl LatencyRecorder {
     pub(super) fn new() -> Self {
         let now = Instant::now();
-        let phase = Times::new();
-        let second = Times::new();
-        let processors = Processors::now();
+        let phase = Latencies::new();
+        let second = Latencies::new();
+        let processors = CpuTicks::now();
         let seconds = Vec::new();
         let marks = Vec::new();
         Self { began: now, phase, second, second_began: now, processors, seconds, marks }
     }
 
-    /// A call of so many events took so long, or one timer was so late.
-    pub(super) fn answered(&mut self, took: Duration, events: u64) {
+    /// Records the latency of a call with this many events, or the lateness of one timer.
+    pub(super) fn record(&mut self, took: Duration, events: u64) {
         self.phase.add(took, events);
         self.second.add(took, events);
     }
 
-    /// What came since this was asked last.
-    pub(super) fn take_phase(&mut self) -> Times {
-        std::mem::replace(&mut self.phase, Times::new())
+    /// Returns the latencies of the current phase, and starts a new phase.
+    pub(super) fn take_phase(&mut self) -> Latencies {
+        std::mem::replace(&mut self.phase, Latencies::new())
     }
 
     /// Seconds since the start.
-    pub(super) fn now(&self) -> f64 {
+    pub(super) fn elapsed_seconds(&self) -> f64 {
         self.began.elapsed().as_secs_f64()
     }
 
-    /// Something happens now.
+    /// Adds a mark at the current time.
     pub(super) fn mark(&mut self, what: impl Into<String>) {
-        self.marks.push(Mark { seconds: self.now(), what: what.into() });
+        self.marks.push(ChartMark { seconds: self.elapsed_seconds(), what: what.into() });
     }
 
-    /// A second is over.
+    /// Stores the measurements of the current second, and starts the next.
     pub(super) fn end_second(&mut self, memory_mib: Vec<u64>, customers_mib: Vec<Option<u64>>) {
-        let Times { microseconds, events } = &self.second;
+        let Latencies { microseconds, events } = &self.second;
         let took = self.second_began.elapsed().as_secs_f64();
         let quantile = |share| (!microseconds.is_empty()).then(|| milliseconds(microseconds.value_at_quantile(share)));
-        let processors = Processors::now();
+        let processors = CpuTicks::now();
         let before = std::mem::replace(&mut self.processors, processors);
-        self.seconds.push(Moment {
-            seconds: self.now(),
+        self.seconds.push(SecondStats {
+            seconds: self.elapsed_seconds(),
             events_per_second: float(*events) / took,
             p50_ms: quantile(0.5),
             p99_ms: quantile(0.99),

@@ -1,18 +1,18 @@
-//! What is printed at the end.
+//! The report that a benchmark prints at the end.
 
-use baton_ctl::{Answer, Exit, table};
+use baton_ctl::{CliExit, CommandOutput, table};
 use baton_model::plural::counted;
 use serde::Serialize;
 
-use super::figures::readable;
-use super::phase::Phase;
-use super::proof::Proof;
-use super::recorder::{Mark, Moment};
-use super::stage::Stage;
+use super::harness::BenchHarness;
+use super::numbers::format_number;
+use super::phase::PhaseStats;
+use super::recorder::{ChartMark, SecondStats};
+use super::verification::RunVerification;
 
-/// A whole run.
+/// The results of a run. The field names are those of the JSON output.
 #[derive(Debug, Serialize)]
-pub(super) struct Report {
+pub(super) struct BenchReport {
     pub workload: &'static str,
     /// The version of this program, which also started the nodes unless the cluster is the user's own.
     pub version: &'static str,
@@ -21,37 +21,37 @@ pub(super) struct Report {
     pub processors: usize,
     pub events_per_call: u32,
     pub customers: u64,
-    pub phases: Vec<Phase>,
-    /// What only some workloads have: a name, a number and its unit.
-    pub figures: Vec<Figure>,
+    pub phases: Vec<PhaseStats>,
+    /// Measurements that only some workloads have.
+    pub figures: Vec<ExtraMetric>,
     /// What happened in each second; the chart shows the same.
-    pub seconds: Vec<Moment>,
-    pub marks: Vec<Mark>,
-    pub proof: Proof,
+    pub seconds: Vec<SecondStats>,
+    pub marks: Vec<ChartMark>,
+    pub proof: RunVerification,
     pub proof_holds: bool,
 }
 
-/// One more number.
+/// A measurement that is specific to a workload.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct Figure {
+pub(super) struct ExtraMetric {
     pub name: &'static str,
     pub value: f64,
     pub unit: &'static str,
 }
 
-impl Report {
+impl BenchReport {
     pub(super) fn new(
         workload: &'static str,
-        stage: &Stage,
+        harness: &BenchHarness,
         (events_per_call, customers): (u32, u64),
-        phases: Vec<Phase>,
-        proof: Proof,
+        phases: Vec<PhaseStats>,
+        proof: RunVerification,
     ) -> Self {
-        let recorder = stage.recorder.borrow();
+        let recorder = harness.recorder.borrow();
         Self {
             workload,
             version: env!("CARGO_PKG_VERSION"),
-            nodes: stage.endpoints.len(),
+            nodes: harness.endpoints.len(),
             processors: std::thread::available_parallelism().map_or(0, Into::into),
             events_per_call,
             customers,
@@ -59,17 +59,17 @@ impl Report {
             figures: Vec::new(),
             seconds: recorder.seconds.clone(),
             marks: recorder.marks.clone(),
-            proof_holds: proof.holds(),
+            proof_holds: proof.passed(),
             proof,
         }
     }
 
-    pub(super) fn with_figure(mut self, name: &'static str, value: f64, unit: &'static str) -> Self {
-        self.figures.push(Figure { name, value, unit });
+    pub(super) fn with_metric(mut self, name: &'static str, value: f64, unit: &'static str) -> Self {
+        self.figures.push(ExtraMetric { name, value, unit });
         self
     }
 
-    /// In one line.
+    /// Describes the run in one line.
     pub(super) fn title(&self) -> String {
         let Self { workload, version, nodes, processors, events_per_call, customers, .. } = self;
         let nodes = counted(nodes, "node");
@@ -79,9 +79,9 @@ impl Report {
         format!("{workload}: Baton {version}, {nodes}, {processors}, {customers}, {events} per call")
     }
 
-    pub(super) fn answer(self) -> anyhow::Result<Answer> {
-        let exit = if self.proof_holds { Exit::Done } else { Exit::Violations };
-        Ok(Answer { exit, ..Answer::new(serde_json::to_value(&self)?, self.text()) })
+    pub(super) fn into_output(self) -> anyhow::Result<CommandOutput> {
+        let exit = if self.proof_holds { CliExit::Success } else { CliExit::Violations };
+        Ok(CommandOutput { exit, ..CommandOutput::new(serde_json::to_value(&self)?, self.text()) })
     }
 
     fn text(&self) -> String {
@@ -99,33 +99,35 @@ impl Report {
             "stolen %",
         ];
         let rows = self.phases.iter().map(|phase| {
-            let told = |number: Option<f64>| number.map_or_else(|| "–".to_owned(), readable);
+            let told = |number: Option<f64>| number.map_or_else(|| "–".to_owned(), format_number);
             // Seconds for a thousand events are milliseconds for one.
             let cpu = phase.nodes_cpu_seconds_per_1000_events.map(|seconds| seconds * 1_000.0);
             [
                 phase.name.to_owned(),
-                readable(phase.events_per_second),
-                readable(phase.p50_ms),
-                readable(phase.p99_ms),
-                readable(phase.max_ms),
+                format_number(phase.events_per_second),
+                format_number(phase.p50_ms),
+                format_number(phase.p99_ms),
+                format_number(phase.max_ms),
                 told(cpu),
-                readable(phase.bench_cpu_seconds_per_1000_events * 1_000.0),
+                format_number(phase.bench_cpu_seconds_per_1000_events * 1_000.0),
                 told(phase.nodes_written_bytes_per_event),
                 told(phase.nodes_wchar_bytes_per_event),
                 phase.nodes_memory_mib.map_or_else(|| "–".to_owned(), |memory| memory.to_string()),
-                readable(phase.stolen_percent),
+                format_number(phase.stolen_percent),
             ]
         });
         let mut lines = vec![self.title(), table(heading, rows)];
         lines.extend(
-            self.figures.iter().map(|Figure { name, value, unit }| format!("{name}: {} {unit}", readable(*value))),
+            self.figures
+                .iter()
+                .map(|ExtraMetric { name, value, unit }| format!("{name}: {} {unit}", format_number(*value))),
         );
-        lines.push(self.proof_text());
+        lines.push(self.verification_text());
         lines.join("\n")
     }
 
-    fn proof_text(&self) -> String {
-        let Proof { accepted, duplicates, known_again, messages, customers, .. } = &self.proof;
+    fn verification_text(&self) -> String {
+        let RunVerification { accepted, duplicates, known_again, messages, customers, .. } = &self.proof;
         let pairs = [
             ("accepted", Some(accepted)),
             ("duplicates", Some(duplicates)),
@@ -136,7 +138,7 @@ impl Report {
         let pairs =
             pairs.into_iter().filter_map(|(name, pair)| pair.map(|(sent, found)| format!("{name} {found} of {sent}")));
         let pairs: Vec<String> = pairs.collect();
-        let Proof { unknown, retries, delivered_again, under_second_id, early, violations, .. } = &self.proof;
+        let RunVerification { unknown, retries, delivered_again, under_second_id, early, violations, .. } = &self.proof;
         let verdict = if self.proof_holds { "passed" } else { "FAILED" };
         format!(
             "verification {verdict}: {}\n\

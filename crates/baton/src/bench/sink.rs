@@ -1,7 +1,7 @@
-//! Receives what the nodes post, as cheaply as it can: one read, the two places that count, one write.
+//! Receives the nodes' webhooks as cheaply as possible: one read, two parsed fields and one write.
 //!
-//! It speaks as much HTTP/1.1 as a node does: requests with a length, one after the other on a connection that stays. That
-//! messages are signed as they should be is for the receiver of `baton-providers`, which the tests use.
+//! It supports only the HTTP/1.1 that nodes use: sequential requests with a content length, on a persistent connection.
+//! It does not verify signatures; the tests do that with the receiver in `baton-providers`.
 
 use std::cell::RefCell;
 use std::io;
@@ -17,27 +17,27 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use super::arrivals::Arrivals;
+use super::arrivals::MessageArrivals;
 
-/// What every request is answered.
-const TAKEN: &[u8] = b"HTTP/1.1 204 No Content\r\n\r\n";
+/// The response to every request.
+const RESPONSE: &[u8] = b"HTTP/1.1 204 No Content\r\n\r\n";
 
 /// What ends the head of a request.
 const HEAD_END: &[u8] = b"\r\n\r\n";
 
-/// The most bytes of a request. Whoever sends more is no node with a message of this bench.
+/// The most bytes of a request. No message of the benchmark is larger.
 const REQUEST_BYTES_MAX: usize = 64 * 1024;
 
-/// A running receiver. Dropped, it stops.
+/// A running receiver, which stops when it is dropped.
 #[derive(Debug)]
-pub(super) struct Sink {
+pub(super) struct BenchSink {
     pub address: SocketAddr,
-    pub arrivals: Rc<RefCell<Arrivals>>,
+    pub arrivals: Rc<RefCell<MessageArrivals>>,
     _server: JoinSet<()>,
 }
 
-impl Sink {
-    pub(super) async fn start(address: SocketAddr, arrivals: Arrivals) -> io::Result<Self> {
+impl BenchSink {
+    pub(super) async fn start(address: SocketAddr, arrivals: MessageArrivals) -> io::Result<Self> {
         let listener = TcpListener::bind(address).await?;
         let address = listener.local_addr()?;
         let arrivals = Rc::new(RefCell::new(arrivals));
@@ -47,29 +47,29 @@ impl Sink {
     }
 }
 
-async fn accept(listener: TcpListener, arrivals: Rc<RefCell<Arrivals>>) {
+async fn accept(listener: TcpListener, arrivals: Rc<RefCell<MessageArrivals>>) {
     let mut connections = JoinSet::new();
     let clock = Rc::new(WallClock::default());
     while let Ok((stream, _)) = listener.accept().await {
         let arrivals = Rc::clone(&arrivals);
         let clock = Rc::clone(&clock);
-        // A node that goes away in the middle sends the message again.
+        // Errors are ignored: if a node disconnects during a request, the message is sent again.
         connections.spawn_local(async move { serve(stream, &arrivals, &clock).await.unwrap_or_default() });
         while connections.try_join_next().is_some() {}
     }
 }
 
-async fn serve(mut stream: TcpStream, arrivals: &RefCell<Arrivals>, clock: &WallClock) -> io::Result<()> {
+async fn serve(mut stream: TcpStream, arrivals: &RefCell<MessageArrivals>, clock: &WallClock) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let mut received = BytesMut::new();
     while stream.read_buf(&mut received).await? > 0 {
-        while let Some(request) = Request::first(&received) {
+        while let Some(request) = Request::parse_first(&received) {
             if let Some((number, send)) = request.message() {
-                arrivals.borrow_mut().arrived(number, send, clock.wall_now());
+                arrivals.borrow_mut().record(number, send, clock.wall_now());
             }
             let length = request.length;
             received.advance(length);
-            stream.write_all(TAKEN).await?;
+            stream.write_all(RESPONSE).await?;
         }
         if received.len() > REQUEST_BYTES_MAX {
             return Err(io::ErrorKind::InvalidData.into());
@@ -78,34 +78,34 @@ async fn serve(mut stream: TcpStream, arrivals: &RefCell<Arrivals>, clock: &Wall
     Ok(())
 }
 
-/// A whole request.
+/// A complete HTTP request.
 struct Request<'a> {
     head: &'a str,
     body: &'a [u8],
     length: usize,
 }
 
-/// The part of a message that tells which event caused it.
+/// The part of a webhook that identifies the event that caused it.
 #[derive(Deserialize)]
-struct Posted<'a> {
+struct WebhookPayload<'a> {
     #[serde(borrow)]
-    data: PostedData<'a>,
+    data: WebhookData<'a>,
 }
 
 #[derive(Deserialize)]
-struct PostedData<'a> {
+struct WebhookData<'a> {
     #[serde(borrow)]
-    message: PostedMessage<'a>,
+    message: WebhookMessage<'a>,
 }
 
 #[derive(Deserialize)]
-struct PostedMessage<'a> {
+struct WebhookMessage<'a> {
     body: &'a str,
 }
 
 impl<'a> Request<'a> {
-    /// The first one, if all of it has been received.
-    fn first(received: &'a [u8]) -> Option<Self> {
+    /// Parses the first request in the buffer, if it is complete.
+    fn parse_first(received: &'a [u8]) -> Option<Self> {
         let head_length = received.windows(HEAD_END.len()).position(|bytes| bytes == HEAD_END)? + HEAD_END.len();
         let head = std::str::from_utf8(&received[..head_length]).ok()?;
         let length = head_length + header(head, "content-length").map_or(Some(0), |text| text.parse().ok())?;
@@ -114,7 +114,7 @@ impl<'a> Request<'a> {
 
     /// The number of the event that caused the message, and the message's id.
     fn message(&self) -> Option<(u64, SendId)> {
-        let posted: Posted<'_> = serde_json::from_slice(self.body).ok()?;
+        let posted: WebhookPayload<'_> = serde_json::from_slice(self.body).ok()?;
         Some((posted.data.message.body.parse().ok()?, header(self.head, "webhook-id")?.parse().ok()?))
     }
 }
@@ -129,15 +129,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_are_taken_one_after_the_other_and_only_whole() {
+    fn only_complete_requests_are_parsed_in_order() {
         let body = r#"{"data":{"channel":"c","message":{"body":"000000000012","title":null}},"type":"message.send"}"#;
         let send = SendId(7);
         let one = format!("POST / HTTP/1.1\r\nWebhook-Id: {send}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         let two = format!("{one}{one}");
-        let first = Request::first(two.as_bytes()).unwrap();
+        let first = Request::parse_first(two.as_bytes()).unwrap();
         assert_eq!((first.message(), first.length), (Some((12, send)), one.len()));
         for cut in 0..one.len() {
-            assert!(Request::first(&one.as_bytes()[..cut]).is_none(), "{cut} of {} bytes", one.len());
+            assert!(Request::parse_first(&one.as_bytes()[..cut]).is_none(), "{cut} of {} bytes", one.len());
         }
     }
 }

@@ -1,7 +1,7 @@
 //! `baton bench soak`: half load for a long time, while nodes are killed one after the other.
 //!
-//! What it shows lies in the chart and in the seconds of the JSON: memory, times and rate, which must stay as they are,
-//! except around a kill. What it proves is that nothing was lost.
+//! Memory, latency and throughput must stay stable, except around a kill. The chart and `seconds` in the JSON show
+//! them. The run also verifies that nothing was lost.
 
 use std::time::Duration;
 
@@ -10,54 +10,55 @@ use baton_model::plural::counted;
 use baton_ports::clock::Clock;
 use tokio::time::sleep;
 
-use super::clients::Clients;
-use super::figures::{float, readable};
+use super::clients::LoadClients;
+use super::harness::BenchHarness;
+use super::numbers::{float, format_number};
 use super::options::SoakLoad;
 use super::phase::measure;
-use super::proof::prove;
-use super::recorder::Moment;
-use super::report::Report;
-use super::stage::Stage;
-use super::stream::Stream;
-use super::tell;
+use super::print_progress;
+use super::recorder::SecondStats;
+use super::report::BenchReport;
+use super::stream::LoadStream;
+use super::verification::verify_run;
 
-/// How long the cluster gets as many events as it takes before it is measured how many that are. It takes half as many again for half a
-/// minute, and fewer from minute to minute: compaction of what it has written comes later, and takes its share from then on.
+/// How long the cluster is saturated before its throughput is measured. Throughput is 50 % higher in the first half
+/// minute, and falls as compaction starts to take its share.
 const SETTLING: Duration = Duration::from_mins(3);
 
-/// How long saturation is measured, of which half is the load.
+/// How long throughput is measured at saturation. The soak runs at half that rate.
 const SATURATION: Duration = Duration::from_mins(2);
 
-/// Events for each customer before anything is measured. Then 95 % of them are known, and an event costs what it will.
+/// Events per customer before any measurement. After that, 95 % of the customers exist and the cost of an event is
+/// stable.
 const WARM_UP_EVENTS: u64 = 3;
 
-/// How often it is looked whether there were as many.
-const WARM_UP: Duration = Duration::from_secs(5);
+/// How often the warm-up checks whether it has sent enough events.
+const WARM_UP_STEP: Duration = Duration::from_secs(5);
 
-/// How often somebody who waits hears how it goes.
-const TOLD_EACH: Duration = Duration::from_secs(30);
+/// How often progress is printed.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
-pub(super) async fn run(stage: &Stage, load: &SoakLoad) -> anyhow::Result<Report> {
-    let stream = Stream::purchases(WallClock::default().now(), load.customers, Some(load.events_each));
-    let clients = Clients::connect(stage, load.calls, stream).await?;
+pub(super) async fn run(harness: &BenchHarness, load: &SoakLoad) -> anyhow::Result<BenchReport> {
+    let stream = LoadStream::purchases(WallClock::default().now(), load.customers, Some(load.events_each));
+    let clients = LoadClients::connect(harness, load.calls, stream).await?;
     let mut phases = Vec::new();
-    tell("warming up at saturation until the customers exist");
+    print_progress("warming up at saturation until the customers exist");
     while clients.stream().count() < WARM_UP_EVENTS * load.customers {
-        clients.saturate(WARM_UP).await?;
+        clients.saturate(WARM_UP_STEP).await?;
     }
     let rate = if let Some(rate) = load.rate {
         f64::from(rate)
     } else {
-        tell(&format!("saturating for {} more minutes, until compaction settles", SETTLING.as_secs() / 60));
+        print_progress(&format!("saturating for {} more minutes, until compaction settles", SETTLING.as_secs() / 60));
         tokio::select! {
             ended = clients.saturate(SETTLING) => ended?,
-            () = tell_how_it_goes(stage) => {}
+            () = report_progress(harness) => {}
         }
-        tell(&format!("measuring throughput at saturation for {} minutes", SATURATION.as_secs() / 60));
-        let saturation = measure(stage, "saturation", async {
+        print_progress(&format!("measuring throughput at saturation for {} minutes", SATURATION.as_secs() / 60));
+        let saturation = measure(harness, "saturation", async {
             tokio::select! {
                 ended = clients.saturate(SATURATION) => ended,
-                () = tell_how_it_goes(stage) => Ok(()),
+                () = report_progress(harness) => Ok(()),
             }
         });
         let saturation = saturation.await?;
@@ -66,47 +67,47 @@ pub(super) async fn run(stage: &Stage, load: &SoakLoad) -> anyhow::Result<Report
         half
     };
     let took = Duration::from_secs(load.minutes * 60);
-    tell(&format!("sending {rate:.0} events per second for {}", counted(load.minutes, "minute")));
-    let soak = measure(stage, "soak", async {
+    print_progress(&format!("sending {rate:.0} events per second for {}", counted(load.minutes, "minute")));
+    let soak = measure(harness, "soak", async {
         tokio::select! {
             ended = clients.pace(rate, took) => ended,
-            failed = kill_each(stage, Duration::from_secs(load.kill_each)) => failed,
-            () = tell_how_it_goes(stage) => Ok(()),
+            failed = kill_periodically(harness, Duration::from_secs(load.kill_each)) => failed,
+            () = report_progress(harness) => Ok(()),
         }
     });
     phases.push(soak.await?);
-    let proof = prove(stage, &clients).await?;
-    Ok(Report::new("soak", stage, (load.calls.batch, load.customers), phases, proof))
+    let proof = verify_run(harness, &clients).await?;
+    Ok(BenchReport::new("soak", harness, (load.calls.batch, load.customers), phases, proof))
 }
 
-/// Does not end.
-async fn tell_how_it_goes(stage: &Stage) {
+/// Prints progress periodically. Never returns.
+async fn report_progress(harness: &BenchHarness) {
     loop {
-        sleep(TOLD_EACH).await;
-        let recorder = stage.recorder.borrow();
-        let newest: Vec<&Moment> = recorder
+        sleep(PROGRESS_INTERVAL).await;
+        let recorder = harness.recorder.borrow();
+        let newest: Vec<&SecondStats> = recorder
             .seconds
             .iter()
             .rev()
-            .take_while(|moment| moment.seconds + TOLD_EACH.as_secs_f64() >= recorder.now())
+            .take_while(|moment| moment.seconds + PROGRESS_INTERVAL.as_secs_f64() >= recorder.elapsed_seconds())
             .collect();
         let count = float(newest.len().max(1) as u64);
-        let mean = |of: fn(&Moment) -> f64| newest.iter().map(|moment| of(moment)).sum::<f64>() / count;
+        let mean = |of: fn(&SecondStats) -> f64| newest.iter().map(|moment| of(moment)).sum::<f64>() / count;
         let longest = newest.iter().filter_map(|moment| moment.max_ms).fold(0.0, f64::max);
-        tell(&format!(
+        print_progress(&format!(
             "{:.0} s: {} events per second, maximum latency {} ms, {} % of CPU time stolen",
-            recorder.now(),
-            readable(mean(|moment| moment.events_per_second)),
-            readable(longest),
-            readable(mean(|moment| moment.stolen_percent)),
+            recorder.elapsed_seconds(),
+            format_number(mean(|moment| moment.events_per_second)),
+            format_number(longest),
+            format_number(mean(|moment| moment.stolen_percent)),
         ));
     }
 }
 
-/// Ends only if it fails.
-async fn kill_each(stage: &Stage, each: Duration) -> anyhow::Result<()> {
+/// Kills and restarts a node at each interval. Returns only on an error.
+async fn kill_periodically(harness: &BenchHarness, each: Duration) -> anyhow::Result<()> {
     loop {
         sleep(each).await;
-        stage.crash().await?;
+        harness.crash().await?;
     }
 }

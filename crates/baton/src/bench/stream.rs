@@ -1,9 +1,9 @@
-//! The stream of events of one run, each made from its place in the stream alone: about 300 bytes as JSON.
+//! The events of one run. Each is derived from its position in the stream, and has about 300 bytes as JSON.
 //!
-//! * *Purchases*: one in a hundred is a repeat of an order sent a moment ago, so that a repeat which slipped through would
-//!   send a message twice. Of the others one in ten is an order, which causes a message, and one in ten tells a trait.
+//! * *Purchases*: one in a hundred repeats a recent order, so that a failure of deduplication would send a message
+//!   twice. Of the others, one in ten is an order, which causes a message, and one in ten sets a trait.
 //! * *Views*: rounds in which each customer views one product, in an order unrelated to their ids.
-//! * *Waits*: each begins a durable wait of a customer of its own, and a message follows when it is over.
+//! * *Waits*: each starts a durable timer for a different customer, and a message follows when it fires.
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashSet;
@@ -17,221 +17,222 @@ use jiff::Timestamp;
 use serde_json::json;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::instant_text::InstantText;
-use super::stencil::{CUSTOMER, DUE, HAPPENED, NUMBER, Stencil, Values};
+use super::event_template::{CUSTOMER, DUE, EventTemplate, HAPPENED, NUMBER, TemplateValues};
+use super::timestamp_formatter::TimestampFormatter;
 
-/// Their numbers have eight digits.
+/// Customer numbers have eight digits.
 pub(super) const CUSTOMERS_MAX: u64 = 100_000_000;
 
 /// A prime above [`CUSTOMERS_MAX`], so that steps of this size visit every customer once.
 const STRIDE: u64 = 2_654_435_761;
 
-/// One event in so many is a repeat.
-const REPEAT_EACH: u64 = 100;
+/// Every nth event is a repeat.
+const REPEAT_EVERY: u64 = 100;
 
-/// One event in so many is an order.
-const ORDER_EACH: u64 = 10;
+/// Every nth event is an order.
+const ORDER_EVERY: u64 = 10;
 
 /// How many events ago the repeated one was first sent: several batches, so mostly in another call.
 const REPEAT_DISTANCE: u64 = 4_949;
 
-/// What the first repeats, before [`REPEAT_DISTANCE`] events were sent, go back.
+/// The distance of repeats until [`REPEAT_DISTANCE`] events have been sent.
 const REPEAT_DISTANCE_EARLY: u64 = 49;
 
-/// When timers fall due: the first, and each further one so much later.
+/// Evenly spaced due times for timers.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Dues {
-    /// The number of the first timer that this is about.
+pub(super) struct TimerSchedule {
+    /// The number of the first timer on this schedule.
     pub from: u64,
     /// When that one is due.
     pub first: Timestamp,
-    /// Between two.
-    pub each: Duration,
+    /// The time between two timers.
+    pub interval: Duration,
 }
 
-impl Dues {
-    /// When that timer is due. One before the first is due with it.
-    pub(super) fn of(&self, number: u64) -> Timestamp {
+impl TimerSchedule {
+    /// Returns when a timer is due. Timers before `from` are due at `first`.
+    pub(super) fn due_time(&self, number: u64) -> Timestamp {
         let after = u32::try_from(number.saturating_sub(self.from)).unwrap_or(u32::MAX);
-        self.first + self.each * after
+        self.first + self.interval * after
     }
 }
 
 #[derive(Debug)]
-enum Kind {
+enum StreamKind {
     Purchases {
-        /// Of an order, of traits that are told, and of everything else.
-        stencils: Box<[Stencil; 3]>,
+        /// The templates for an order, a trait update and any other event.
+        templates: Box<[EventTemplate; 3]>,
         customers: u64,
         events_each: Option<u64>,
     },
     Views {
-        view: Stencil,
+        view: EventTemplate,
         customers: u64,
     },
     Waits {
-        wait: Stencil,
-        dues: Cell<Dues>,
+        wait: EventTemplate,
+        schedule: Cell<TimerSchedule>,
     },
 }
 
 /// The events of one run.
 #[derive(Debug)]
-pub(super) struct Stream {
-    kind: Kind,
-    /// When the first one happened.
+pub(super) struct LoadStream {
+    kind: StreamKind,
+    /// The time of the first event.
     began: Timestamp,
-    /// Places that were given out.
+    /// The next position to hand out.
     next: Cell<u64>,
-    /// Where it ends, for now.
+    /// The position at which the stream currently ends.
     end: Cell<u64>,
-    text: RefCell<(InstantText, InstantText)>,
+    formatters: RefCell<(TimestampFormatter, TimestampFormatter)>,
 }
 
-/// What a number of events from the beginning of the stream comes to.
+/// The counts that the events so far must produce.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Expected {
-    /// Events that are no repeats.
+pub(super) struct ExpectedCounts {
+    /// Events that are not repeats.
     pub distinct: u64,
     pub repeats: u64,
-    /// Customers of whom there is an event.
+    /// Customers with at least one event.
     pub customers: u64,
     pub messages: u64,
 }
 
-impl Stream {
-    /// What a shop sees, without an end. So many customers are there at any time: the same ones, or each for about so many events.
+impl LoadStream {
+    /// Creates an endless stream of shop events, with `customers` active at a time. With `events_each`, a customer is
+    /// replaced after about that many events.
     pub(super) fn purchases(began: Timestamp, customers: u64, events_each: Option<u64>) -> Self {
         let order = json!({"number": NUMBER, "order_id": format!("o-{NUMBER}"), "quantity": 2, "total": 19.9});
 
         let traits = json!({"plan": "pro", "last_product": format!("p-{NUMBER}")});
-        let told = pb::Event { r#type: pb::EventType::Identify.into(), traits: object(traits), ..blank(began) };
+        let told = pb::Event { r#type: pb::EventType::Identify.into(), traits: object(traits), ..base_event(began) };
         let order = track(began, "Bench Order Completed", order);
-        let stencils = Box::new([order, told, view(began)].map(Stencil::of));
-        Self::new(Kind::Purchases { stencils, customers, events_each }, began, u64::MAX)
+        let templates = Box::new([order, told, view(began)].map(EventTemplate::new));
+        Self::new(StreamKind::Purchases { templates, customers, events_each }, began, u64::MAX)
     }
 
-    /// Timers, each of a customer of its own. None is given out before [`Self::extend`] says how many there are and when they are due.
+    /// Creates a stream of timers, one per customer. It is empty until [`Self::extend`] is called.
     pub(super) fn waits(began: Timestamp) -> Self {
         let wait = track(began, "Bench Wait Begun", json!({"number": NUMBER, "due": DUE, "category": "garden"}));
-        let dues = Dues { from: 0, first: began, each: Duration::ZERO };
-        Self::new(Kind::Waits { wait: Stencil::of(wait), dues: Cell::new(dues) }, began, 0)
+        let schedule = TimerSchedule { from: 0, first: began, interval: Duration::ZERO };
+        Self::new(StreamKind::Waits { wait: EventTemplate::new(wait), schedule: Cell::new(schedule) }, began, 0)
     }
 
-    /// Views. None is given out before [`Self::end_at`].
+    /// Creates a stream of product views. It is empty until [`Self::end_at`] is called.
     pub(super) fn views(began: Timestamp, customers: u64) -> Self {
-        Self::new(Kind::Views { view: Stencil::of(view(began)), customers }, began, 0)
+        Self::new(StreamKind::Views { view: EventTemplate::new(view(began)), customers }, began, 0)
     }
 
-    fn new(kind: Kind, began: Timestamp, end: u64) -> Self {
-        Self { kind, began, next: Cell::new(0), end: Cell::new(end), text: RefCell::default() }
+    fn new(kind: StreamKind, began: Timestamp, end: u64) -> Self {
+        Self { kind, began, next: Cell::new(0), end: Cell::new(end), formatters: RefCell::default() }
     }
 
-    /// The place of the next event to send, if there is one.
+    /// Hands out the position of the next event, if there is one.
     pub(super) fn next(&self) -> Option<u64> {
-        let place = self.next.get();
-        (place < self.end.get()).then(|| {
-            self.next.set(place + 1);
-            place
+        let position = self.next.get();
+        (position < self.end.get()).then(|| {
+            self.next.set(position + 1);
+            position
         })
     }
 
-    /// Events that were given out.
+    /// Returns the number of events handed out.
     pub(super) fn count(&self) -> u64 {
         self.next.get()
     }
 
-    /// Lets the stream continue up to that place; timers that are still to come are due so.
-    pub(super) fn extend(&self, end: u64, until: Dues) {
-        if let Kind::Waits { dues, .. } = &self.kind {
-            dues.set(until);
+    /// Extends the stream to `end`, and sets the schedule of the remaining timers.
+    pub(super) fn extend(&self, end: u64, until: TimerSchedule) {
+        if let StreamKind::Waits { schedule, .. } = &self.kind {
+            schedule.set(until);
         }
         self.end.set(end);
     }
 
-    /// Lets the stream continue up to that place.
+    /// Extends the stream to `end`.
     pub(super) fn end_at(&self, end: u64) {
         self.end.set(end);
     }
 
-    /// The messages that the events so far cause. A repeat is never in the place of an order.
+    /// Returns the number of messages that the events so far cause. A repeat never replaces an order.
     pub(super) fn messages(&self) -> u64 {
         match self.kind {
-            Kind::Purchases { .. } => self.count().div_ceil(ORDER_EACH),
-            Kind::Views { .. } => 0,
-            Kind::Waits { .. } => self.count(),
+            StreamKind::Purchases { .. } => self.count().div_ceil(ORDER_EVERY),
+            StreamKind::Views { .. } => 0,
+            StreamKind::Waits { .. } => self.count(),
         }
     }
 
-    /// Whose event that is.
-    pub(super) fn customer(&self, place: u64) -> u64 {
+    /// Returns the number of the customer of the event at `position`.
+    pub(super) fn customer(&self, position: u64) -> u64 {
         match self.kind {
-            Kind::Purchases { customers, events_each, .. } => {
-                let number = number(place);
+            StreamKind::Purchases { customers, events_each, .. } => {
+                let number = number(position);
                 let gone = events_each.map_or(0, |each| number / each);
                 (gone + xxh3_64(&number.to_le_bytes()) % customers) % CUSTOMERS_MAX
             }
-            Kind::Views { customers, .. } => place % customers * STRIDE % customers,
-            Kind::Waits { .. } => place,
+            StreamKind::Views { customers, .. } => position % customers * STRIDE % customers,
+            StreamKind::Waits { .. } => position,
         }
     }
 
-    /// Adds the event of that place to a request.
-    pub(super) fn write(&self, place: u64, request: &mut BytesMut) {
-        let mut text = self.text.borrow_mut();
-        let (stencil, number, due) = match &self.kind {
-            Kind::Purchases { stencils, .. } => {
-                let number = number(place);
-                let kind = usize::try_from(number % ORDER_EACH).unwrap_or_default();
-                (&stencils[kind.min(stencils.len() - 1)], number, self.began)
+    /// Appends the event at `position` to a request.
+    pub(super) fn write(&self, position: u64, request: &mut BytesMut) {
+        let mut text = self.formatters.borrow_mut();
+        let (template, number, due) = match &self.kind {
+            StreamKind::Purchases { templates, .. } => {
+                let number = number(position);
+                let kind = usize::try_from(number % ORDER_EVERY).unwrap_or_default();
+                (&templates[kind.min(templates.len() - 1)], number, self.began)
             }
-            Kind::Views { view, .. } => (view, place, self.began),
-            Kind::Waits { wait, dues } => (wait, place, dues.get().of(place)),
+            StreamKind::Views { view, .. } => (view, position, self.began),
+            StreamKind::Waits { wait, schedule } => (wait, position, schedule.get().due_time(position)),
         };
-        let happened = text.0.of(self.began + Duration::from_micros(number));
-        let due = text.1.of(due);
-        stencil.stamp(&Values { number, customer: self.customer(place), happened, due }, request);
+        let happened = text.0.format(self.began + Duration::from_micros(number));
+        let due = text.1.format(due);
+        template.append_event(&TemplateValues { number, customer: self.customer(position), happened, due }, request);
     }
 
-    /// What was given out so far must come to.
-    pub(super) fn expected(&self) -> Expected {
+    /// Returns the counts that the events handed out so far must produce.
+    pub(super) fn expected(&self) -> ExpectedCounts {
         let count = self.count();
-        let mut expected = Expected { messages: self.messages(), ..Expected::default() };
+        let mut expected = ExpectedCounts { messages: self.messages(), ..ExpectedCounts::default() };
         match self.kind {
-            Kind::Waits { .. } => return Expected { distinct: count, customers: count, ..expected },
-            Kind::Views { customers, .. } => {
-                return Expected { distinct: count, customers: customers.min(count), ..expected };
+            StreamKind::Waits { .. } => return ExpectedCounts { distinct: count, customers: count, ..expected },
+            StreamKind::Views { customers, .. } => {
+                return ExpectedCounts { distinct: count, customers: customers.min(count), ..expected };
             }
-            Kind::Purchases { .. } => {}
+            StreamKind::Purchases { .. } => {}
         }
         let mut seen = HashSet::new();
-        for place in 0..count {
-            if number(place) != place {
+        for position in 0..count {
+            if number(position) != position {
                 expected.repeats += 1;
                 continue;
             }
             expected.distinct += 1;
 
-            seen.insert(self.customer(place));
+            seen.insert(self.customer(position));
         }
         expected.customers = seen.len() as u64;
         expected
     }
 }
 
-/// The name of a customer, as events have it.
+/// Returns the id of the customer with this number.
 pub(super) fn customer_name(customer: u64) -> String {
     format!("baton_bench-{customer:08}")
 }
 
-/// The number of the event at that place: its own, or that of the order which it repeats.
-fn number(place: u64) -> u64 {
-    let distance = if place >= REPEAT_DISTANCE { REPEAT_DISTANCE } else { REPEAT_DISTANCE_EARLY };
-    if place % REPEAT_EACH == REPEAT_EACH - 1 { place - distance } else { place }
+/// Returns the number of the event at `position`: the position itself, or that of the order which it repeats.
+fn number(position: u64) -> u64 {
+    let distance = if position >= REPEAT_DISTANCE { REPEAT_DISTANCE } else { REPEAT_DISTANCE_EARLY };
+    if position % REPEAT_EVERY == REPEAT_EVERY - 1 { position - distance } else { position }
 }
 
-/// An event of which only what all have in common is known. Message ids differ from run to run.
-fn blank(began: Timestamp) -> pb::Event {
+/// Returns an event with only the common fields. Message ids differ between runs.
+fn base_event(began: Timestamp) -> pb::Event {
     pb::Event {
         customer_id: format!("baton_bench-{CUSTOMER}"),
         message_id: format!("{:x}-{NUMBER}", began.as_millisecond()),
@@ -251,7 +252,7 @@ fn view(began: Timestamp) -> pb::Event {
 
 fn track(began: Timestamp, name: &str, properties: serde_json::Value) -> pb::Event {
     let kind = pb::EventType::Track.into();
-    pb::Event { r#type: kind, name: name.to_owned(), properties: object(properties), ..blank(began) }
+    pb::Event { r#type: kind, name: name.to_owned(), properties: object(properties), ..base_event(began) }
 }
 
 fn object(value: serde_json::Value) -> Option<Struct> {

@@ -2,12 +2,12 @@
 
 use baton_client::ClientConfig;
 use baton_config::TelemetryConfig;
-use baton_ctl::{Answer, Exit, Failure};
+use baton_ctl::{CliError, CliExit, CommandOutput};
 
-use crate::bench::{self, Workload};
+use crate::bench::{self, BenchWorkload};
 
-/// How it is shown on the command line which cluster is loaded.
-const WHICH_CLUSTER: &str = "\
+/// The help text that explains which cluster the benchmark uses.
+const TARGET_HELP: &str = "\
 Without --endpoint, or with --nodes, the benchmark starts a temporary cluster on this machine and deletes it on exit.
 
 With --endpoint, it runs against that cluster, and creates documents and customers whose ids begin with `baton_bench`.
@@ -24,18 +24,18 @@ To count their messages, configure the nodes to post them to the address that --
 
 /// Measure ingest throughput, timer latency and crash recovery.
 #[derive(Debug, clap::Args)]
-#[command(after_help = WHICH_CLUSTER)]
-pub(crate) struct Bench {
+#[command(after_help = TARGET_HELP)]
+pub(crate) struct BenchArgs {
     #[command(subcommand)]
-    workload: Workload,
+    workload: BenchWorkload,
 }
 
-impl Bench {
-    pub(crate) async fn run(self, named: Option<ClientConfig>) -> Result<Answer, Failure> {
+impl BenchArgs {
+    pub(crate) async fn run(self, named: Option<ClientConfig>) -> Result<CommandOutput, CliError> {
         super::start_logs(&TelemetryConfig { filter: "error".to_owned(), ..TelemetryConfig::default() })?;
-        bench::run(self.workload, named).await.map_err(|error| match error.downcast::<Failure>() {
+        bench::run(self.workload, named).await.map_err(|error| match error.downcast::<CliError>() {
             Ok(failure) => failure,
-            Err(error) => Failure::new(Exit::Failed, format!("{error:#}"), ""),
+            Err(error) => CliError::new(CliExit::Failed, format!("{error:#}"), ""),
         })
     }
 }

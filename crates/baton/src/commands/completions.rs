@@ -2,29 +2,29 @@
 
 use std::io::{self, Write};
 
-use baton_ctl::{Exit, Failure};
+use baton_ctl::{CliError, CliExit};
 use clap::CommandFactory;
 use clap_complete::Shell;
 
-use crate::program::Program;
+use crate::program::BatonCli;
 
 /// Generate a shell completion script.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Completions {
+pub(crate) struct CompletionsArgs {
     /// Shell to generate the script for
     shell: Shell,
 }
 
-impl Completions {
-    pub(crate) fn run(self) -> Result<Exit, Failure> {
+impl CompletionsArgs {
+    pub(crate) fn run(self) -> Result<CliExit, CliError> {
         let mut script = Vec::new();
-        clap_complete::generate(self.shell, &mut Program::command(), "baton", &mut script);
+        clap_complete::generate(self.shell, &mut BatonCli::command(), "baton", &mut script);
         match io::stdout().lock().write_all(&script) {
-            // A reader that has gone away, such as `head`, has seen enough.
+            // A broken pipe, as after `| head`, is not an error.
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-                Err(Failure::new(Exit::Failed, format!("cannot print the script: {error}"), ""))
+                Err(CliError::new(CliExit::Failed, format!("cannot print the script: {error}"), ""))
             }
-            _ => Ok(Exit::Done),
+            _ => Ok(CliExit::Success),
         }
     }
 }

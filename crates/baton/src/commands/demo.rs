@@ -2,14 +2,14 @@
 
 use std::path::PathBuf;
 
-use baton_ctl::{Answer, Exit, Failure};
+use baton_ctl::{CliError, CliExit, CommandOutput};
 
 use crate::demo;
 use crate::nodes::NODES_MAX;
 
 /// Replay real purchases through the example journeys and print a report.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Demo {
+pub(crate) struct DemoArgs {
     /// Purchases to replay instead of the built-in sample
     ///
     /// The file has the CDNOW format, with `customer yyyymmdd quantity dollars` on each line.
@@ -42,14 +42,14 @@ pub(crate) struct Demo {
     log: String,
 }
 
-impl Demo {
-    pub(crate) async fn run(self) -> Result<Answer, Failure> {
+impl DemoArgs {
+    pub(crate) async fn run(self) -> Result<CommandOutput, CliError> {
         let telemetry = baton_config::TelemetryConfig { filter: self.log, ..Default::default() };
         super::start_logs(&telemetry)?;
         if self.kill_leader_at.is_some() && self.nodes == 1 {
-            return Err(Failure::usage("--kill-leader-at requires more than one node", "add `--nodes 3`"));
+            return Err(CliError::usage("--kill-leader-at requires more than one node", "add `--nodes 3`"));
         }
-        let plan = demo::Plan {
+        let plan = demo::DemoOptions {
             orders: self.orders,
             customers_max: self.customers,
             nodes: usize::try_from(self.nodes).unwrap_or(1),
@@ -58,13 +58,13 @@ impl Demo {
             keep: self.keep,
             verbose: self.verbose,
         };
-        demo::run(&plan)
-            .await
-            .map_err(|error| Failure::new(Exit::Failed, format!("{error:#}"), "run the demo again with `--log info`"))
+        demo::run(&plan).await.map_err(|error| {
+            CliError::new(CliExit::Failed, format!("{error:#}"), "run the demo again with `--log info`")
+        })
     }
 }
 
-/// How many nodes fit one machine.
+/// Returns a parser for a number of nodes that fits on one machine.
 pub(crate) fn nodes() -> clap::builder::RangedU64ValueParser {
     clap::value_parser!(u64).range(1..=NODES_MAX as u64)
 }

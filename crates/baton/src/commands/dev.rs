@@ -9,26 +9,26 @@ use baton_config::{
     ChannelConfig, ClusterConfig, Config, DeliveryConfig, LoadedConfig, NodeConfig, ProviderKind, ProviderSection,
     SmtpSecurity, TelemetryConfig, listen_address,
 };
-use baton_ctl::documents::Sources;
-use baton_ctl::{Connection, Endpoints, Exit, Failure};
+use baton_ctl::documents::DocumentSources;
+use baton_ctl::{CliError, CliExit, ClusterConnection, Endpoints};
 use baton_model::identity::MergeMode;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::nodes::{Nodes, throwaway_folder};
+use crate::nodes::{TemporaryCluster, temporary_directory};
 
-/// The peers of one node alone: nobody calls there.
+/// A free local port, such as for the peer listener, which a single node does not use.
 const ANY_PORT: ([u8; 4], u16) = ([127, 0, 0, 1], 0);
 
-/// Where the pages for customers and the Segment API are, beside the node's other ports.
-const PAGES: ([u8; 4], u16) = ([127, 0, 0, 1], 7403);
+/// The default address of the public listener, which serves recipient pages and the Segment API.
+const PUBLIC_ADDRESS: ([u8; 4], u16) = ([127, 0, 0, 1], 7403);
 
 /// The default provider: every message becomes a line of a file.
 const PROVIDER: &str = "file";
 
-/// What a throwaway node has of its own, whatever the environment says: its disk, its providers, and the cluster that it is.
-const OWN: [&str; 12] = [
+/// The keys that the environment cannot override, so that a temporary node keeps its own disk, providers and cluster.
+const FIXED_KEYS: [&str; 12] = [
     "keys",
     "tls",
     "storage",
@@ -43,12 +43,11 @@ const OWN: [&str; 12] = [
     "public.listen",
 ];
 
-/// What is logged unless somebody says otherwise.
-const LOG: &str = "warn,openraft=error";
+const DEFAULT_LOG_FILTER: &str = "warn,openraft=error";
 
 /// Start a temporary cluster for local development.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Dev {
+pub(crate) struct DevArgs {
     /// File or directory of documents to publish at startup
     #[arg(short = 'f', long = "file", value_name = "PATH")]
     documents: Vec<PathBuf>,
@@ -88,22 +87,22 @@ pub(crate) struct Dev {
     log: Option<String>,
 }
 
-impl Dev {
-    pub(crate) async fn run(self) -> Result<Exit, Failure> {
+impl DevArgs {
+    pub(crate) async fn run(self) -> Result<CliExit, CliError> {
         if self.nodes > 1 && (self.grpc.is_some() || self.http.is_some()) {
             let message = "--grpc and --http cannot be used with more than one node";
-            return Err(Failure::usage(message, "omit --grpc and --http, so that each node picks free ports"));
+            return Err(CliError::usage(message, "omit --grpc and --http, so that each node picks free ports"));
         }
-        let folder = throwaway_folder("dev")?;
-        let messages = self.messages.clone().unwrap_or_else(|| folder.path().join("messages.jsonl"));
+        let directory = temporary_directory("dev")?;
+        let messages = self.messages.clone().unwrap_or_else(|| directory.path().join("messages.jsonl"));
         let config = self.config(messages.clone())?;
         super::start_logs(&config.telemetry)?;
         let _exporter = super::start_traces(&config)?;
         let pages = config.public.url.clone().unwrap_or_default();
         let count = usize::try_from(self.nodes).unwrap_or(1);
-        let nodes = Nodes::start(config, count, folder.path(), &[]).await.map_err(|error| {
+        let nodes = TemporaryCluster::start(config, count, directory.path(), &[]).await.map_err(|error| {
             let advice = "if a port is in use, choose another with --grpc and --http (port 0 picks a free port)";
-            Failure::new(Exit::Failed, format!("{error:#}"), advice)
+            CliError::new(CliExit::Failed, format!("{error:#}"), advice)
         })?;
         let endpoints = nodes.endpoints().await;
         let http: Vec<String> = nodes.http().await.iter().map(|address| format!("http://{address}")).collect();
@@ -115,18 +114,18 @@ impl Dev {
             endpoints.join(","),
             http.join(","),
             http[0],
-            nodes.socket(folder.path()).await,
+            nodes.socket(directory.path()).await,
             messages.display(),
         );
-        // Whoever started it in the background does not read this.
+        // The output may be closed if the command runs in the background.
         let _ = io::stdout().lock().write_all(text.as_bytes());
-        super::until_asked_to_stop().await?;
-        nodes.stop().await.map_err(|error| Failure::new(Exit::Failed, format!("{error:#}"), ""))?;
-        Ok(Exit::Done)
+        super::wait_for_stop_signal().await?;
+        nodes.stop().await.map_err(|error| CliError::new(CliExit::Failed, format!("{error:#}"), ""))?;
+        Ok(CliExit::Success)
     }
 
-    /// What this command has from the start, then what the environment says, then its flags.
-    fn config(&self, messages: PathBuf) -> Result<Config, Failure> {
+    /// Builds the configuration from this command's defaults, then the environment, then the flags.
+    fn config(&self, messages: PathBuf) -> Result<Config, CliError> {
         let provider = ProviderSection {
             in_flight_max: 64,
             per_second: Some(10_000.0),
@@ -135,7 +134,7 @@ impl Dev {
         };
         let channel = |id: &String| (id.clone(), ChannelConfig { providers: vec![PROVIDER.to_owned()] });
         let mut own = Config {
-            // Whoever names an address of a throwaway node means it.
+            // Allow plaintext on any address that the user chooses for a temporary node.
             node: NodeConfig { peer: ANY_PORT.into(), insecure_plaintext: true, ..NodeConfig::default() },
             cluster: ClusterConfig { merge: MergeMode::On, ..ClusterConfig::default() },
             delivery: DeliveryConfig {
@@ -143,7 +142,7 @@ impl Dev {
                 channels: self.channels.iter().map(channel).collect(),
                 ..DeliveryConfig::default()
             },
-            telemetry: TelemetryConfig { filter: LOG.to_owned(), ..TelemetryConfig::default() },
+            telemetry: TelemetryConfig { filter: DEFAULT_LOG_FILTER.to_owned(), ..TelemetryConfig::default() },
             ..Config::default()
         };
         if let Some(server) = self.smtp {
@@ -167,7 +166,7 @@ impl Dev {
             ("telemetry.filter", self.log.as_ref().map(|filter| json!(filter))),
         ];
         let flags: Vec<(&str, Value)> = flags.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
-        let is_own = |key: &str| OWN.iter().any(|own| key == *own || key.starts_with(&format!("{own}.")));
+        let is_own = |key: &str| FIXED_KEYS.iter().any(|own| key == *own || key.starts_with(&format!("{own}.")));
         let loaded = LoadedConfig::with_defaults(&own, |key| !is_own(key), &flags);
         let mut config = loaded.map_err(|error| super::config::refused(&error))?.config;
         let public = &mut config.public;
@@ -176,21 +175,21 @@ impl Dev {
         Ok(config)
     }
 
-    async fn publish(&self, endpoints: &[String]) -> Result<Option<u64>, Failure> {
+    async fn publish(&self, endpoints: &[String]) -> Result<Option<u64>, CliError> {
         if self.documents.is_empty() {
             return Ok(None);
         }
-        let files = Sources { files: self.documents.clone() }.read()?;
-        let connection = Connection::open(&Endpoints { urls: endpoints.to_vec() }).await?;
+        let files = DocumentSources { files: self.documents.clone() }.read()?;
+        let connection = ClusterConnection::open(&Endpoints { urls: endpoints.to_vec() }).await?;
         let request = pb::ApplyRequest { files, ..pb::ApplyRequest::default() };
         let applied = connection.definitions().apply(request).await?;
         Ok(Some(applied.into_inner().version))
     }
 }
 
-/// Where the world is served. The port is given back at once, so somebody else could still take it: nodes that are started beside each
-/// other have other ports for gRPC, and leave the usual one alone.
+/// Finds a free address for the public listener. The port is released at once, so another process could still take it.
+/// Only a node on the default gRPC port (`is_usual`) therefore tries the default one.
 fn free_port(is_usual: bool) -> Option<SocketAddr> {
-    let wanted = is_usual.then_some(PAGES).into_iter().chain([ANY_PORT]);
+    let wanted = is_usual.then_some(PUBLIC_ADDRESS).into_iter().chain([ANY_PORT]);
     wanted.map(SocketAddr::from).find_map(|address| TcpListener::bind(address).ok()?.local_addr().ok())
 }

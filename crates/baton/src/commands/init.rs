@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use baton_ctl::{Answer, Exit, Failure};
+use baton_ctl::{CliError, CliExit, CommandOutput};
 use baton_journey::document::DocumentKind;
 use baton_journey::schema::json_schema;
 use serde_json::json;
@@ -21,19 +21,19 @@ const FILES: [(&str, &str); 6] = [
 ];
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct InitProject {
+pub(crate) struct InitProjectArgs {
     /// Directory of the project; existing files in it are kept
     #[arg(value_name = "DIR", default_value = ".")]
     directory: PathBuf,
 }
 
-impl InitProject {
-    pub(crate) fn run(self) -> Result<Answer, Failure> {
+impl InitProjectArgs {
+    pub(crate) fn run(self) -> Result<CommandOutput, CliError> {
         let documents = self.directory.join(DIRECTORY);
         // Among real documents, the example would be published with them.
         if fs::read_dir(&documents).is_ok_and(|mut entries| entries.next().is_some()) {
             let message = format!("{} already contains files", documents.display());
-            return Err(Failure::new(Exit::Refused, message, "name another directory, as in `baton init example`"));
+            return Err(CliError::new(CliExit::Refused, message, "name another directory, as in `baton init example`"));
         }
         let schema = json_schema(&DocumentKind::ALL);
         let mut created = Vec::new();
@@ -51,12 +51,12 @@ impl InitProject {
         let lines: String = lines.chain(kept.iter().map(|name| format!("kept the existing {name}\n"))).collect();
         let text =
             format!("{lines}\nIn the project, run `baton test`, or start a node with `baton dev -f {DIRECTORY}`.");
-        Ok(Answer::new(json!({"created": created, "kept": kept}), text))
+        Ok(CommandOutput::new(json!({"created": created, "kept": kept}), text))
     }
 }
 
 /// Writes a file, and creates its directory if necessary.
-pub(super) fn write(path: &Path, text: &str) -> Result<(), Failure> {
+pub(super) fn write(path: &Path, text: &str) -> Result<(), CliError> {
     let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, text));
-    written.map_err(|error| Failure::file(path, &error))
+    written.map_err(|error| CliError::file(path, &error))
 }

@@ -5,7 +5,7 @@ mod payload;
 use std::path::PathBuf;
 
 use baton_config::LoadedConfig;
-use baton_ctl::{Answer, Exit, Failure};
+use baton_ctl::{CliError, CliExit, CommandOutput};
 use baton_delivery::providers::{Trial, Tried};
 use baton_model::printable::one_line;
 use baton_model::send::Category;
@@ -21,11 +21,11 @@ pub(crate) enum ProviderVerb {
     /// Send a test message through a provider
     ///
     /// Prints the request and the response, with secrets redacted. No running node is needed.
-    Test(Box<TestProvider>),
+    Test(Box<TestProviderArgs>),
     /// Show the delivery reports and replies that a recipe reads from a webhook
     ///
     /// Nothing is sent or stored, and the signature is not verified. No running node is needed.
-    Try(payload::TryPayload),
+    Try(payload::TryPayloadArgs),
     /// Print a built-in recipe, to read it or to use it as a starting point
     Recipe {
         /// Name of the recipe
@@ -36,7 +36,7 @@ pub(crate) enum ProviderVerb {
 
 /// A message to try a provider with. No node has to run.
 #[derive(Debug, clap::Args)]
-pub(crate) struct TestProvider {
+pub(crate) struct TestProviderArgs {
     /// Name of the provider in the configuration
     name: String,
     /// Recipient: an email address, phone number, device token, browser push subscription (JSON) or chat id
@@ -66,7 +66,7 @@ pub(crate) struct TestProvider {
 }
 
 impl ProviderVerb {
-    pub(crate) async fn run(self) -> Result<Answer, Failure> {
+    pub(crate) async fn run(self) -> Result<CommandOutput, CliError> {
         match self {
             Self::Test(test) => test.run().await,
             Self::Try(payload) => payload.run(),
@@ -75,14 +75,14 @@ impl ProviderVerb {
                     .into_iter()
                     .find_map(|(known, text)| (known == name).then_some(text))
                     .unwrap_or_default();
-                Ok(Answer::new(json!({"name": name, "text": text}), text.trim_end()))
+                Ok(CommandOutput::new(json!({"name": name, "text": text}), text.trim_end()))
             }
         }
     }
 }
 
-impl TestProvider {
-    async fn run(self) -> Result<Answer, Failure> {
+impl TestProviderArgs {
+    async fn run(self) -> Result<CommandOutput, CliError> {
         let Self { name, to, subject, text, category, held, language, parameters, config } = self;
         refuse_endpoint_flag(&name)?;
         let loaded = LoadedConfig::load(config.as_deref(), &[]).map_err(|error| refused(&error))?;
@@ -101,9 +101,9 @@ impl TestProvider {
         let Tried { exchange, own_tracking } = trial.run(&loaded.config).await.map_err(|error| refused(&error))?;
         let (said, exit) = match &exchange.outcome {
             ProviderOutcome::Accepted { provider_message_id } => {
-                (provider_message_id.as_deref().unwrap_or_default(), Exit::Done)
+                (provider_message_id.as_deref().unwrap_or_default(), CliExit::Success)
             }
-            other => (other.reason(), Exit::Refused),
+            other => (other.reason(), CliExit::Refused),
         };
         let marked = |mark: &str, text: &Option<String>| {
             text.as_ref().map(|text| {
@@ -119,18 +119,19 @@ impl TestProvider {
         let verdict = if said.is_empty() { outcome.to_owned() } else { format!("{outcome}: {said}") };
         let parts = [marked(">", &exchange.request), marked("<", &exchange.answer), tracking, Some(verdict)];
         let value = json!({"request": exchange.request, "answer": exchange.answer, "outcome": outcome, "said": said, "own_tracking": own_tracking});
-        let mut answer = Answer::new(value, parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n"));
+        let mut answer = CommandOutput::new(value, parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n"));
         answer.exit = exit;
         Ok(answer)
     }
 }
 
-/// `--endpoint` names a node. Ignoring it would send a real message for a user who meant a mock of the provider. The arguments are
-/// searched directly because the parsed value may also come from `BATON_ENDPOINT`, which is harmless here.
-fn refuse_endpoint_flag(provider: &str) -> Result<(), Failure> {
+/// `--endpoint` names a node. Ignoring it would send a real message for a user who meant a mock of the provider. The
+/// arguments are searched directly because the parsed value may also come from `BATON_ENDPOINT`, which is harmless
+/// here.
+fn refuse_endpoint_flag(provider: &str) -> Result<(), CliError> {
     if std::env::args_os().any(|word| word.to_string_lossy().split('=').next() == Some("--endpoint")) {
         let advice = format!("to send to a mock, set `delivery.providers.{provider}.endpoint` in the configuration");
-        return Err(Failure::usage("`--endpoint` names a Baton node, which this command does not use", advice));
+        return Err(CliError::usage("`--endpoint` names a Baton node, which this command does not use", advice));
     }
     Ok(())
 }

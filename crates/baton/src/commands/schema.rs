@@ -2,31 +2,31 @@
 
 use std::io::{self, Write};
 
-use baton_ctl::{Exit, Failure};
+use baton_ctl::{CliError, CliExit};
 use baton_journey::document::DocumentKind;
 use baton_journey::schema::json_schema;
 
 /// Print the JSON Schema of the documents.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Schema {
+pub(crate) struct SchemaArgs {
     /// Kind of document to describe [default: all kinds]
     #[arg(ignore_case = true, value_parser = DocumentKind::ALL.map(DocumentKind::name))]
     kind: Option<String>,
 }
 
-impl Schema {
-    pub(crate) fn run(self) -> Result<Exit, Failure> {
+impl SchemaArgs {
+    pub(crate) fn run(self) -> Result<CliExit, CliError> {
         let is_wanted =
             |kind: &DocumentKind| self.kind.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(kind.name()));
         let kinds: Vec<DocumentKind> = DocumentKind::ALL.into_iter().filter(is_wanted).collect();
         let schema = json_schema(&kinds);
         let reordered = if let [kind] = kinds.as_slice() { with_first(&schema, kind.name()) } else { None };
         match io::stdout().lock().write_all(reordered.unwrap_or(schema).as_bytes()) {
-            // A reader that has gone away, such as `head`, has seen enough.
+            // A broken pipe, as after `| head`, is not an error.
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-                Err(Failure::new(Exit::Failed, format!("cannot print the schema: {error}"), ""))
+                Err(CliError::new(CliExit::Failed, format!("cannot print the schema: {error}"), ""))
             }
-            _ => Ok(Exit::Done),
+            _ => Ok(CliExit::Success),
         }
     }
 }

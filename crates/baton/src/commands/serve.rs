@@ -5,16 +5,16 @@ use std::path::PathBuf;
 
 use baton_config::LoadedConfig;
 use baton_control::membership::bootstrap::BootstrapError;
-use baton_ctl::{Exit, Failure};
+use baton_ctl::{CliError, CliExit};
 use baton_delivery::providers::ProviderError;
 use baton_node::{BootstrapMode, RunningNode, StartError};
 use serde_json::{Value, json};
 
-use super::config::MEND;
+use super::config::FIX_ADVICE;
 
 /// Run a Baton node.
 #[derive(Debug, clap::Args)]
-pub(crate) struct Serve {
+pub(crate) struct ServeArgs {
     /// Path to the TOML configuration file; `BATON__SECTION__KEY` environment variables override it
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -26,8 +26,8 @@ pub(crate) struct Serve {
     test_clock_offset: Option<PathBuf>,
 }
 
-impl Serve {
-    pub(crate) async fn run(self) -> Result<Exit, Failure> {
+impl ServeArgs {
+    pub(crate) async fn run(self) -> Result<CliExit, CliError> {
         let offset = self.test_clock_offset.map(|file| ("clock.test_offset_file", json!(file)));
         let flags: Vec<(&str, Value)> = offset.into_iter().collect();
         let loaded = LoadedConfig::load(self.config.as_deref(), &flags);
@@ -35,33 +35,34 @@ impl Serve {
         super::start_logs(&loaded.config.telemetry)?;
         let _exporter = super::start_traces(&loaded.config)?;
         loaded.log_warnings();
-        super::outlive_file_limits()?;
+        super::ignore_file_size_signal()?;
         let birth = if self.init { BootstrapMode::SingleNode } else { BootstrapMode::AsConfigured };
         let started = tokio::select! {
             started = RunningNode::start(loaded.config, birth) => started,
-            // It may wait for a cluster to be founded, or to be taken into one.
-            asked = super::until_asked_to_stop() => return asked.map(|()| Exit::Done),
+            // Starting may take indefinitely, while the node waits to be initialised or to join a cluster.
+            signalled = super::wait_for_stop_signal() => return signalled.map(|()| CliExit::Success),
         };
-        let node = started.map_err(|error| Failure::new(Exit::Failed, super::chain(&error), advice(&error)))?;
+        let node =
+            started.map_err(|error| CliError::new(CliExit::Failed, super::error_chain(&error), advice(&error)))?;
         tokio::select! {
-            asked = super::until_asked_to_stop() => asked?,
+            signalled = super::wait_for_stop_signal() => signalled?,
             failure = node.failed() => {
                 node.abandon().await;
-                let fix = remedy(&failure.to_string());
+                let fix = fatal_error_advice(&failure.to_string());
                 let advice = format!("restart the node, as systemd and Kubernetes do; if it fails again, {fix}");
-                return Err(Failure::new(Exit::Failed, format!("this node cannot continue: {failure}"), advice));
+                return Err(CliError::new(CliExit::Failed, format!("this node cannot continue: {failure}"), advice));
             }
         }
         node.stop().await;
-        Ok(Exit::Done)
+        Ok(CliExit::Success)
     }
 }
 
-/// What to try after an error that does not say it itself.
+/// Returns advice for a start-up error whose message has none.
 fn advice(error: &StartError) -> &'static str {
     match error {
         StartError::Provider(ProviderError::File { .. }) => "check the path and its write permissions",
-        StartError::Provider(_) | StartError::Join(BootstrapError::InvalidConfig { .. }) => MEND,
+        StartError::Provider(_) | StartError::Join(BootstrapError::InvalidConfig { .. }) => FIX_ADVICE,
         StartError::Join(_) => "fix the problem and start the node again",
         StartError::Rpc(_) | StartError::Http(_) | StartError::Port { .. } => {
             "stop the program that uses the port, or change `node.grpc`, `node.peer`, `node.http` or `public.listen`"
@@ -74,8 +75,8 @@ fn advice(error: &StartError) -> &'static str {
     }
 }
 
-/// What helps a node that could not go on. Error 24 is too many open files.
-fn remedy(failure: &str) -> &'static str {
+/// Returns advice for a fatal error of a running node. OS error 24 is "too many open files".
+fn fatal_error_advice(failure: &str) -> &'static str {
     if failure.contains("(os error 24)") {
         "raise its open file limit with `ulimit -n`, or with LimitNOFILE in its systemd unit"
     } else {
@@ -88,8 +89,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_disk_is_blamed_for_a_limit_on_files() {
-        let of = |code| remedy(&std::io::Error::from_raw_os_error(code).to_string());
+    fn open_file_limit_is_not_reported_as_a_full_disk() {
+        let of = |code| fatal_error_advice(&std::io::Error::from_raw_os_error(code).to_string());
         assert!(of(24).contains("ulimit"));
         assert!(of(28).contains("disk space"));
     }

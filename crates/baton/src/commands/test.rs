@@ -5,9 +5,9 @@ mod junit;
 use std::path::{Path, PathBuf};
 
 use baton_control::definitions::{check_offline, check_set, template_source};
-use baton_ctl::documents::{Sources, read_file};
-use baton_ctl::reading::document_error;
-use baton_ctl::{Answer, Exit, Failure};
+use baton_ctl::display::document_error;
+use baton_ctl::documents::{DocumentSources, read_file};
+use baton_ctl::{CliError, CliExit, CommandOutput};
 use baton_customer::DeliveryPermit;
 use baton_journey::library::DefinitionsLibrary;
 use baton_journey::template::Template;
@@ -22,13 +22,13 @@ use serde_json::json;
 
 use super::init::DIRECTORY;
 
-const ENDING: &str = ".test.txt";
+const TEST_SUFFIX: &str = ".test.txt";
 
-/// Stands for `public.url` in links.
+/// Replaces `public.url` in links.
 const PUBLIC_URL: &str = "https://baton.example";
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Test {
+pub(crate) struct TestArgs {
     /// Directories or files with documents and tests; if you name test files, only those run
     #[arg(value_name = "PATH", default_value = DIRECTORY)]
     paths: Vec<PathBuf>,
@@ -37,55 +37,62 @@ pub(crate) struct Test {
 }
 
 #[derive(serde::Serialize)]
-struct Outcome {
+struct TestOutcome {
     file: String,
     failure: Option<String>,
 }
 
-impl Test {
-    pub(crate) fn run(self) -> Result<Answer, Failure> {
+impl TestArgs {
+    pub(crate) fn run(self) -> Result<CommandOutput, CliError> {
         let outcomes = run_all(self.paths);
         if let Some(path) = &self.junit {
             // The report of an earlier run must not stay if no test could start.
-            let broken = |error: &Failure| {
-                junit::report(&[Outcome { file: "documents".to_owned(), failure: Some(error.to_string()) }])
+            let broken = |error: &CliError| {
+                junit::report(&[TestOutcome { file: "documents".to_owned(), failure: Some(error.to_string()) }])
             };
             super::init::write(path, &outcomes.as_deref().map_or_else(broken, junit::report))?;
         }
         let outcomes = outcomes?;
         let failed = outcomes.iter().filter(|outcome| outcome.failure.is_some()).count();
         let passed = outcomes.len() - failed;
-        let lines = outcomes.iter().map(|Outcome { file, failure }| match failure {
+        let lines = outcomes.iter().map(|TestOutcome { file, failure }| match failure {
             Some(failure) => format!("FAILED  {failure}\n"),
             None => format!("ok      {file}\n"),
         });
         let text = format!("{}\n{} passed, {failed} failed", lines.collect::<String>(), counted(passed, "test"));
-        let exit = if failed == 0 { Exit::Done } else { Exit::Violations };
-        Ok(Answer { exit, ..Answer::new(json!({"passed": passed, "failed": failed, "tests": outcomes}), text) })
+        let exit = if failed == 0 { CliExit::Success } else { CliExit::Violations };
+        Ok(CommandOutput {
+            exit,
+            ..CommandOutput::new(json!({"passed": passed, "failed": failed, "tests": outcomes}), text)
+        })
     }
 }
 
-fn run_all(paths: Vec<PathBuf>) -> Result<Vec<Outcome>, Failure> {
+fn run_all(paths: Vec<PathBuf>) -> Result<Vec<TestOutcome>, CliError> {
     let advice = "pass the directory of your documents and tests, or create an example with `baton init`";
     if let Some(missing) = paths.iter().find(|path| !path.exists()) {
-        return Err(Failure::usage(format!("{} does not exist", missing.display()), advice));
+        return Err(CliError::usage(format!("{} does not exist", missing.display()), advice));
     }
     let is_test = |path: &PathBuf| path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("txt"));
     let (tests, mut paths): (Vec<_>, Vec<_>) = paths.into_iter().partition(is_test);
     if paths.is_empty() {
         let unknown = "cannot tell which documents these tests are for";
         paths.push(
-            project_of(&tests).ok_or_else(|| Failure::usage(unknown, "also pass the directory of the documents"))?,
+            project_of(&tests).ok_or_else(|| CliError::usage(unknown, "also pass the directory of the documents"))?,
         );
     }
-    let (documents, _) = check_offline(&Sources { files: paths.clone() }.read()?).map_err(|faults| Failure {
-        details: lines(faults),
-        ..Failure::new(Exit::Refused, "no test has run, because the documents have errors", "")
-    })?;
+    let (documents, _) =
+        check_offline(&DocumentSources { files: paths.clone() }.read()?).map_err(|faults| CliError {
+            details: lines(faults),
+            ..CliError::new(CliExit::Refused, "no test has run, because the documents have errors", "")
+        })?;
     paths.retain(|path| path.is_dir());
-    let tests = Sources { files: if tests.is_empty() { paths } else { tests } }.read_with(&[ENDING])?;
+    let tests = DocumentSources { files: if tests.is_empty() { paths } else { tests } }.read_with(&[TEST_SUFFIX])?;
     if tests.is_empty() {
-        return Err(Failure::usage(format!("no tests found: expected files whose names end in `{ENDING}`"), advice));
+        return Err(CliError::usage(
+            format!("no tests found: expected files whose names end in `{TEST_SUFFIX}`"),
+            advice,
+        ));
     }
     let outcomes = tests.into_iter().map(|test| {
         let mut scenario = Scenario::parse(Path::new(&test.name), &test.text);
@@ -95,7 +102,7 @@ fn run_all(paths: Vec<PathBuf>) -> Result<Vec<Outcome>, Failure> {
             read: |path| read_file(path).map(|file| file.text).map_err(|failure| failure.message),
             render,
         });
-        Outcome { failure: play(&scenario).err().map(|failure| failure.to_string()), file: test.name }
+        TestOutcome { failure: play(&scenario).err().map(|failure| failure.to_string()), file: test.name }
     });
     Ok(outcomes.collect())
 }

@@ -4,7 +4,7 @@ use baton_control::definitions::check_offline;
 use baton_ports::errors::DocumentDiagnostic;
 use baton_wire::pb::v1 as pb;
 
-/// What a node without documents would respond.
+/// Validates the files as a node without any published documents would.
 pub(crate) fn offline(files: &[pb::DocumentFile]) -> pb::ValidateResponse {
     match check_offline(files) {
         Ok((documents, warnings)) => {

@@ -1,24 +1,24 @@
-//! What a shop knows of its customers besides their purchases. Made up, from a customer's place among the others alone.
+//! Synthetic profiles for the demo's customers, derived from each customer's index.
 
 use std::collections::BTreeMap;
 
 use baton_model::identity::VISITOR_PREFIX;
 
-use super::orders::Order;
+use super::orders::DemoOrder;
 
-/// One customer in so many never grants consent, and must get nothing.
-const NEVER_CONSENTS_EACH: usize = 20;
+/// Every nth customer never grants consent, and must get no message.
+const NO_CONSENT_EVERY: usize = 20;
 
-/// One customer in so many has told no time zone; theirs is assumed.
-const NO_ZONE_EACH: usize = 15;
+/// Every nth customer has no time zone, so the fallback applies.
+const NO_ZONE_EVERY: usize = 15;
 
-/// One customer in so many fills a cart as a visitor and signs in, before their first order.
-const VISITOR_EACH: usize = 10;
+/// Every nth customer fills a cart as a visitor and signs in, before their first order.
+const VISITOR_EVERY: usize = 10;
 
-/// The place of the first such customer. It is early, so that a demo with few customers has one.
+/// The index of the first visitor. It is small, so that a demo with few customers has one.
 const FIRST_VISITOR: usize = 3;
 
-/// Where customers live, more of them where more of them were.
+/// The customers' time zones. Common zones are listed twice.
 const ZONES: [&str; 8] = [
     "America/New_York",
     "America/Chicago",
@@ -30,17 +30,17 @@ const ZONES: [&str; 8] = [
     "America/Los_Angeles",
 ];
 
-/// By their number in the file.
+/// The customers, by their number in the file.
 pub(crate) type Shoppers = BTreeMap<String, Shopper>;
 
 /// One customer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Shopper {
-    /// The id under which events come.
+    /// The customer id in events.
     pub id: String,
-    /// Their mailbox.
+    /// Their email address.
     pub email: String,
-    /// Where they live, if they told.
+    /// Their time zone, if known.
     pub zone: Option<&'static str>,
     /// Whether they ever grant consent.
     pub consents: bool,
@@ -49,7 +49,7 @@ pub(crate) struct Shopper {
 }
 
 /// The first customers of the purchases, at most `count_max`.
-pub(crate) fn shoppers(orders: &[Order], count_max: usize) -> Shoppers {
+pub(crate) fn shoppers(orders: &[DemoOrder], count_max: usize) -> Shoppers {
     let mut numbers: Vec<&String> = orders.iter().map(|order| &order.customer).collect();
     numbers.sort();
     numbers.dedup();
@@ -66,9 +66,9 @@ fn shopper(index: usize, number: &str) -> Shopper {
     Shopper {
         id: format!("cdnow-{number}"),
         email: format!("customer-{number}@shop.example"),
-        zone: (!place.is_multiple_of(NO_ZONE_EACH)).then_some(ZONES[index % ZONES.len()]),
-        consents: !place.is_multiple_of(NEVER_CONSENTS_EACH),
-        visitor: (place % VISITOR_EACH == FIRST_VISITOR).then(|| format!("{VISITOR_PREFIX}browser-{number}")),
+        zone: (!place.is_multiple_of(NO_ZONE_EVERY)).then_some(ZONES[index % ZONES.len()]),
+        consents: !place.is_multiple_of(NO_CONSENT_EVERY),
+        visitor: (place % VISITOR_EVERY == FIRST_VISITOR).then(|| format!("{VISITOR_PREFIX}browser-{number}")),
     }
 }
 

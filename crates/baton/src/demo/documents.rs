@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1::DocumentFile;
 
-/// Name and text.
+/// The path and content of each file.
 const FILES: [(&str, &str); 12] = [
     ("journeys/cart-recovery.yaml", include_str!("../../../../journeys/cart-recovery.yaml")),
     ("journeys/catalogue.yaml", include_str!("../../../../journeys/catalogue.yaml")),
@@ -29,8 +29,9 @@ mod tests {
 
     #[test]
     fn no_example_is_left_out() {
-        let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../journeys");
-        let names = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../journeys");
+        let names =
+            std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
         let mut there: Vec<String> =
             names.filter(|name| name.ends_with(".yaml")).map(|name| format!("journeys/{name}")).collect();
         there.sort();

@@ -10,31 +10,31 @@ use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::customers::Shopper;
-use super::orders::Order;
+use super::orders::DemoOrder;
 
-/// The zone of customers who told none, for the hour at which they buy.
-const USUAL_ZONE: &str = "America/New_York";
+/// The time zone for the purchase times of customers who have none.
+const DEFAULT_ZONE: &str = "America/New_York";
 
 /// The first hour of a customer's day at which they buy.
 const FIRST_HOUR: i8 = 9;
 
-/// So many seconds after it, they do not buy any more: until nine in the evening.
+/// The length of the shopping day, which ends at 21:00.
 const BUYING_SECONDS: u64 = 12 * 3_600;
 
 /// Between two purchases of one customer on one day.
 const BETWEEN_ORDERS: SignedDuration = SignedDuration::from_mins(20);
 
-/// When the purchase happened: the file knows the day; the hour is made up from customer and day.
-pub(super) fn instant(order: &Order, shopper: &Shopper) -> Timestamp {
+/// Returns the time of a purchase. The file has only the date, so the time is derived from the customer and the date.
+pub(super) fn instant(order: &DemoOrder, shopper: &Shopper) -> Timestamp {
     let chance = xxh3_64(format!("{} {}", shopper.id, order.date).as_bytes()) % BUYING_SECONDS;
     let seconds = i64::try_from(chance).expect("half a day has few seconds");
-    let opening = morning(order.date, shopper.zone.unwrap_or(USUAL_ZONE));
+    let opening = morning(order.date, shopper.zone.unwrap_or(DEFAULT_ZONE));
     let later = SignedDuration::from_secs(seconds) + BETWEEN_ORDERS * i32::try_from(order.number_of_day).unwrap_or(0);
     opening + later
 }
 
-/// What the shop knows of a customer when they first buy: who they are, and what they agreed to.
-pub(super) fn introduction(shopper: &Shopper, at: Timestamp) -> Vec<pb::Event> {
+/// Returns the events that set a customer's traits and consent, at their first purchase.
+pub(super) fn profile_events(shopper: &Shopper, at: Timestamp) -> Vec<pb::Event> {
     let mut traits = json!({"email": shopper.email});
     if let Some(zone) = shopper.zone {
         traits["timezone"] = json!(zone);
@@ -60,7 +60,7 @@ pub(super) fn introduction(shopper: &Shopper, at: Timestamp) -> Vec<pb::Event> {
 }
 
 /// The cart that a visitor fills, and buys with their first order.
-pub(super) fn cart(order: &Order, visitor: &str, at: Timestamp) -> pb::Event {
+pub(super) fn cart(order: &DemoOrder, visitor: &str, at: Timestamp) -> pb::Event {
     pb::Event {
         customer_id: visitor.to_owned(),
         message_id: cart_id(order),
@@ -72,9 +72,9 @@ pub(super) fn cart(order: &Order, visitor: &str, at: Timestamp) -> pb::Event {
     }
 }
 
-/// The introduction of a customer who was a visitor until now.
+/// Returns the profile events of a customer who was a visitor until now.
 pub(super) fn sign_in(shopper: &Shopper, visitor: &str, at: Timestamp) -> Vec<pb::Event> {
-    let mut events = introduction(shopper, at);
+    let mut events = profile_events(shopper, at);
     visitor.clone_into(&mut events[0].anonymous_id);
     // The merge runs in the background. The `identify` that starts it comes last, so that no event can race with it.
     events.rotate_left(1);
@@ -82,7 +82,7 @@ pub(super) fn sign_in(shopper: &Shopper, visitor: &str, at: Timestamp) -> Vec<pb
 }
 
 /// A purchase.
-pub(super) fn order(order: &Order, shopper: &Shopper) -> pb::Event {
+pub(super) fn order(order: &DemoOrder, shopper: &Shopper) -> pb::Event {
     let id = format!("order-{}-{}", order.customer, order.number);
     let mut properties = json!({"order_id": id, "quantity": order.quantity, "total": order.total});
     if order.number == 1 && shopper.visitor.is_some() {
@@ -99,7 +99,7 @@ pub(super) fn order(order: &Order, shopper: &Shopper) -> pb::Event {
     }
 }
 
-fn cart_id(order: &Order) -> String {
+fn cart_id(order: &DemoOrder) -> String {
     format!("cart-{}", order.customer)
 }
 
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_consent_says_nothing_of_it() {
+    fn customer_without_consent_sends_no_consent_event() {
         let shopper = |consents| Shopper {
             id: "a".to_owned(),
             email: "a@shop.example".to_owned(),
@@ -143,7 +143,10 @@ mod tests {
             visitor: None,
         };
         let names = |consents| -> Vec<String> {
-            introduction(&shopper(consents), Timestamp::UNIX_EPOCH).into_iter().map(|event| event.message_id).collect()
+            profile_events(&shopper(consents), Timestamp::UNIX_EPOCH)
+                .into_iter()
+                .map(|event| event.message_id)
+                .collect()
         };
         assert_eq!(names(true), ["identify-a", "consent-a"]);
         assert_eq!(names(false), ["identify-a"]);

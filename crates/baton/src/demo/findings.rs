@@ -1,4 +1,4 @@
-//! What the decision records and the sinks say, once everything is over.
+//! Counts the results of the demo, from the decision records and the sinks that received the messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,21 +9,21 @@ use futures::{StreamExt, TryStreamExt, stream};
 use jiff::Timestamp;
 use xxhash_rust::xxh3::Xxh3;
 
+use super::cluster::DemoCluster;
 use super::customers::{Shopper, Shoppers};
-use super::stage::Stage;
 
-/// Customers that are read at once.
+/// How many customers are read in parallel.
 const READS_AT_ONCE: usize = 16;
 
-/// Entries of a life that are read at once.
+/// Timeline entries per request.
 const PAGE_SIZE: i32 = 500;
 
-/// A life of so many entries is short enough to be read by a person.
+/// The longest timeline that is short enough to print as an example.
 const STORY_ENTRIES_MAX: usize = 40;
 
 /// Everything that is counted.
 #[derive(Default)]
-pub(super) struct Findings {
+pub(super) struct DemoFindings {
     /// Events in the customers' histories, except those that Baton added for merges.
     pub events: u64,
     /// Visitors who were merged into a customer.
@@ -35,64 +35,65 @@ pub(super) struct Findings {
     /// Entries that were refused, by reason.
     pub entries_refused: BTreeMap<String, u64>,
     /// Sends that had to wait, by reason; a send that waited for two reasons counts for each.
-    pub held: BTreeMap<String, u64>,
+    pub deferred: BTreeMap<String, u64>,
     /// Messages that never went out, by reason.
     pub dropped: BTreeMap<String, u64>,
-    /// Sends that a provider took, by channel, as the records say.
+    /// The ids of the sends that a provider accepted, by channel, according to the records.
     pub accepted: BTreeMap<String, BTreeSet<String>>,
-    /// Distinct sends that arrived, by channel, as the sinks say.
+    /// The ids of the sends that the sinks received, by channel.
     pub received: BTreeMap<&'static str, BTreeSet<String>>,
-    /// Sends ever decided for customers without consent that arrived all the same.
+    /// The number of sends that reached customers without consent.
     pub received_without_consent: usize,
     /// How late timers fired, in customer time, ascending. Milliseconds.
     pub timer_lateness_ms: Vec<i64>,
-    /// Over all decisions, by customer.
+    /// A hash of all decisions, in customer order.
     pub digest: String,
-    /// A customer whose life shows a send and a non-send.
-    pub example: Option<Example>,
+    /// A customer with both a sent and an unsent message.
+    pub example: Option<ExampleCustomer>,
     /// Sends ever decided for customers without consent.
     pub without_consent: BTreeSet<String>,
 }
 
 /// A customer with one send and one message that was not sent.
 #[derive(Clone)]
-pub(super) struct Example {
+pub(super) struct ExampleCustomer {
     pub customer: String,
     pub sent: String,
     pub not_sent: String,
 }
 
-impl Findings {
-    /// Reads every customer's life and both sinks.
-    pub async fn read(stage: &Stage, shoppers: &Shoppers) -> anyhow::Result<Self> {
+impl DemoFindings {
+    /// Reads every customer's timeline and both sinks.
+    pub async fn read(cluster: &DemoCluster, shoppers: &Shoppers) -> anyhow::Result<Self> {
         let mut shoppers: Vec<&Shopper> = shoppers.values().collect();
         shoppers.sort_by(|a, b| a.id.cmp(&b.id));
-        let mut lives = stream::iter(shoppers.into_iter().map(|shopper| lives(stage, shopper))).buffered(READS_AT_ONCE);
+        let mut timelines =
+            stream::iter(shoppers.into_iter().map(|shopper| read_timelines(cluster, shopper))).buffered(READS_AT_ONCE);
         let mut findings = Self::default();
         let mut digest = Xxh3::new();
-        while let Some((shopper, as_visitor, life)) = lives.try_next().await? {
+        while let Some((shopper, as_visitor, history)) = timelines.try_next().await? {
             digest.update(shopper.id.as_bytes());
             digest.update(&[0]);
-            findings.take(shopper, &as_visitor, &life, &mut digest);
+            findings.add_customer(shopper, &as_visitor, &history, &mut digest);
         }
         findings.digest = format!("{:032x}", digest.digest128());
         findings.timer_lateness_ms.sort_unstable();
-        findings.received = stage.received();
+        findings.received = cluster.received();
         let arrived = findings.received.values().flatten();
         findings.received_without_consent = arrived.filter(|send| findings.without_consent.contains(*send)).count();
         Ok(findings)
     }
 
-    /// Takes one customer's timelines as a visitor and under their own id, oldest first.
-    fn take(
+    /// Counts one customer's timelines as a visitor and under their own id, each oldest first.
+    fn add_customer(
         &mut self,
         shopper: &Shopper,
         as_visitor: &[pb::TimelineEntry],
-        life: &[pb::TimelineEntry],
+        history: &[pb::TimelineEntry],
         digest: &mut Xxh3,
     ) {
         // The merge has copied the visitor's events, but not the decisions.
-        for event in life.iter().filter_map(|entry| entry.event.as_ref()) {
+        for event in history.iter().filter_map(|entry| entry.event.as_ref()) {
             match event.name.as_str() {
                 CUSTOMER_MERGED => self.visitors_signed_in += 1,
                 // Baton adds these when they trigger a journey.
@@ -100,40 +101,40 @@ impl Findings {
                 _ => self.events += 1,
             }
         }
-        self.enrolments_continued += enrolments(as_visitor).intersection(&enrolments(life)).count();
-        let mut own = Life::default();
-        for entry in as_visitor.iter().chain(life) {
+        self.enrolments_continued += enrolments(as_visitor).intersection(&enrolments(history)).count();
+        let mut own = CustomerDecisions::default();
+        for entry in as_visitor.iter().chain(history) {
             self.timer_lateness_ms.extend(lateness_ms(entry));
             for record in &entry.records {
                 if let Some(bytes) = comparable::bytes(record) {
                     digest.update(&bytes);
                 }
-                own.take(record);
+                own.add_record(record);
             }
         }
         if !shopper.consents {
-            self.without_consent.extend(own.fates.keys().cloned());
+            self.without_consent.extend(own.outcomes.keys().cloned());
         }
-        if self.example.is_none() && life.len() <= STORY_ENTRIES_MAX {
+        if self.example.is_none() && history.len() <= STORY_ENTRIES_MAX {
             self.example = own.example(&shopper.id);
         }
         self.add(own);
     }
 
-    fn add(&mut self, life: Life) {
-        for (journey, outcome) in life.enrolments.into_values() {
+    fn add(&mut self, history: CustomerDecisions) {
+        for (journey, outcome) in history.enrolments.into_values() {
             *self.enrolments.entry((journey, outcome)).or_default() += 1;
         }
-        for (_, reason) in life.held {
-            *self.held.entry(reason).or_default() += 1;
+        for (_, reason) in history.deferred {
+            *self.deferred.entry(reason).or_default() += 1;
         }
-        for reason in life.refusals {
+        for reason in history.refusals {
             *self.entries_refused.entry(reason).or_default() += 1;
         }
-        for reason in life.no_sends {
+        for reason in history.no_sends {
             *self.dropped.entry(reason).or_default() += 1;
         }
-        for (send, Fate { channel, word, reason }) in life.fates {
+        for (send, LastSendOutcome { channel, state: word, reason }) in history.outcomes {
             match word.as_str() {
                 "accepted" | "accepted_after_exit" => {
                     self.accepted.entry(channel).or_default().insert(send);
@@ -150,25 +151,25 @@ impl Findings {
 
 /// One customer's decisions.
 #[derive(Default)]
-struct Life {
+struct CustomerDecisions {
     /// Journey and outcome, by enrolment.
     enrolments: BTreeMap<String, (String, String)>,
-    /// The newest fate, by send.
-    fates: BTreeMap<String, Fate>,
-    /// Send and reason.
-    held: BTreeSet<(String, String)>,
+    /// The latest outcome, by send id.
+    outcomes: BTreeMap<String, LastSendOutcome>,
+    /// The send id and reason of each deferral.
+    deferred: BTreeSet<(String, String)>,
     refusals: Vec<String>,
     no_sends: Vec<String>,
 }
 
-struct Fate {
+struct LastSendOutcome {
     channel: String,
-    word: String,
+    state: String,
     reason: String,
 }
 
-impl Life {
-    fn take(&mut self, record: &pb::DecisionRecord) {
+impl CustomerDecisions {
+    fn add_record(&mut self, record: &pb::DecisionRecord) {
         let pb::DecisionRecord { journey, enrolment, reason, send, channel, fate, .. } = record.clone();
         match record.verdict.as_str() {
             "entered" => {
@@ -181,28 +182,29 @@ impl Life {
             "no_send" => self.no_sends.push(reason),
             "send" => {
                 if matches!(fate.as_str(), "deferred" | "held") {
-                    self.held.insert((send.clone(), reason.clone()));
+                    self.deferred.insert((send.clone(), reason.clone()));
                 }
-                self.fates.insert(send, Fate { channel, word: fate, reason });
+                self.outcomes.insert(send, LastSendOutcome { channel, state: fate, reason });
             }
             _ => {}
         }
     }
 
-    /// A send that arrived and one that the customer was spared, for a reason other than consent, which needs no story.
-    fn example(&self, customer: &str) -> Option<Example> {
-        let find =
-            |wanted: fn(&Fate) -> bool| self.fates.iter().find(|(_, fate)| wanted(fate)).map(|(send, _)| send.clone());
-        let sent = find(|fate| fate.word == "accepted")?;
+    /// Picks an accepted send, and one that was not sent for a more interesting reason than missing consent.
+    fn example(&self, customer: &str) -> Option<ExampleCustomer> {
+        let find = |wanted: fn(&LastSendOutcome) -> bool| {
+            self.outcomes.iter().find(|(_, fate)| wanted(fate)).map(|(send, _)| send.clone())
+        };
+        let sent = find(|fate| fate.state == "accepted")?;
         let not_sent = find(|fate| {
-            matches!(fate.word.as_str(), "dropped" | "cancelled" | "expired" | "guard_false")
+            matches!(fate.state.as_str(), "dropped" | "cancelled" | "expired" | "guard_false")
                 && fate.reason != "consent"
         })?;
-        Some(Example { customer: customer.to_owned(), sent, not_sent })
+        Some(ExampleCustomer { customer: customer.to_owned(), sent, not_sent })
     }
 }
 
-/// How late the timer was that caused the entry, if one did and something was decided on it.
+/// Returns the lateness of the timer that caused the entry, if a timer did and it led to a decision.
 fn lateness_ms(entry: &pb::TimelineEntry) -> Option<i64> {
     let record = entry.records.first()?;
     let due: Timestamp = record.cause.strip_prefix("timer ")?.parse().ok()?;
@@ -217,16 +219,17 @@ fn enrolments(timeline: &[pb::TimelineEntry]) -> BTreeSet<&str> {
 }
 
 /// A customer with their timelines as a visitor and under their own id.
-async fn lives<'a>(
-    stage: &Stage,
+async fn read_timelines<'a>(
+    cluster: &DemoCluster,
     shopper: &'a Shopper,
 ) -> anyhow::Result<(&'a Shopper, Vec<pb::TimelineEntry>, Vec<pb::TimelineEntry>)> {
-    let as_visitor = if let Some(visitor) = &shopper.visitor { life(stage, visitor).await? } else { Vec::new() };
-    Ok((shopper, as_visitor, life(stage, &shopper.id).await?))
+    let as_visitor =
+        if let Some(visitor) = &shopper.visitor { read_timeline(cluster, visitor).await? } else { Vec::new() };
+    Ok((shopper, as_visitor, read_timeline(cluster, &shopper.id).await?))
 }
 
 /// Everything that happened to a customer, or to a visitor before their merge, oldest first.
-pub(super) async fn life(stage: &Stage, id: &str) -> anyhow::Result<Vec<pb::TimelineEntry>> {
+pub(super) async fn read_timeline(cluster: &DemoCluster, id: &str) -> anyhow::Result<Vec<pb::TimelineEntry>> {
     let mut request = pb::TimelineRequest {
         customer_id: id.to_owned(),
         page_size: PAGE_SIZE,
@@ -235,9 +238,9 @@ pub(super) async fn life(stage: &Stage, id: &str) -> anyhow::Result<Vec<pb::Time
     };
     let mut entries = Vec::new();
     loop {
-        let client = stage.connection.client();
+        let client = cluster.connection.client();
         let asked = client.ask(request.clone(), async |node, request| node.customers().timeline(request).await);
-        let page = asked.await.map_err(baton_ctl::Failure::from)?;
+        let page = asked.await.map_err(baton_ctl::CliError::from)?;
         entries.extend(page.entries);
         request.page_token = page.next_page_token;
         if request.page_token.is_empty() {

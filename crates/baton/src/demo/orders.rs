@@ -1,11 +1,12 @@
-//! The CDNOW purchases: lines of `customer yyyymmdd quantity dollars`; the sample has its own number behind the customer's.
+//! Parses the CDNOW purchases: lines of `customer yyyymmdd quantity dollars`. The sample has a second customer number
+//! after the first.
 
 use baton_model::plural::counted;
 use jiff::civil::Date;
 
 /// One purchase.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Order {
+pub(crate) struct DemoOrder {
     /// The customer's number, as the file spells it.
     pub customer: String,
     /// Which purchase of that customer, from 1.
@@ -20,16 +21,16 @@ pub(crate) struct Order {
     pub total: f64,
 }
 
-/// A line that is no purchase. Nothing is replayed.
+/// An invalid line, which prevents the whole replay.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {message}: expected `customer yyyymmdd quantity dollars`")]
-pub(crate) struct OrderError {
+pub(crate) struct OrderParseError {
     line: usize,
     message: String,
 }
 
 /// All purchases, by customer and day; purchases of one day stay in the order of the file.
-pub(crate) fn parse(text: &str) -> Result<Vec<Order>, OrderError> {
+pub(crate) fn parse(text: &str) -> Result<Vec<DemoOrder>, OrderParseError> {
     let mut orders = Vec::new();
     for (index, line) in text.lines().enumerate() {
         let words: Vec<&str> = line.split_whitespace().collect();
@@ -37,7 +38,7 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Order>, OrderError> {
         if words.is_empty() || is_heading {
             continue;
         }
-        orders.push(parse_line(&words).map_err(|message| OrderError { line: index + 1, message })?);
+        orders.push(parse_line(&words).map_err(|message| OrderParseError { line: index + 1, message })?);
     }
     orders.sort_by(|a, b| (&a.customer, a.date).cmp(&(&b.customer, b.date)));
     for next in 1..orders.len() {
@@ -47,12 +48,12 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Order>, OrderError> {
         }
         let number_of_day = if previous.date == orders[next].date { previous.number_of_day + 1 } else { 0 };
         let number = previous.number + 1;
-        orders[next] = Order { number, number_of_day, ..orders[next].clone() };
+        orders[next] = DemoOrder { number, number_of_day, ..orders[next].clone() };
     }
     Ok(orders)
 }
 
-fn parse_line(words: &[&str]) -> Result<Order, String> {
+fn parse_line(words: &[&str]) -> Result<DemoOrder, String> {
     let ([customer, date, quantity, total] | [customer, _, date, quantity, total]) = words else {
         return Err(format!("found {}", counted(words.len(), "field")));
     };
@@ -65,7 +66,7 @@ fn parse_line(words: &[&str]) -> Result<Order, String> {
     if !dollars.is_finite() || dollars < 0.0 {
         return Err(format!("invalid amount `{total}`"));
     }
-    Ok(Order { customer: (*customer).to_owned(), number: 1, number_of_day: 0, date, quantity, total: dollars })
+    Ok(DemoOrder { customer: (*customer).to_owned(), number: 1, number_of_day: 0, date, quantity, total: dollars })
 }
 
 #[cfg(test)]
@@ -73,12 +74,12 @@ mod tests {
     use super::*;
     use crate::demo::SAMPLE;
 
-    fn told(text: &str) -> Vec<String> {
+    fn parse_and_format(text: &str) -> Vec<String> {
         match parse(text) {
             Ok(orders) => orders
                 .iter()
                 .map(|order| {
-                    let Order { customer, number, number_of_day, date, quantity, total } = order;
+                    let DemoOrder { customer, number, number_of_day, date, quantity, total } = order;
                     format!("{customer} #{number}/{number_of_day} {date} {quantity} {total}")
                 })
                 .collect(),
@@ -89,8 +90,8 @@ mod tests {
     #[test]
     fn both_forms_of_the_file_are_read() {
         let master = " customer_id  date number_of_cds  dollar_value\n 00001 19970101  1   11.77\n\n 00002 19970112  1   12.00\n";
-        assert_eq!(told(master), ["00001 #1/0 1997-01-01 1 11.77", "00002 #1/0 1997-01-12 1 12"]);
-        assert_eq!(told(" 00004 0001 19970118  2   29.73\n"), ["00004 #1/0 1997-01-18 2 29.73"]);
+        assert_eq!(parse_and_format(master), ["00001 #1/0 1997-01-01 1 11.77", "00002 #1/0 1997-01-12 1 12"]);
+        assert_eq!(parse_and_format(" 00004 0001 19970118  2   29.73\n"), ["00004 #1/0 1997-01-18 2 29.73"]);
     }
 
     #[test]
@@ -98,14 +99,17 @@ mod tests {
         let text = "7 19970105 1 1\n7 19970102 1 2\n7 19970105 1 3\n8 19970105 1 4";
         let expected =
             ["7 #1/0 1997-01-02 1 2", "7 #2/0 1997-01-05 1 1", "7 #3/1 1997-01-05 1 3", "8 #1/0 1997-01-05 1 4"];
-        assert_eq!(told(text), expected);
+        assert_eq!(parse_and_format(text), expected);
     }
 
     #[test]
     fn a_bad_line_is_named() {
         let check = |line: &str, expected: &str| {
             let text = format!("1 19970101 1 1.00\n{line}\n");
-            assert_eq!(told(&text), [format!("line 2: {expected}: expected `customer yyyymmdd quantity dollars`")]);
+            assert_eq!(
+                parse_and_format(&text),
+                [format!("line 2: {expected}: expected `customer yyyymmdd quantity dollars`")]
+            );
         };
         check("1 19970101 1", "found 3 fields");
         check("x 19970101 1 1.00", "invalid customer number `x`");
@@ -116,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sample_is_whole() {
+    fn the_sample_is_complete() {
         let orders = parse(SAMPLE).unwrap();
         let mut customers: Vec<_> = orders.iter().map(|order| &order.customer).collect();
         customers.dedup();

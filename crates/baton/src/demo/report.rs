@@ -8,16 +8,16 @@ use std::time::Duration;
 use baton_wire::pb::admin::v1 as admin;
 use serde::Serialize;
 
-use super::findings::Findings;
-use super::replay::Replayed;
-use super::results::Results;
-use super::story::Story;
+use super::findings::DemoFindings;
+use super::replay::ReplayStats;
+use super::results::DemoResults;
+use super::story::CustomerStory;
 
 /// The report. The fields are the contract of `baton demo -o json`.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct Report {
+pub(super) struct DemoReport {
     /// Messages, conversions, revenue and lift of each journey.
-    results: Results,
+    results: DemoResults,
     /// Visitors who were merged into a customer.
     visitors_signed_in: u64,
     /// Enrolments that began under a visitor's id and continued under the customer's.
@@ -26,7 +26,7 @@ pub(super) struct Report {
     events_accepted: u64,
     /// Events that were sent, the repeats at the end not counted.
     events_sent: usize,
-    /// Orders that were answered `duplicate` when all were sent again.
+    /// Orders that were recognised as duplicates when all were sent again.
     duplicates_refused: usize,
     /// Sending all orders again changed no decision and made no message.
     repeat_changed_nothing: bool,
@@ -42,22 +42,22 @@ pub(super) struct Report {
     messages_agree: bool,
     /// Messages that reached customers who never consented.
     messages_without_consent: usize,
-    /// Messages that had to wait, by reason.
+    /// Messages that were deferred, by reason.
     held: BTreeMap<String, u64>,
     /// Messages that never went out, by reason.
     dropped: BTreeMap<String, u64>,
-    /// Over all decisions, the same on every run and every machine.
+    /// A hash of all decisions, which is the same on every run and every machine.
     decisions_digest: String,
     /// How late timers fired, in customer time.
     timer_lateness_ms: Lateness,
-    /// Events taken durably in a second of machine time.
+    /// Events accepted durably per second of real time.
     events_per_second: f64,
     /// Enrolments that nothing would have woken, and rows that disagree.
     wake_source_violations: usize,
-    /// Machine time of the replay and of all.
-    seconds: Seconds,
-    /// One customer's life.
-    story: Option<Story>,
+    /// How long the demo took in real time.
+    seconds: ElapsedSeconds,
+    /// One customer's timeline, as an example.
+    story: Option<CustomerStory>,
 }
 
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -68,21 +68,21 @@ struct Lateness {
 }
 
 #[derive(Debug, Clone, Copy, Serialize)]
-struct Seconds {
+struct ElapsedSeconds {
     ingest: f64,
     replay: f64,
     total: f64,
 }
 
-impl Report {
-    /// What was found before the repeat, and how many repeats were refused.
+impl DemoReport {
+    /// Builds the report. `findings` are from before the orders were sent again.
     pub fn new(
-        findings: &Findings,
-        results: Results,
-        replayed: Replayed,
+        findings: &DemoFindings,
+        results: DemoResults,
+        replayed: ReplayStats,
         duplicates_refused: usize,
         check: &admin::CheckResponse,
-        story: Option<Story>,
+        story: Option<CustomerStory>,
     ) -> Self {
         let mut enrolments = BTreeMap::new();
         let mut journeys: BTreeMap<String, BTreeMap<String, u64>> = BTreeMap::new();
@@ -110,25 +110,25 @@ impl Report {
             messages: received.clone().map(|(channel, ids)| ((*channel).to_owned(), ids.len())).collect(),
             messages_agree: received.clone().all(agree) && in_records == at_sinks,
             messages_without_consent: findings.received_without_consent,
-            held: findings.held.clone(),
+            held: findings.deferred.clone(),
             dropped: findings.dropped.clone(),
             decisions_digest: findings.digest.clone(),
             timer_lateness_ms: lateness(&findings.timer_lateness_ms),
             events_per_second: rate(replayed.events, ingest),
             wake_source_violations: check.violations.len(),
-            seconds: Seconds { ingest, replay: replayed.elapsed.as_secs_f64(), total: 0.0 },
+            seconds: ElapsedSeconds { ingest, replay: replayed.elapsed.as_secs_f64(), total: 0.0 },
             story,
         }
     }
 
-    /// Adds what the repeat came to, and the time of it all.
+    /// Adds the result of sending all orders again, and the total time.
     pub fn with_repeat(self, changed_nothing: bool, total: Duration) -> Self {
-        let seconds = Seconds { total: total.as_secs_f64(), ..self.seconds };
+        let seconds = ElapsedSeconds { total: total.as_secs_f64(), ..self.seconds };
         Self { repeat_changed_nothing: changed_nothing, seconds, ..self }
     }
 
     /// Whether every check passed.
-    pub fn is_sound(&self) -> bool {
+    pub fn all_checks_passed(&self) -> bool {
         self.checks().iter().all(|(_, passed)| *passed)
     }
 
@@ -146,7 +146,7 @@ impl Report {
     }
 }
 
-/// From ascending values.
+/// Computes the percentiles of sorted values.
 fn lateness(ascending: &[i64]) -> Lateness {
     let rank = |percent: usize| {
         let place = (ascending.len() * percent).div_ceil(100).saturating_sub(1);
@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranks_are_those_of_the_values() {
+    fn percentiles_come_from_the_values() {
         let check = |values: &[i64], expected: (i64, i64, i64)| {
             let Lateness { p50, p99, max } = lateness(values);
             assert_eq!((p50, p99, max), expected);
@@ -175,22 +175,23 @@ mod tests {
         check(&(1..=200).collect::<Vec<_>>(), (100, 198, 200));
     }
 
-    fn report(findings: &Findings) -> Report {
-        let replayed = Replayed { events: 0, ingest: Duration::ZERO, elapsed: Duration::ZERO };
+    fn report(findings: &DemoFindings) -> DemoReport {
+        let replayed = ReplayStats { events: 0, ingest: Duration::ZERO, elapsed: Duration::ZERO };
         let check = admin::CheckResponse::default();
-        Report::new(findings, Results::default(), replayed, 0, &check, None).with_repeat(true, Duration::from_secs(1))
+        DemoReport::new(findings, DemoResults::default(), replayed, 0, &check, None)
+            .with_repeat(true, Duration::from_secs(1))
     }
 
     #[test]
-    fn a_message_that_only_one_side_knows_is_found() {
+    fn mismatch_between_records_and_sinks_is_detected() {
         let ids = |ids: &[&str]| ids.iter().map(|id| (*id).to_owned()).collect::<BTreeSet<_>>();
         let check = |accepted: &[&str], received: &[&str], expected: bool| {
-            let findings = Findings {
+            let findings = DemoFindings {
                 accepted: BTreeMap::from([("email".to_owned(), ids(accepted))]),
                 received: BTreeMap::from([("email", ids(received)), ("app", ids(&[]))]),
-                ..Findings::default()
+                ..DemoFindings::default()
             };
-            assert_eq!(report(&findings).is_sound(), expected, "{accepted:?} {received:?}");
+            assert_eq!(report(&findings).all_checks_passed(), expected, "{accepted:?} {received:?}");
         };
         check(&["a", "b"], &["a", "b"], true);
         check(&["a", "b"], &["a"], false);
@@ -200,20 +201,21 @@ mod tests {
 
     #[test]
     fn a_message_without_consent_fails_the_demo() {
-        assert!(report(&Findings::default()).is_sound());
-        assert!(!report(&Findings { received_without_consent: 1, ..Findings::default() }).is_sound());
+        assert!(report(&DemoFindings::default()).all_checks_passed());
+        assert!(!report(&DemoFindings { received_without_consent: 1, ..DemoFindings::default() }).all_checks_passed());
     }
 
     #[test]
     fn an_example_that_cannot_be_rendered_fails_the_demo() {
-        let dropped = |reason: &str| Findings { dropped: [(reason.to_owned(), 1)].into(), ..Findings::default() };
-        assert!(report(&dropped("guard_false")).is_sound());
-        assert!(!report(&dropped("render_error")).is_sound());
+        let dropped =
+            |reason: &str| DemoFindings { dropped: [(reason.to_owned(), 1)].into(), ..DemoFindings::default() };
+        assert!(report(&dropped("guard_false")).all_checks_passed());
+        assert!(!report(&dropped("render_error")).all_checks_passed());
     }
 
     #[test]
-    fn the_fields_are_the_contract() {
-        let value = serde_json::to_value(report(&Findings::default())).unwrap();
+    fn json_fields_are_stable() {
+        let value = serde_json::to_value(report(&DemoFindings::default())).unwrap();
         for field in [
             "results",
             "visitors_signed_in",

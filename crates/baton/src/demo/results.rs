@@ -4,11 +4,11 @@ use anyhow::Context;
 use baton_wire::pb::v1 as pb;
 use serde::Serialize;
 
-use super::stage::Stage;
+use super::cluster::DemoCluster;
 
 /// The business results of the replay.
 #[derive(Debug, Clone, Default, Serialize)]
-pub(super) struct Results {
+pub(super) struct DemoResults {
     /// Orders that were replayed.
     pub orders: usize,
     /// Customers who placed them.
@@ -31,14 +31,14 @@ pub(super) struct JourneyResult {
     /// Total value of the conversions, in dollars.
     pub revenue: f64,
     /// Customers who entered, compared with the hold-out. `None` if the journey has no hold-out.
-    pub holdout: Option<Comparison>,
+    pub holdout: Option<ArmComparison>,
     /// Each variant of an A/B test, compared with its control.
-    pub ab_tests: Vec<Comparison>,
+    pub ab_tests: Vec<ArmComparison>,
 }
 
 /// One arm of an experiment, compared with its control. The last three fields are those of [`pb::ExperimentArm`].
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct Comparison {
+pub(super) struct ArmComparison {
     pub arm: String,
     pub control: String,
     pub finding: String,
@@ -46,20 +46,20 @@ pub(super) struct Comparison {
     pub margin: Option<f64>,
 }
 
-impl Results {
+impl DemoResults {
     /// Reads the statistics of every journey.
-    pub async fn read(stage: &Stage, orders: usize, customers: usize) -> anyhow::Result<Self> {
+    pub async fn read(cluster: &DemoCluster, orders: usize, customers: usize) -> anyhow::Result<Self> {
         let mut journeys = Vec::new();
-        for totals in stats(stage, "").await?.rows {
+        for totals in stats(cluster, "").await?.rows {
             // A response contains experiments only if the request names a journey.
-            let experiments = stats(stage, &totals.journey).await?.experiments;
+            let experiments = stats(cluster, &totals.journey).await?.experiments;
             journeys.push(JourneyResult::new(&totals, &experiments));
         }
         Ok(Self {
             orders,
             customers,
             journeys,
-            proposals: proposals(stage).await.context("cannot review the journeys")?,
+            proposals: proposals(cluster).await.context("cannot review the journeys")?,
         })
     }
 }
@@ -81,9 +81,9 @@ impl JourneyResult {
     }
 }
 
-fn comparisons(experiment: &pb::Experiment) -> Vec<Comparison> {
+fn comparisons(experiment: &pb::Experiment) -> Vec<ArmComparison> {
     let Some((control, arms)) = experiment.arms.split_first() else { return Vec::new() };
-    let compared = arms.iter().map(|arm| Comparison {
+    let compared = arms.iter().map(|arm| ArmComparison {
         arm: arm.name.clone(),
         control: control.name.clone(),
         finding: arm.finding.clone(),
@@ -94,8 +94,8 @@ fn comparisons(experiment: &pb::Experiment) -> Vec<Comparison> {
 }
 
 /// Runs the review once more, so that it has seen the last day.
-async fn proposals(stage: &Stage) -> Result<Vec<String>, baton_ctl::Failure> {
-    let client = stage.connection.client();
+async fn proposals(cluster: &DemoCluster) -> Result<Vec<String>, baton_ctl::CliError> {
+    let client = cluster.connection.client();
     client.ask(pb::ReviewRequest::default(), async |node, request| node.proposals().review(request).await).await?;
     let open = pb::ListProposalsRequest { workspace: 0, state: baton_wire::proposal::OPEN.to_owned() };
     let open = client.ask(open, async |node, request| node.proposals().list(request).await).await?.proposals;
@@ -107,9 +107,9 @@ async fn proposals(stage: &Stage) -> Result<Vec<String>, baton_ctl::Failure> {
 }
 
 /// The all-time statistics of one journey, or of all journeys if `journey` is empty.
-async fn stats(stage: &Stage, journey: &str) -> anyhow::Result<pb::StatsResponse> {
+async fn stats(cluster: &DemoCluster, journey: &str) -> anyhow::Result<pb::StatsResponse> {
     let request = pb::StatsRequest { journey: journey.to_owned(), ..pb::StatsRequest::default() };
-    let client = stage.connection.client();
+    let client = cluster.connection.client();
     let response = client.ask(request, async |node, request| node.journeys().stats(request).await).await;
-    response.map_err(baton_ctl::Failure::from).context("cannot read the journey statistics")
+    response.map_err(baton_ctl::CliError::from).context("cannot read the journey statistics")
 }

@@ -11,8 +11,11 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
-use baton_files::contacts::{ContactImport, Field, Limits, Outcome, Report, Settings, SkippedRows, SourceRow, Status};
-use baton_files::{DayOrder, FileOptions, Mapping, OpenError, StoredFile};
+use baton_files::contacts::{
+    ContactField, ContactImport, ContactImportReport, ContactSettings, ContactStatus, ImportLimits, RowOutcome,
+    SkippedRows, SourceRow,
+};
+use baton_files::{ColumnMapping, DayOrder, FileOptions, ImportOpenError, InputFile};
 use baton_model::printable::one_line;
 use baton_wire::pb::v1 as pb;
 use futures::channel::mpsc::{self, Sender};
@@ -33,7 +36,7 @@ pub(super) const METHOD: &str = "/baton.v1.ContactService/Import";
 
 const BYTES_MAX: u64 = 32 << 20;
 const TOO_LARGE: &str = "The files are larger than 32 MiB. Put them into a ZIP archive, or use the command line.";
-const LIMITS: Limits = Limits { rows: 1_000_000, bytes: 256 << 20 };
+const LIMITS: ImportLimits = ImportLimits { rows: 1_000_000, bytes: 256 << 20 };
 
 /// Each import holds its files in memory, so further ones wait.
 static PLACES: Semaphore = Semaphore::const_new(2);
@@ -50,8 +53,8 @@ const DOWNLOAD_BYTES_MAX: usize = 4 << 20;
 /// What a check or an import has found.
 #[derive(Default)]
 struct Results {
-    report: Report,
-    examples: BTreeMap<Outcome, Vec<String>>,
+    report: ContactImportReport,
+    examples: BTreeMap<RowOutcome, Vec<String>>,
     /// Skipped rows as CSV, and their number.
     download: Vec<u8>,
     downloadable: u64,
@@ -93,19 +96,20 @@ async fn process(
     Upload { form, files }: &Upload,
     progress: Sender<String>,
 ) -> Result<Markup, Problem> {
-    let mut files: Vec<_> = files.iter().map(|(name, bytes)| StoredFile::in_memory(name, bytes.clone())).collect();
+    let mut files: Vec<_> = files.iter().map(|(name, bytes)| InputFile::in_memory(name, bytes.clone())).collect();
     for (file, time) in files.iter_mut().zip(form.get("saved").split(',')) {
         file.saved_at = time.parse().ok();
     }
     // The choices in the form apply only to the files that they were made for.
     let fingerprint =
-        [&StoredFile::import_name(&files).map_err(OpenError::from)?, form.get("encoding"), form.get("sheet")].concat();
+        [&InputFile::import_name(&files).map_err(ImportOpenError::from)?, form.get("encoding"), form.get("sheet")]
+            .concat();
     let blank = Address::of("import");
     let choices = if form.get("fingerprint") == fingerprint { form } else { &blank };
-    let import = ContactImport::open(&files, &settings(form, choices).map_err(OpenError::Refused)?, LIMITS)?;
+    let import = ContactImport::open(&files, &settings(form, choices).map_err(ImportOpenError::Refused)?, LIMITS)?;
     let documents = visitor.api.documents("").await?;
     let dry_run = choices.get("do") != "import";
-    let side = if !import.has(&Field::Email) {
+    let side = if !import.has(&ContactField::Email) {
         view::prompt("Choose the column that has the email addresses.")
     } else if !import.unknown_values().is_empty() {
         view::prompt("Say what each status means.")
@@ -122,16 +126,16 @@ async fn process(
     Ok(view::choices(&import, choices, &fingerprint, &documents, &side))
 }
 
-fn settings(form: &Address, choices: &Address) -> Result<Settings, String> {
-    let mut settings = Settings {
-        status: choices.get("permission").parse::<Status>().ok(),
+fn settings(form: &Address, choices: &Address) -> Result<ContactSettings, String> {
+    let mut settings = ContactSettings {
+        status: choices.get("permission").parse::<ContactStatus>().ok(),
         day_order: match form.get("dates") {
             "dmy" => Some(DayOrder::DayFirst),
             "mdy" => Some(DayOrder::MonthFirst),
             _ => None,
         },
         file: FileOptions::parse(form.get("timezone"), form.get("encoding"), form.get("sheet"))?,
-        ..Settings::default()
+        ..ContactSettings::default()
     };
     for (name, choice) in choices.fields() {
         let Some((kind, encoded)) = name.split_once('.') else { continue };
@@ -140,7 +144,7 @@ fn settings(form: &Address, choices: &Address) -> Result<Settings, String> {
             settings.meanings.push((subject.into_owned(), choice.parse()?));
         } else {
             let (field, reading) = choice.split_at(choice.find(':').unwrap_or(choice.len()));
-            settings.columns.push(Mapping::of_item(&format!("{field}={subject}{reading}"))?);
+            settings.columns.push(ColumnMapping::for_item(&format!("{field}={subject}{reading}"))?);
         }
     }
     Ok(settings)
@@ -176,7 +180,7 @@ async fn run(
         Ok(visitor.api.contacts().import(within(BATCH_TIME_MAX, request)).await?.into_inner())
     };
     let mut results = Results::default();
-    let mut skipped = SkippedRows::new(import, Vec::new()).map_err(OpenError::from)?;
+    let mut skipped = SkippedRows::new(import, Vec::new()).map_err(ImportOpenError::from)?;
     let mut done = 0_u64;
     let observe = |row: &SourceRow, outcome, problem: &str| {
         done += 1;
@@ -186,7 +190,7 @@ async fn run(
         let examples = results.examples.entry(outcome).or_default();
         if examples.len() < EXAMPLES_MAX {
             let file = &import.files[row.file];
-            let email = file.position(&Field::Email).map(|column| row.cells.text(column)).unwrap_or_default();
+            let email = file.position(&ContactField::Email).map(|column| row.cells.text(column)).unwrap_or_default();
             examples.push(one_line(
                 &format!(
                     "{}, line {}: {}",
@@ -197,7 +201,7 @@ async fn run(
                 400,
             ));
         }
-        if outcome == Outcome::Skipped
+        if outcome == RowOutcome::Skipped
             && skipped.output().len() < DOWNLOAD_BYTES_MAX
             && skipped.write(row, problem).is_ok()
         {
@@ -208,8 +212,8 @@ async fn run(
     Ok(Results { report, download: skipped.output().clone(), ..results })
 }
 
-impl From<OpenError> for Problem {
-    fn from(error: OpenError) -> Self {
+impl From<ImportOpenError> for Problem {
+    fn from(error: ImportOpenError) -> Self {
         Self::new(StatusCode::BAD_REQUEST, &error.to_string())
     }
 }

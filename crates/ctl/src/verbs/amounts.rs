@@ -1,6 +1,6 @@
 //! Money and durations in tables.
 
-/// With two decimals, or as many as a small price needs.
+/// Formats an amount with two decimals, or six if it is below 0.01.
 pub(super) fn money(amount: f64) -> String {
     if amount == 0.0 || amount.abs() >= 0.01 { format!("{amount:.2}") } else { format!("{amount:.6}") }
 }

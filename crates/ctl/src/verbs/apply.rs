@@ -4,14 +4,14 @@ use baton_model::plural::{agreeing, counted};
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
-use super::delete::{Running, failure};
+use super::delete::{EnrolmentAction, failure};
 use super::documents::{self, DocumentPaths};
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// Publish documents.
 #[derive(Debug, clap::Args)]
-pub struct Apply {
+pub struct ApplyArgs {
     #[command(flatten)]
     sources: DocumentPaths,
     /// Also delete every published document that is not in these files
@@ -19,7 +19,7 @@ pub struct Apply {
     prune: bool,
     /// What happens to customers who are enrolled in a pruned journey [default: finish, or exit for a broadcast]
     #[arg(long, value_name = "ACTION", value_enum, requires = "prune")]
-    running: Option<Running>,
+    running: Option<EnrolmentAction>,
     /// Show what would change, without publishing anything
     #[arg(long)]
     dry_run: bool,
@@ -34,10 +34,10 @@ pub struct Apply {
     by: String,
 }
 
-impl Apply {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ApplyArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let files = self.sources.read()?;
-        let note = documents::note(&files);
+        let note = documents::no_documents_note(&files);
         let running = self.running.unwrap_or_default();
         let request = pb::ApplyRequest {
             files,
@@ -55,25 +55,25 @@ impl Apply {
         if self.prune && !response.pruned {
             let problem =
                 format!("the node ignored --prune and deleted nothing; the current version is {}", response.version);
-            return Err(Failure::new(Exit::Refused, problem, "upgrade all nodes first"));
+            return Err(CliError::new(CliExit::Refused, problem, "upgrade all nodes first"));
         }
         let text = note.into_iter().chain([text(&response, self.dry_run, running)]).collect::<Vec<_>>().join("\n");
-        Ok(Answer::new(json::from_pb(&response), text))
+        Ok(CommandOutput::new(json::from_pb(&response), text))
     }
 }
 
-pub(super) fn text(response: &pb::ApplyResponse, dry_run: bool, running: Running) -> String {
+pub(super) fn text(response: &pb::ApplyResponse, dry_run: bool, running: EnrolmentAction) -> String {
     let pb::ApplyResponse { version, changed, unchanged_count, pending_shards, warnings, deleted, .. } = response;
     let mut lines = changed.clone();
     let verb = if dry_run { "would be deleted" } else { "deleted" };
     lines.extend(deleted.iter().map(|pb::DeletedDefinition { name, enrolment_count, enrolments_exit }| {
         let enrolments = counted(enrolment_count, "enrolment");
-        match (enrolment_count, if *enrolments_exit { Running::Exit } else { running }) {
+        match (enrolment_count, if *enrolments_exit { EnrolmentAction::Exit } else { running }) {
             (0, _) => format!("{name} {verb}"),
-            (_, Running::Finish) => {
+            (_, EnrolmentAction::Finish) => {
                 format!("{name} {verb}: {enrolments} will finish (use `--running exit` to end enrolments immediately)")
             }
-            (_, Running::Exit) => format!("{name} {verb}: {enrolments} will exit"),
+            (_, EnrolmentAction::Exit) => format!("{name} {verb}: {enrolments} will exit"),
         }
     }));
     let gone = if deleted.is_empty() { String::new() } else { format!(", {} {verb}", deleted.len()) };
@@ -106,7 +106,8 @@ mod tests {
 
     #[test]
     fn the_text_says_what_was_published() {
-        let check = |response, dry_run, expected: &str| assert_eq!(text(&response, dry_run, Running::Finish), expected);
+        let check =
+            |response, dry_run, expected: &str| assert_eq!(text(&response, dry_run, EnrolmentAction::Finish), expected);
         let changed = vec!["Journey/a".to_owned()];
         let published = pb::ApplyResponse { version: 2, changed, unchanged_count: 5, ..Default::default() };
         check(published.clone(), false, "Journey/a\nversion 2: 1 document published, 5 unchanged");

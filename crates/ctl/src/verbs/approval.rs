@@ -5,25 +5,25 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
 use super::outline::unknown_journey;
-use super::paging::{Limit, PAGE_SIZE, list};
-use crate::reading::when;
+use super::paging::{LimitArgs, PAGE_SIZE, list};
+use crate::display::format_time;
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure, table};
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// List, approve and reject the approval requests of journeys.
 #[derive(Debug, clap::Subcommand)]
 pub enum ApprovalVerb {
     /// List pending approval requests
-    List(ListApprovals),
+    List(ListApprovalsArgs),
     /// Approve a request, so that the journey continues
-    Approve(Decide),
+    Approve(DecideApprovalArgs),
     /// Reject a request
-    Reject(Decide),
+    Reject(DecideApprovalArgs),
 }
 
 /// List pending approval requests.
 #[derive(Debug, clap::Args)]
-pub struct ListApprovals {
+pub struct ListApprovalsArgs {
     /// Only requests assigned to this person or team
     #[arg(long, alias = "who", value_name = "NAME", default_value = "", hide_default_value = true)]
     assignee: String,
@@ -31,12 +31,12 @@ pub struct ListApprovals {
     #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]
     journey: String,
     #[command(flatten)]
-    limit: Limit,
+    limit: LimitArgs,
 }
 
 /// A decision on an approval request.
 #[derive(Debug, clap::Args)]
-pub struct Decide {
+pub struct DecideApprovalArgs {
     /// ID of the customer that the request is about
     customer_id: String,
     /// ID of the request (32 hexadecimal digits), as shown by `baton approval list`
@@ -56,7 +56,7 @@ pub struct Decide {
 }
 
 impl ApprovalVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         match self {
             Self::List(verb) => verb.run(connection).await,
             Self::Approve(verb) => verb.run(connection, pb::ApprovalAnswer::Approve).await,
@@ -65,8 +65,8 @@ impl ApprovalVerb {
     }
 }
 
-impl ListApprovals {
-    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ListApprovalsArgs {
+    async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { assignee: who, journey, limit } = self;
         let mut request =
             pb::ListApprovalsRequest { who, journey, page_size: PAGE_SIZE, ..pb::ListApprovalsRequest::default() };
@@ -77,7 +77,7 @@ impl ListApprovals {
             approvals.extend(page.approvals);
             request.page_token = page.next_page_token;
             let is_last = request.page_token.is_empty();
-            if limit.is_reached(&mut approvals) || is_last {
+            if limit.truncate_if_reached(&mut approvals) || is_last {
                 break !is_last;
             }
         };
@@ -85,7 +85,7 @@ impl ListApprovals {
         let unknown = if approvals.is_empty() { unknown_journey(connection, &request.journey).await } else { None };
         let text =
             unknown.unwrap_or_else(|| table(heading, approvals.iter().map(row)) + &limit.note(is_cut, "requests"));
-        Ok(Answer::new(list("approvals", approvals.iter().map(json::from_pb), is_cut), text))
+        Ok(CommandOutput::new(list("approvals", approvals.iter().map(json::from_pb), is_cut), text))
     }
 }
 
@@ -94,11 +94,11 @@ fn row(approval: &pb::Approval) -> [String; 8] {
     let shown = show.unwrap_or_default().fields;
     let shown = shown.iter().map(|(name, value)| format!("{name}: {}", json::from_value(value)));
     let shown = shown.collect::<Vec<_>>().join(", ");
-    [id, customer_id, journey, step, who, when(ask_time), when(expire_time), shown]
+    [id, customer_id, journey, step, who, format_time(ask_time), format_time(expire_time), shown]
 }
 
-impl Decide {
-    async fn run(self, connection: &Connection, answer: pb::ApprovalAnswer) -> Result<Answer, Failure> {
+impl DecideApprovalArgs {
+    async fn run(self, connection: &ClusterConnection, answer: pb::ApprovalAnswer) -> Result<CommandOutput, CliError> {
         let Self { customer_id, approval_id, reason, by, choice, confidence } = self;
         let approved = answer == pb::ApprovalAnswer::Approve;
         let value = json!({"approval_id": approval_id, "approved": approved});
@@ -116,6 +116,6 @@ impl Decide {
         };
         let call = async |node: baton_client::Node, request| node.approvals().decide(request).await;
         connection.client().ask_about(&about, request, call).await?;
-        Ok(Answer::new(value, if approved { "approved: the journey continues" } else { "rejected" }))
+        Ok(CommandOutput::new(value, if approved { "approved: the journey continues" } else { "rejected" }))
     }
 }

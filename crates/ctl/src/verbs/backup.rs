@@ -1,8 +1,8 @@
 //! `baton backup`
 
 pub(super) mod archive;
+pub(super) mod download;
 mod list;
-pub(super) mod reading;
 mod verify;
 
 use std::num::NonZeroUsize;
@@ -12,18 +12,18 @@ use baton_wire::pb::admin::v1 as admin;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use serde_json::json;
 
-use crate::backup::ServerOption;
-use crate::{Answer, Connection, Exit, Failure, Surroundings};
-use baton_backup::{Address, Manifest, Part, Place, series};
-use reading::{Reading, Taken};
+use crate::backup::S3Args;
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput, ProcessEnv};
+use baton_backup::{BackupManifest, BackupPart, StoreAddress, StoreDirectory, series};
+use download::{BackupOutcome, DownloadArgs};
 
 /// Back up the cluster to a directory or S3, without stopping it.
 #[derive(Debug, clap::Args)]
 #[command(subcommand_negates_reqs = true)]
-pub struct Backup {
+pub struct BackupArgs {
     /// Directory or `s3://bucket/path`, in which each backup gets a subdirectory named after its time
     #[arg(value_name = "LOCATION", required = true)]
-    place: Option<Address>,
+    place: Option<StoreAddress>,
     /// Number of this cluster's backups to keep; older ones, complete or not, are deleted after the backup
     #[arg(long, value_name = "COUNT")]
     keep: Option<NonZeroUsize>,
@@ -34,9 +34,9 @@ pub struct Backup {
     #[arg(long, conflicts_with_all = ["full", "keep", "survivors_of"])]
     supplement: bool,
     #[command(flatten)]
-    reading: Reading,
+    reading: DownloadArgs,
     #[command(flatten)]
-    server: ServerOption,
+    server: S3Args,
     #[command(subcommand)]
     verb: Option<BackupVerb>,
 }
@@ -45,115 +45,123 @@ pub struct Backup {
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum BackupVerb {
     /// List backups and archives, newest first
-    List(list::List),
+    List(list::BackupListArgs),
     /// Verify the checksums of a backup or an archive
     ///
     /// Reads the whole backup, lists the damaged files and exits with code 7 if there are any.
-    Verify(verify::Verify),
+    Verify(verify::BackupVerifyArgs),
 }
 
-impl Backup {
-    /// Whether it only looks at backups.
+impl BackupArgs {
+    /// Returns the subcommand, if any. Subcommands only inspect existing backups.
     pub(super) fn verb(&self) -> Option<&BackupVerb> {
         self.verb.as_ref()
     }
 
-    pub(super) async fn run(self, connection: &Connection, surroundings: &Surroundings) -> Result<Answer, Failure> {
-        let nowhere = || Failure::usage("no backup location was given", "pass a directory or s3://bucket/path");
+    pub(super) async fn run(
+        self,
+        connection: &ClusterConnection,
+        process_env: &ProcessEnv,
+    ) -> Result<CommandOutput, CliError> {
+        let nowhere = || CliError::usage("no backup location was given", "pass a directory or s3://bucket/path");
         let cluster = self.reading.cluster(connection).await?;
-        let place = Place::make(self.place.as_ref().ok_or_else(nowhere)?, &self.server.with(surroundings)).await?;
-        let older = if self.full { None } else { series::newest_of(&place, &cluster.id).await };
+        let location = StoreDirectory::open_or_create(
+            self.place.as_ref().ok_or_else(nowhere)?,
+            &self.server.to_config(process_env),
+        )
+        .await?;
+        let older = if self.full { None } else { series::newest_for_cluster(&location, &cluster.id).await };
         if self.supplement {
             let none = || {
-                Failure::new(
-                    Exit::NotFound,
-                    format!("{} has no backup of this cluster", place.address()),
+                CliError::new(
+                    CliExit::NotFound,
+                    format!("{} has no backup of this cluster", location.address()),
                     "take one first, without --supplement",
                 )
             };
-            let added = self.reading.supplement(connection, &older.ok_or_else(none)?, surroundings.now).await?;
-            let address = added.place.address().to_string();
+            let added = self.reading.supplement(connection, &older.ok_or_else(none)?, process_env.now).await?;
+            let address = added.location.address().to_string();
             let text = format!(
                 "wrote the opt-outs, confirmations, merges and erasures ({}) to {address}",
                 HumanBytes(added.manifest.bytes())
             );
-            return Ok(Answer::new(json!({"place": address, "bytes": added.manifest.bytes()}), text));
+            return Ok(CommandOutput::new(json!({"place": address, "bytes": added.manifest.bytes()}), text));
         }
-        let to = series::next(&place, surroundings.now).await?;
+        let to = series::next_directory(&location, process_env.now).await?;
         let taken = self.reading.run(connection, &to, older.as_ref()).await?;
         let deleted = match self.keep {
-            Some(keep) => series::delete_older(&place, &taken.manifest, keep.get()).await?,
+            Some(keep) => series::delete_older(&location, &taken.manifest, keep.get()).await?,
             None => Vec::new(),
         };
-        Ok(answer(&to, &taken, &deleted))
+        Ok(backup_output(&to, &taken, &deleted))
     }
 }
 
 impl BackupVerb {
-    pub(super) async fn run(&self, surroundings: &Surroundings) -> Result<Answer, Failure> {
+    pub(super) async fn run(&self, process_env: &ProcessEnv) -> Result<CommandOutput, CliError> {
         match self {
-            Self::List(verb) => verb.run(surroundings).await,
-            Self::Verify(verb) => verb.run(surroundings).await,
+            Self::List(verb) => verb.run(process_env).await,
+            Self::Verify(verb) => verb.run(process_env).await,
         }
     }
 }
 
-/// What a person and a program hear of a backup that was taken.
-pub(super) fn answer(place: &Place, taken: &Taken, deleted: &[String]) -> Answer {
-    let Taken { manifest, unchanged } = taken;
+/// Builds the output for a finished backup. `deleted` names the older backups that were pruned.
+pub(super) fn backup_output(location: &StoreDirectory, taken: &BackupOutcome, deleted: &[String]) -> CommandOutput {
+    let BackupOutcome { manifest, unchanged } = taken;
     let bytes = HumanBytes(manifest.bytes());
-    let address = place.address();
+    let address = location.address();
     let count = manifest.parts.iter().filter(|part| part.shard.is_some()).count();
     let unconfirmed: Vec<u32> =
         manifest.parts.iter().filter(|part| !part.confirmed).filter_map(|part| part.shard).collect();
-    let keys = if manifest.keys.as_ref().is_some_and(Part::has_rows) { " --keys" } else { "" };
+    let keys = if manifest.keys.as_ref().is_some_and(BackupPart::has_rows) { " --keys" } else { "" };
     let identity = if manifest.recipients.is_empty() { "" } else { " --identity FILE" };
     let lines = [
         Some(format!("backed up {} and the documents ({bytes}) to {address}", counted(count, "shard"))),
         (*unchanged > 0).then(|| format!("reused {} from the previous backup", counted(unchanged, "unchanged shard"))),
         manifest.is_blank().then(|| "the cluster is empty, or its restore is not finished".to_owned()),
-        named(&unconfirmed).map(|shards| format!("{shards} may lack the most recently acknowledged writes")),
-        named(&manifest.lost).map(|shards| format!("{shards} could not be backed up: all replicas are lost")),
+        format_shards(&unconfirmed).map(|shards| format!("{shards} may lack the most recently acknowledged writes")),
+        format_shards(&manifest.lost).map(|shards| format!("{shards} could not be backed up: all replicas are lost")),
         (!deleted.is_empty()).then(|| format!("deleted: {}", deleted.join(" "))),
         Some(format!("\nTo restore it into a new cluster: baton restore {address}{keys}{identity}")),
     ];
     let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
-    let exit = if manifest.lost.is_empty() { Exit::Done } else { Exit::Incomplete };
+    let exit = if manifest.lost.is_empty() { CliExit::Success } else { CliExit::Incomplete };
     let value = json!({"backup": manifest, "deleted": deleted, "place": address.to_string(), "unchanged": unchanged});
-    Answer { exit, ..Answer::new(value, text) }
+    CommandOutput { exit, ..CommandOutput::new(value, text) }
 }
 
 /// `shard 3` or `shards 3, 5`; `None` if there are no shards.
-pub(super) fn named(shards: &[u32]) -> Option<String> {
+pub(super) fn format_shards(shards: &[u32]) -> Option<String> {
     let numbers: Vec<String> = shards.iter().map(u32::to_string).collect();
     (!shards.is_empty()).then(|| format!("{} {}", agreeing(shards.len(), "shard", "shards"), numbers.join(", ")))
 }
 
-/// Fails unless the backup has the shards that it says it has.
-pub(super) fn is_complete(manifest: &Manifest) -> Result<(), Failure> {
-    let missing = manifest.missing();
+/// Fails unless the missing shards are exactly those that the manifest lists as lost.
+pub(super) fn check_complete(manifest: &BackupManifest) -> Result<(), CliError> {
+    let missing = manifest.missing_shards();
     if missing == manifest.lost {
         return Ok(());
     }
-    let message = match named(&missing) {
+    let message = match format_shards(&missing) {
         Some(shards) => format!("the backup is missing {shards}"),
         None => "the backup contains shards that its manifest lists as lost".to_owned(),
     };
     let advice = "use the backup's original manifest.json; this one was changed or belongs to another backup";
-    Err(Failure::new(Exit::Refused, message, advice))
+    Err(CliError::new(CliExit::Refused, message, advice))
 }
 
-pub(super) async fn settings(connection: &Connection) -> Result<admin::Settings, Failure> {
+pub(super) async fn settings(connection: &ClusterConnection) -> Result<admin::Settings, CliError> {
     let call = async |node: baton_client::Node, request| node.cluster().get_settings(request).await;
     Ok(connection.client().ask(admin::GetSettingsRequest {}, call).await?)
 }
 
-pub(super) async fn cluster(connection: &Connection) -> Result<admin::Cluster, Failure> {
+pub(super) async fn cluster(connection: &ClusterConnection) -> Result<admin::Cluster, CliError> {
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     Ok(connection.client().ask(admin::GetClusterRequest {}, call).await?)
 }
 
-/// On standard error, and only if that is a terminal.
+/// Creates a progress bar on standard error, which is drawn only on a terminal.
 pub(super) fn bar(length: u64, template: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(template);
     ProgressBar::new(length).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))

@@ -4,8 +4,8 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
 use super::by::by;
-use crate::reading::when;
-use crate::{Answer, Connection, Failure, table};
+use crate::display::format_time;
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Show and control broadcasts.
 #[derive(Debug, clap::Subcommand)]
@@ -18,22 +18,22 @@ pub enum BroadcastVerb {
     /// Pause a broadcast until you resume it
     Pause {
         #[command(flatten)]
-        target: Target,
+        target: BroadcastTarget,
         /// Reason for the pause, which is shown with its waiting messages
         #[arg(long)]
         reason: String,
     },
     /// Resume a paused broadcast, or restart a cancelled one for the customers who have not had it
-    Resume(Target),
+    Resume(BroadcastTarget),
     /// Cancel a broadcast and its waiting messages
     ///
     /// Publishing it again with the same time sends nothing.
-    Cancel(Target),
+    Cancel(BroadcastTarget),
 }
 
 /// The broadcast to change.
 #[derive(Debug, clap::Args)]
-pub struct Target {
+pub struct BroadcastTarget {
     /// ID of the broadcast's journey
     id: String,
     /// Your name, for the audit log
@@ -42,14 +42,14 @@ pub struct Target {
 }
 
 impl BroadcastVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let client = connection.client();
-        let change = |Target { id, by }, reason| pb::ChangeBroadcastRequest { workspace: 0, id, by, reason };
+        let change = |BroadcastTarget { id, by }, reason| pb::ChangeBroadcastRequest { workspace: 0, id, by, reason };
         let broadcast = match self {
             Self::List { id } => {
                 let request = pb::ListBroadcastsRequest { workspace: 0, id: id.unwrap_or_default() };
                 let list = client.ask(request, async |node, request| node.broadcasts().list(request).await).await?;
-                return Ok(Answer::new(json::from_pb(&list), text(&list.broadcasts)));
+                return Ok(CommandOutput::new(json::from_pb(&list), text(&list.broadcasts)));
             }
             Self::Pause { target, reason } => {
                 client.ask(change(target, reason), async |node, request| node.broadcasts().pause(request).await).await?
@@ -65,7 +65,7 @@ impl BroadcastVerb {
                     .await?
             }
         };
-        Ok(Answer::new(json::from_pb(&broadcast), text(&[broadcast])))
+        Ok(CommandOutput::new(json::from_pb(&broadcast), text(&[broadcast])))
     }
 }
 
@@ -81,8 +81,8 @@ fn text(broadcasts: &[pb::Broadcast]) -> String {
             count(|it| it.waiting),
             count(|it| it.not_sent),
             count(|it| it.unknown),
-            when(broadcast.start_time),
-            when(broadcast.end_time),
+            format_time(broadcast.start_time),
+            format_time(broadcast.end_time),
         ]
     };
     table(

@@ -1,13 +1,13 @@
-//! Who asks for a change, as the audit log shows it.
+//! Parses `--by`, the name under which the audit log records a change.
 
-/// A user of whom the system has no name.
-const NAMELESS: &str = "unknown";
+/// The name used if the operating system has none for the user.
+const UNKNOWN_USER: &str = "unknown";
 
-/// Takes a name, and that of the system's user where there is none: containers often have no `$USER`.
+/// Returns `name`, or the system's user name if it is blank. Containers often have no `$USER`.
 #[expect(clippy::unnecessary_wraps, reason = "clap wants a parser that may fail")]
 pub(super) fn by(name: &str) -> Result<String, String> {
     if name.trim().is_empty() {
-        Ok(whoami::username().unwrap_or_else(|_| NAMELESS.to_owned()))
+        Ok(whoami::username().unwrap_or_else(|_| UNKNOWN_USER.to_owned()))
     } else {
         Ok(name.to_owned())
     }
@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn somebody_always_asks() {
+    fn an_empty_name_gets_a_default() {
         assert_eq!(by("ada").unwrap(), "ada");
         assert!(!by("").unwrap().trim().is_empty() && by(" ") == by(""), "as in a container without $USER");
     }

@@ -6,17 +6,17 @@ use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
-use super::paging::{Limit, PAGE_SIZE, list};
+use super::paging::{LimitArgs, PAGE_SIZE, list};
 use crate::table::table;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Manage the items of catalogs.
 #[derive(Debug, clap::Subcommand)]
 pub enum CatalogVerb {
     /// Add or update items from a file
-    Upload(upload::Upload),
+    Upload(upload::CatalogUploadArgs),
     /// List uploaded items
-    List(ListItems),
+    List(ListItemsArgs),
     /// Remove uploaded items
     Remove {
         /// ID of the catalog
@@ -29,49 +29,49 @@ pub enum CatalogVerb {
 
 /// List uploaded items.
 #[derive(Debug, clap::Args)]
-pub struct ListItems {
+pub struct ListItemsArgs {
     /// ID of the catalog
     catalog: String,
     #[command(flatten)]
-    limit: Limit,
+    limit: LimitArgs,
 }
 
 impl CatalogVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         match self {
             Self::Upload(verb) => verb.run(connection).await,
             Self::List(verb) => verb.run(connection).await,
             Self::Remove { catalog, items } => {
                 let count = remove(connection, &catalog, &items).await?;
                 let text = format!("catalog {catalog} has {}", counted(count, "item"));
-                Ok(Answer::new(serde_json::json!({"item_count": count}), text))
+                Ok(CommandOutput::new(serde_json::json!({"item_count": count}), text))
             }
         }
     }
 }
 
-impl ListItems {
-    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ListItemsArgs {
+    async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let mut items = Vec::new();
         let count = each_page(connection, &self.catalog, |page| {
             items.extend(page);
-            !self.limit.is_reached(&mut items)
+            !self.limit.truncate_if_reached(&mut items)
         });
         let is_cut = usize::try_from(count.await?).is_ok_and(|count| count > items.len());
         let values: Vec<_> = items.iter().map(json::from_pb).collect();
         let rows = items.iter().zip(&values).map(|(item, value)| [item.id.clone(), value["fields"].to_string()]);
         let text = if items.is_empty() { "no uploaded items".to_owned() } else { table(["ID", "FIELDS"], rows) };
         let text = text + &self.limit.note(is_cut, "items");
-        Ok(Answer::new(list("items", values, is_cut), text))
+        Ok(CommandOutput::new(list("items", values, is_cut), text))
     }
 }
 
-/// Gives pages to `take` while it wants more. Says how many items there are.
+/// Passes pages to `take` until it returns `false`. Returns the number of items in the catalog.
 async fn each_page(
-    connection: &Connection,
+    connection: &ClusterConnection,
     catalog: &str,
     mut take: impl FnMut(Vec<pb::Item>) -> bool,
-) -> Result<u32, Failure> {
+) -> Result<u32, CliError> {
     let mut page_token = String::new();
     loop {
         let request =
@@ -84,8 +84,8 @@ async fn each_page(
     }
 }
 
-/// Says how many items are left, if any is to be removed.
-async fn remove(connection: &Connection, catalog: &str, ids: &[String]) -> Result<u32, Failure> {
+/// Removes items. Returns the number that remain, or 0 if `ids` is empty.
+async fn remove(connection: &ClusterConnection, catalog: &str, ids: &[String]) -> Result<u32, CliError> {
     let mut count = 0;
     for some in ids.chunks(baton_wire::limits::PAGE_SIZE_MAX) {
         let request =
@@ -95,6 +95,9 @@ async fn remove(connection: &Connection, catalog: &str, ids: &[String]) -> Resul
     Ok(count)
 }
 
-async fn send(connection: &Connection, request: pb::UploadItemsRequest) -> Result<pb::UploadItemsResponse, Failure> {
+async fn send(
+    connection: &ClusterConnection,
+    request: pb::UploadItemsRequest,
+) -> Result<pb::UploadItemsResponse, CliError> {
     Ok(connection.client().ask(request, async |node, request| node.catalogs().upload(request).await).await?)
 }

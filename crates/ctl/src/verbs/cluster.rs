@@ -7,13 +7,12 @@ mod backup;
 mod balancer;
 mod catch_up;
 mod check;
-mod close;
 mod diagnose;
-mod duty;
 pub(super) mod health;
 mod init;
 mod jobs;
 mod kill_switch;
+mod node_lifecycle;
 mod operations;
 mod plan;
 pub(super) mod quorum;
@@ -21,6 +20,7 @@ mod rebuild;
 mod release;
 mod replica;
 mod scrub;
+mod secure;
 mod settings;
 mod split;
 mod status;
@@ -29,8 +29,8 @@ mod wait;
 
 use baton_wire::pb::admin::v1 as admin;
 
-use super::restore::Restore;
-use crate::{Answer, Connection, Failure, Surroundings};
+use super::restore::RestoreArgs;
+use crate::{CliError, ClusterConnection, CommandOutput, ProcessEnv};
 
 /// Initialise, inspect and manage a cluster.
 #[derive(Debug, clap::Subcommand)]
@@ -38,24 +38,24 @@ pub enum ClusterVerb {
     /// Initialise a cluster and print the configuration for its other nodes
     ///
     /// The node at `--endpoint` becomes the first node of the cluster.
-    Init(init::Init),
+    Init(init::ClusterInitArgs),
     /// Show or renew the token that new nodes need to join
-    Token(token::Token),
+    Token(token::ClusterTokenArgs),
     /// Require TLS and an API key from clients, and certificates from nodes
     ///
     /// If the cluster cannot be secured yet, the command lists the reasons.
     #[command(alias = "close")]
-    Secure(close::Close),
+    Secure(secure::ClusterSecureArgs),
     /// Show the status of nodes and shards
     Status,
     /// Collect logs, status, metrics and configuration in a support archive
     ///
     /// The archive contains no secrets and no customer data.
-    Diagnose(diagnose::Diagnose),
+    Diagnose(diagnose::ClusterDiagnoseArgs),
     /// Check the health of the cluster
     ///
     /// If the cluster is unhealthy, the command lists the problems and exits with code 7.
-    Health(health::Health),
+    Health(health::ClusterHealthArgs),
     /// Verify the consistency of the stored data
     ///
     /// Checks that every enrolment has something that will wake it, and that rows and counters agree.
@@ -63,90 +63,94 @@ pub enum ClusterVerb {
     /// List the background jobs of all nodes
     Jobs,
     /// Show or change the cluster-wide settings
-    Settings(settings::Settings),
+    Settings(settings::ClusterSettingsArgs),
     /// Plan the moves that would make the cluster fully replicated and balanced
     ///
     /// Nothing changes until you run `baton cluster apply-plan`.
-    Plan(plan::Plan),
+    Plan(plan::ClusterPlanArgs),
     /// Start the moves of a plan
-    ApplyPlan(plan::ApplyPlan),
+    ApplyPlan(plan::ApplyPlanArgs),
     /// Move one replica of a shard to another node
-    Move(replica::Move),
+    Move(replica::ClusterMoveArgs),
     /// Split shards in two while they keep working
-    Split(split::Split),
+    Split(split::ClusterSplitArgs),
     /// Transfer the leadership of a shard to another node
-    Transfer(replica::Transfer),
+    Transfer(replica::ClusterTransferArgs),
     /// Pin the leadership of a shard to a node, or unpin it
-    Pin(replica::Pin),
+    Pin(replica::ClusterPinArgs),
     /// List running and recently finished replica moves and splits
     Operations,
     /// Watch replica moves and splits until they finish
-    Watch(operations::Watch),
+    Watch(operations::ClusterWatchArgs),
     /// Cancel a replica move or a split
-    Cancel(operations::Cancel),
+    Cancel(operations::ClusterCancelArgs),
     /// Transfer all shard leadership away from a node
     ///
     /// The next plan may give leadership back to the node. To prevent that, use `baton cluster maintenance`.
-    Drain(duty::Drain),
+    Drain(node_lifecycle::ClusterDrainArgs),
     /// Start or end maintenance on a node, during which it leads no shards
-    Maintenance(duty::Maintenance),
+    Maintenance(node_lifecycle::ClusterMaintenanceArgs),
     /// Move all replicas off a node
-    Decommission(duty::Decommission),
+    Decommission(node_lifecycle::ClusterDecommissionArgs),
     /// Cancel the decommissioning of a node
-    Recommission(duty::Recommission),
+    Recommission(node_lifecycle::ClusterRecommissionArgs),
     /// Remove a node that has no replicas from the cluster
-    Remove(duty::Remove),
+    Remove(node_lifecycle::ClusterRemoveArgs),
     /// Rebuild a shard that has lost its majority from its surviving replica
     ///
     /// Without `--confirm`, the command only shows what may be lost.
-    Rebuild(rebuild::Rebuild),
+    Rebuild(rebuild::ClusterRebuildArgs),
     /// Allow a restored cluster or a rebuilt shard to send messages again
-    Release(release::Release),
+    Release(release::ClusterReleaseArgs),
     /// Show how far the cluster is archived, or request a new base
-    Archive(archive::Archive),
+    Archive(archive::ClusterArchiveArgs),
     /// Pause automatic replica moves for a limited time
-    PauseBalancer(balancer::PauseBalancer),
+    PauseBalancer(balancer::PauseBalancerArgs),
     /// Resume automatic replica moves
-    ResumeBalancer(balancer::ResumeBalancer),
+    ResumeBalancer(balancer::ResumeBalancerArgs),
     /// Change how fast replicas move, and when they move automatically
-    Throttle(balancer::Throttle),
+    Throttle(balancer::ClusterThrottleArgs),
     /// Pause or resume sending for a journey, a channel or the whole cluster
     ///
     /// Without `--journey`, `--channel` or `--everything`, the command lists the active kill switches.
-    KillSwitch(kill_switch::KillSwitch),
+    KillSwitch(kill_switch::KillSwitchArgs),
     /// Preview what a restored cluster or a rebuilt shard would send if its catch-up finished now
-    CatchUp(catch_up::CatchUp),
+    CatchUp(catch_up::CatchUpArgs),
     /// Remove the data of erased customers from the disks of all nodes now
     ///
     /// Baton does this by itself before the deadline of each erasure. A scrub rewrites all customer data on every node.
     /// If one is already running, it starts again.
-    Scrub(scrub::Scrub),
+    Scrub(scrub::ClusterScrubArgs),
     /// Back up like `baton backup`, but directly into the given directory
     #[command(hide = true)]
-    Backup(backup::OneBackup),
+    Backup(backup::ClusterBackupArgs),
     /// Restore a backup, like `baton restore`
     #[command(hide = true)]
-    Restore(Restore),
+    Restore(RestoreArgs),
     /// Show the audit log of changes by operators and the balancer
     ///
     /// The newest entries come first. Refused requests are included.
-    Audit(audit::Audit),
+    Audit(audit::ClusterAuditArgs),
     /// Advance the test clock and run everything that becomes due
-    AdvanceClock(advance_clock::AdvanceClock),
+    AdvanceClock(advance_clock::AdvanceClockArgs),
 }
 
 impl ClusterVerb {
-    pub(super) async fn run(self, connection: &Connection, surroundings: &Surroundings) -> Result<Answer, Failure> {
+    pub(super) async fn run(
+        self,
+        connection: &ClusterConnection,
+        process_env: &ProcessEnv,
+    ) -> Result<CommandOutput, CliError> {
         match self {
             Self::Init(verb) => verb.run(connection).await,
             Self::Token(verb) => verb.run(connection).await,
             Self::Secure(verb) => verb.run(connection).await,
             Self::Diagnose(verb) => verb.run(connection).await,
             Self::Status => status::run(connection).await,
-            Self::Health(_) => health::report(connection, surroundings.now).await,
+            Self::Health(_) => health::report(connection, process_env.now).await,
             Self::Jobs => jobs::run(connection).await,
             Self::Rebuild(verb) => verb.run(connection).await,
-            Self::Release(verb) => verb.run(connection, surroundings).await,
+            Self::Release(verb) => verb.run(connection, process_env).await,
             Self::Archive(verb) => verb.run(connection).await,
             Self::Check => check::run(connection).await,
             Self::Settings(verb) => verb.run(connection).await,
@@ -170,16 +174,16 @@ impl ClusterVerb {
             Self::KillSwitch(verb) => verb.run(connection).await,
             Self::CatchUp(verb) => verb.run(connection).await,
             Self::Scrub(verb) => verb.run(connection).await,
-            Self::Backup(verb) => verb.run(connection, surroundings).await,
-            Self::Restore(verb) => verb.run(connection, surroundings).await,
+            Self::Backup(verb) => verb.run(connection, process_env).await,
+            Self::Restore(verb) => verb.run(connection, process_env).await,
             Self::Audit(verb) => verb.run(connection).await,
             Self::AdvanceClock(verb) => verb.run(connection).await,
         }
     }
 }
 
-/// The cluster as its nodes see it now.
-async fn view(connection: &Connection) -> Result<admin::Cluster, Failure> {
+/// Fetches the current status of the cluster.
+async fn fetch_cluster(connection: &ClusterConnection) -> Result<admin::Cluster, CliError> {
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     Ok(connection.client().ask(admin::GetClusterRequest {}, call).await?)
 }

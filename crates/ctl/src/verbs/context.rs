@@ -3,8 +3,8 @@
 use baton_client::Client;
 use serde_json::json;
 
-use crate::contexts::{Context, Contexts};
-use crate::{Answer, Credentials, Endpoints, Failure, Surroundings, table};
+use crate::contexts::{ClusterContext, ContextsFile};
+use crate::{CliError, CommandOutput, CredentialArgs, Endpoints, ProcessEnv, table};
 
 /// Manage named contexts.
 #[derive(Debug, clap::Subcommand)]
@@ -12,20 +12,20 @@ pub enum ContextVerb {
     /// Save --endpoint, --ca and --key-file as a named context
     ///
     /// An existing context with that name is replaced. The first context becomes the current one.
-    Add(Named),
+    Add(ContextNameArgs),
     /// Set the current context
-    Use(Named),
+    Use(ContextNameArgs),
     /// List the contexts, without their API keys
     List,
     /// Remove a context
     ///
     /// Its API key remains valid until it is revoked.
-    Remove(Named),
+    Remove(ContextNameArgs),
 }
 
 /// One context.
 #[derive(Debug, clap::Args)]
-pub struct Named {
+pub struct ContextNameArgs {
     /// Name of the context, such as `production`
     name: String,
 }
@@ -34,39 +34,39 @@ impl ContextVerb {
     pub(super) fn run(
         self,
         endpoints: &Endpoints,
-        credentials: &Credentials,
-        surroundings: &Surroundings,
-    ) -> Result<Answer, Failure> {
-        let mut contexts = Contexts::read(surroundings)?;
+        credentials: &CredentialArgs,
+        process_env: &ProcessEnv,
+    ) -> Result<CommandOutput, CliError> {
+        let mut contexts = ContextsFile::read(process_env)?;
         match self {
-            Self::List => return Ok(answer(&contexts)),
-            Self::Add(Named { name }) => {
-                let config = credentials.without_context(endpoints, surroundings)?;
+            Self::List => return Ok(build_output(&contexts)),
+            Self::Add(ContextNameArgs { name }) => {
+                let config = credentials.without_context(endpoints, process_env)?;
                 Client::connect(config.clone())?;
                 let authority = config.authority.map(|file| std::path::absolute(&file).unwrap_or(file));
                 let key = config.key.map(|key| key.expose().to_owned());
-                contexts.by_name.insert(name.clone(), Context { endpoints: config.endpoints, authority, key });
+                contexts.by_name.insert(name.clone(), ClusterContext { endpoints: config.endpoints, authority, key });
                 contexts.current.get_or_insert(name);
             }
-            Self::Use(Named { name }) => {
+            Self::Use(ContextNameArgs { name }) => {
                 contexts.get(&name)?;
                 contexts.current = Some(name);
             }
-            Self::Remove(Named { name }) => {
+            Self::Remove(ContextNameArgs { name }) => {
                 contexts.get(&name)?;
                 contexts.by_name.remove(&name);
                 contexts.current.take_if(|current| *current == name);
             }
         }
-        contexts.write(surroundings)?;
-        Ok(answer(&contexts))
+        contexts.write(process_env)?;
+        Ok(build_output(&contexts))
     }
 }
 
-fn answer(contexts: &Contexts) -> Answer {
+fn build_output(contexts: &ContextsFile) -> CommandOutput {
     let mut values = Vec::new();
     let mut rows = Vec::new();
-    for (name, Context { endpoints, authority, key }) in &contexts.by_name {
+    for (name, ClusterContext { endpoints, authority, key }) in &contexts.by_name {
         let authority = authority.as_ref().map(|file| file.display().to_string());
         values.push(json!({"name": name, "endpoints": endpoints, "authority": authority, "has_key": key.is_some()}));
         let mark = if contexts.current.as_ref() == Some(name) { "*" } else { "" };
@@ -78,5 +78,5 @@ fn answer(contexts: &Contexts) -> Answer {
     } else {
         table(["CURRENT", "NAME", "ENDPOINTS", "CA", "API KEY"], rows)
     };
-    Answer::new(json!({"current": contexts.current, "contexts": values}), text)
+    CommandOutput::new(json!({"current": contexts.current, "contexts": values}), text)
 }

@@ -7,8 +7,8 @@ use baton_wire::pb::v1 as pb;
 use tonic::{Code, Status};
 
 use super::by::by;
-use crate::reading::when;
-use crate::{Answer, Connection, Exit, Failure, table};
+use crate::display::format_time;
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput, table};
 
 /// Read and answer conversations.
 #[derive(Debug, clap::Subcommand)]
@@ -31,13 +31,13 @@ pub enum ConversationVerb {
         customer_id: String,
     },
     /// Take a conversation, even from a colleague
-    Take(Target),
+    Take(ConversationTarget),
     /// Release a conversation that you have taken
-    Release(Target),
+    Release(ConversationTarget),
     /// Send the customer a reply, and take the conversation
     Reply {
         #[command(flatten)]
-        target: Target,
+        target: ConversationTarget,
         /// The reply, as plain text
         text: String,
         /// Channel to reply on, instead of the one on which the customer last wrote
@@ -47,14 +47,14 @@ pub enum ConversationVerb {
     /// Add a note that the customer does not see
     Note {
         #[command(flatten)]
-        target: Target,
+        target: ConversationTarget,
         /// The note
         text: String,
     },
     /// Close a conversation, which ends its hand-over and its pause
     Close {
         #[command(flatten)]
-        target: Target,
+        target: ConversationTarget,
         /// Cancel the waiting messages, except transactional ones
         #[arg(long)]
         cancel_waiting: bool,
@@ -63,7 +63,7 @@ pub enum ConversationVerb {
 
 /// The conversation to act in.
 #[derive(Debug, clap::Args)]
-pub struct Target {
+pub struct ConversationTarget {
     /// ID of the customer
     customer_id: String,
     /// Revision that you have read, from `baton conversation show`
@@ -75,9 +75,9 @@ pub struct Target {
 }
 
 impl ConversationVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let client = connection.client();
-        let base = |Target { customer_id, revision, by }| pb::ConversationAction {
+        let base = |ConversationTarget { customer_id, revision, by }| pb::ConversationAction {
             customer_id,
             revision,
             by,
@@ -93,15 +93,15 @@ impl ConversationVerb {
                 };
                 let found = client.ask(request, async |node, request| node.conversations().list(request).await).await?;
                 let more = if found.next_page_token.is_empty() { "" } else { "\nthere are more: raise `--limit`" };
-                return Ok(Answer::new(json::from_pb(&found), listed(found.conversations) + more));
+                return Ok(CommandOutput::new(json::from_pb(&found), format_list(found.conversations) + more));
             }
             Self::Show { customer_id } => {
                 let request = pb::GetConversationRequest { customer_id, ..Default::default() };
                 let thread = client
                     .ask(request, async |node, request| node.conversations().get(request).await)
                     .await
-                    .map_err(failed)?;
-                return Ok(Answer::new(json::from_pb(&thread), shown(thread)));
+                    .map_err(with_advice)?;
+                return Ok(CommandOutput::new(json::from_pb(&thread), format_thread(thread)));
             }
             Self::Take(target) => (AgentAction::Take, base(target)),
             Self::Release(target) => (AgentAction::Release, base(target)),
@@ -121,31 +121,31 @@ impl ConversationVerb {
             AgentAction::Note => node.conversations().add_note(request).await,
             AgentAction::Close => node.conversations().close(request).await,
         };
-        let done = client.ask(request, call).await.map_err(failed)?;
+        let done = client.ask(request, call).await.map_err(with_advice)?;
         let sent = done
             .message
             .as_ref()
             .map(|message| format!("\nthe reply is message {} on channel {}", message.id, message.channel));
-        Ok(Answer::new(json::from_pb(&done), listed(done.conversation) + &sent.unwrap_or_default()))
+        Ok(CommandOutput::new(json::from_pb(&done), format_list(done.conversation) + &sent.unwrap_or_default()))
     }
 }
 
-fn failed(status: Status) -> Failure {
+fn with_advice(status: Status) -> CliError {
     match status.code() {
         Code::Aborted => {
-            Failure { exit: Exit::Refused, advice: "see `baton conversation show`".to_owned(), ..status.into() }
+            CliError { exit: CliExit::Refused, advice: "see `baton conversation show`".to_owned(), ..status.into() }
         }
-        Code::NotFound => Failure { advice: "see `baton conversation list`".to_owned(), ..status.into() },
+        Code::NotFound => CliError { advice: "see `baton conversation list`".to_owned(), ..status.into() },
         _ => status.into(),
     }
 }
 
-fn listed(conversations: impl IntoIterator<Item = pb::Conversation>) -> String {
+fn format_list(conversations: impl IntoIterator<Item = pb::Conversation>) -> String {
     let row = |one: pb::Conversation| {
         [
             one.customer_id,
             one.state,
-            when(one.state_time),
+            format_time(one.state_time),
             one.revision.to_string(),
             one.team,
             one.owner,
@@ -159,11 +159,11 @@ fn listed(conversations: impl IntoIterator<Item = pb::Conversation>) -> String {
     )
 }
 
-fn shown(thread: pb::Thread) -> String {
-    let mut parts = vec![listed(thread.conversation)];
+fn format_thread(thread: pb::Thread) -> String {
+    let mut parts = vec![format_list(thread.conversation)];
     for entry in thread.entries {
         let facts = [
-            when(entry.time),
+            format_time(entry.time),
             entry.r#type,
             entry.author,
             entry.channel_type,
@@ -177,7 +177,7 @@ fn shown(thread: pb::Thread) -> String {
     let routes = thread
         .routes
         .into_iter()
-        .map(|route| [route.channel, route.address, when(route.window_end_time), route.refusal]);
+        .map(|route| [route.channel, route.address, format_time(route.window_end_time), route.refusal]);
     parts.push(table(["REPLY ON", "ADDRESS", "UNTIL", "NOT POSSIBLE BECAUSE"], routes));
     parts.join("\n\n")
 }

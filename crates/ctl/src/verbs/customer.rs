@@ -12,55 +12,55 @@ mod resume;
 mod staleness;
 mod timeline;
 
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Inspect, pause, merge, export and erase customers.
 #[derive(Debug, clap::Subcommand)]
 pub enum CustomerVerb {
     /// Show a customer's profile, segments, enrolments and pending messages
-    Get(get::GetCustomer),
+    Get(get::GetCustomerArgs),
     /// Find customers by email address or phone number
-    Find(find::Find),
+    Find(find::CustomerFindArgs),
     /// Show a customer's events and the decisions that they caused
-    Timeline(timeline::Timeline),
+    Timeline(timeline::CustomerTimelineArgs),
     /// Explain a decision about a message, a segment or a journey
     ///
     /// Shows why a message was or was not sent, why the customer is or is not in a segment, or why they did or did not
     /// enter a journey.
-    Explain(explain::Explain),
+    Explain(explain::CustomerExplainArgs),
     /// Pause a customer's messages and journey steps
     ///
     /// Events, profile updates and exits are still processed while the customer is paused.
-    Pause(pause::Pause),
+    Pause(pause::CustomerPauseArgs),
     /// Resume a paused customer
     ///
     /// Timers that became due during the pause fire in order.
-    Resume(resume::Resume),
+    Resume(resume::CustomerResumeArgs),
     /// Merge one customer into another, or all pairs in a file
     ///
     /// The first ID becomes an alias of the second. A merge cannot be undone, so preview it with `--dry-run`. If the
     /// command is interrupted, run it again.
-    Merge(merge::Merge),
+    Merge(merge::CustomerMergeArgs),
     /// Import contacts with their traits, tags, consent and opt-outs
     ///
-    /// Recognises the exports of Mailchimp, Klaviyo, Brevo and listmonk, and suggests columns for other files. An import
-    /// starts no journey and reverses no opt-out. If the command is interrupted, run it again.
-    Import(Box<import::ImportContacts>),
+    /// Recognises the exports of Mailchimp, Klaviyo, Brevo and listmonk, and suggests columns for other files. An
+    /// import starts no journey and reverses no opt-out. If the command is interrupted, run it again.
+    Import(Box<import::ImportContactsArgs>),
     /// Write everything that is stored about a customer to a file
-    Export(export::Export),
+    Export(export::CustomerExportArgs),
     /// Delete a customer permanently, or all customers in a file
     ///
     /// Events for an erased ID are rejected until you run `baton customer allow`. Opt-outs survive as keyed hashes. If
     /// the command is interrupted, run it again.
-    Erase(erase::Erase),
+    Erase(erase::CustomerEraseArgs),
     /// Allow events for an erased ID again
     ///
     /// The next event creates a customer who has nothing but the earlier opt-outs.
-    Allow(erase::Allow),
+    Allow(erase::CustomerAllowArgs),
 }
 
 impl CustomerVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         match self {
             Self::Import(verb) => verb.run(connection).await,
             Self::Get(verb) => verb.run(connection).await,

@@ -8,11 +8,11 @@ use tonic_types::StatusExt;
 use super::apply::text;
 use super::by::by;
 use super::kind::{advise, kind};
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Delete documents.
 #[derive(Debug, clap::Args)]
-pub struct Delete {
+pub struct DeleteArgs {
     /// Kind of the documents, such as `journey`
     #[arg(value_parser = kind)]
     kind: String,
@@ -21,7 +21,7 @@ pub struct Delete {
     ids: Vec<String>,
     /// What happens to customers who are enrolled in a deleted journey [default: finish, or exit for a broadcast]
     #[arg(long, value_name = "ACTION", value_enum)]
-    running: Option<Running>,
+    running: Option<EnrolmentAction>,
     /// Show what would change, without deleting anything
     #[arg(long)]
     dry_run: bool,
@@ -35,7 +35,7 @@ pub struct Delete {
 
 /// What happens to the enrolments of a deleted journey.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Running {
+pub(super) enum EnrolmentAction {
     /// Let them finish the journey and receive its remaining messages
     #[default]
     Finish,
@@ -43,17 +43,17 @@ pub(super) enum Running {
     Exit,
 }
 
-impl From<Running> for i32 {
-    fn from(running: Running) -> Self {
+impl From<EnrolmentAction> for i32 {
+    fn from(running: EnrolmentAction) -> Self {
         match running {
-            Running::Finish => pb::Running::Pin.into(),
-            Running::Exit => pb::Running::Exit.into(),
+            EnrolmentAction::Finish => pb::Running::Pin.into(),
+            EnrolmentAction::Exit => pb::Running::Exit.into(),
         }
     }
 }
 
-impl Delete {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl DeleteArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { kind, ids, running, dry_run, no_wait, by } = self;
         let names = ids.iter().map(|id| format!("{kind}/{id}")).collect();
         let request = pb::DeleteDefinitionsRequest {
@@ -72,12 +72,12 @@ impl Delete {
         } else {
             text(&response, dry_run, running.unwrap_or_default())
         };
-        Ok(Answer::new(json::from_pb(&response), text))
+        Ok(CommandOutput::new(json::from_pb(&response), text))
     }
 }
 
 /// The failure of a publish or a deletion, with advice.
-pub(super) fn failure(status: Status) -> Failure {
+pub(super) fn failure(status: Status) -> CliError {
     let advice = match status.get_details_error_info().map(|info| info.reason).as_deref() {
         Some("EDITED_MEANWHILE") => "run `baton get -o json` to see the current text and the version for --edited",
         Some("STILL_REFERENCED") => {
@@ -85,5 +85,5 @@ pub(super) fn failure(status: Status) -> Failure {
         }
         _ => return status.into(),
     };
-    Failure { advice: advice.to_owned(), ..status.into() }
+    CliError { advice: advice.to_owned(), ..status.into() }
 }

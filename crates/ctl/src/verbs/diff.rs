@@ -10,8 +10,8 @@ use super::delete::failure;
 use super::documents::{self, DocumentPaths};
 use super::journey::audience;
 use super::journey::preview::effects;
-use super::validate::{answer, validate};
-use crate::{Answer, Connection, Exit, Failure};
+use super::validate::{build_output, validate};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// Unchanged lines that are shown before and after a change.
 const CONTEXT_LINES: usize = 3;
@@ -21,7 +21,7 @@ const MESSAGES_MAX: usize = 20;
 
 /// Show what `apply` would change.
 #[derive(Debug, clap::Args)]
-pub struct Diff {
+pub struct DiffArgs {
     #[command(flatten)]
     sources: DocumentPaths,
     /// Also list the documents that `apply --prune` would delete
@@ -35,13 +35,13 @@ pub struct Diff {
     exit_code: bool,
 }
 
-impl Diff {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl DiffArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let files = self.sources.read()?;
         let client = connection.client();
         let checked = validate(connection, files.clone()).await?;
         if !checked.errors.is_empty() {
-            return Ok(answer(&checked, String::new()));
+            return Ok(build_output(&checked, String::new()));
         }
         let mut value = json::from_pb(&checked);
         let mut parts = checked.changes.iter().map(unified).collect::<Vec<_>>();
@@ -55,9 +55,9 @@ impl Diff {
                 count => format!("{} would be deleted, and has {}", it.name, counted(count, "running enrolment")),
             }));
         }
-        let exit = if self.exit_code && !parts.is_empty() { Exit::Violations } else { Exit::Done };
+        let exit = if self.exit_code && !parts.is_empty() { CliExit::Violations } else { CliExit::Success };
         parts.push(format!("{} would change", counted(parts.len(), "document")));
-        parts.extend(documents::note(&files));
+        parts.extend(documents::no_documents_note(&files));
         if !self.no_effects && !checked.changes.is_empty() {
             let request = pb::PreviewRequest { files: files.clone(), sample_size: 0 };
             let preview = client.ask(request, async |node, request| node.journeys().preview(request).await).await?;
@@ -73,16 +73,16 @@ impl Diff {
                 parts.extend(texts);
             }
         }
-        Ok(Answer { value, exit, ..answer(&checked, parts.join("\n\n")) })
+        Ok(CommandOutput { value, exit, ..build_output(&checked, parts.join("\n\n")) })
     }
 }
 
 /// Checks each message against a sample of the customers.
 async fn audiences(
-    connection: &Connection,
+    connection: &ClusterConnection,
     messages: &[pb::MessageStep],
     files: &[pb::DocumentFile],
-) -> Result<(Vec<serde_json::Value>, Vec<String>), Failure> {
+) -> Result<(Vec<serde_json::Value>, Vec<String>), CliError> {
     let mut values = Vec::new();
     let mut texts = Vec::new();
     for pb::MessageStep { journey, step } in messages.iter().take(MESSAGES_MAX) {

@@ -1,14 +1,14 @@
-//! The documents named on a command line: files, and folders with everything in them.
+//! Reads the documents named on a command line, from files and recursively from directories.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use baton_wire::pb::v1 as pb;
 
-use crate::{Exit, Failure};
+use crate::{CliError, CliExit};
 
-/// What a document's file ends in, in any letter case.
-const ENDINGS: [&str; 3] = [".yaml", ".yml", ".json"];
+/// The extensions of document files, in any letter case.
+const EXTENSIONS: [&str; 3] = [".yaml", ".yml", ".json"];
 
 /// The paths of a command whose only arguments are documents, so that `--file` is optional.
 #[derive(Debug, clap::Args)]
@@ -24,38 +24,38 @@ pub(super) struct DocumentPaths {
 }
 
 impl DocumentPaths {
-    pub(super) fn read(&self) -> Result<Vec<pb::DocumentFile>, Failure> {
-        Sources { files: self.files.iter().chain(&self.paths).cloned().collect() }.read()
+    pub(super) fn read(&self) -> Result<Vec<pb::DocumentFile>, CliError> {
+        DocumentSources { files: self.files.iter().chain(&self.paths).cloned().collect() }.read()
     }
 }
 
-/// Where documents are.
+/// The paths from which documents are read.
 #[derive(Debug, Clone)]
-pub struct Sources {
+pub struct DocumentSources {
     /// Files and directories; `-` is standard input.
     pub files: Vec<PathBuf>,
 }
 
-impl Sources {
-    /// Reads them, in the order of their names.
-    pub fn read(&self) -> Result<Vec<pb::DocumentFile>, Failure> {
-        let files = self.read_with(&ENDINGS)?;
+impl DocumentSources {
+    /// Reads the documents, in the order of their names.
+    pub fn read(&self) -> Result<Vec<pb::DocumentFile>, CliError> {
+        let files = self.read_with(&EXTENSIONS)?;
         if files.is_empty() {
             let advice = "save the documents as .yaml, .yml or .json files, or pass the path of a file";
-            return Err(Failure::usage("no documents found in the given paths", advice));
+            return Err(CliError::usage("no documents found in the given paths", advice));
         }
         Ok(files)
     }
 
-    /// Reads the named files, and those in the directories whose names have one of these endings.
-    pub fn read_with(&self, endings: &[&str]) -> Result<Vec<pb::DocumentFile>, Failure> {
+    /// Reads the named files, and the files in the directories that have one of `extensions`.
+    pub fn read_with(&self, extensions: &[&str]) -> Result<Vec<pb::DocumentFile>, CliError> {
         let mut files = Vec::new();
         for path in &self.files {
             if path.as_os_str() == "-" {
-                let text = io::read_to_string(io::stdin()).map_err(|error| Failure::file(path, &error))?;
+                let text = io::read_to_string(io::stdin()).map_err(|error| CliError::file(path, &error))?;
                 files.push(pb::DocumentFile { name: "standard input".to_owned(), text });
             } else if path.is_dir() {
-                read_folder(path, endings, &mut files)?;
+                read_directory(path, extensions, &mut files)?;
             } else {
                 files.push(read_file(path)?);
             }
@@ -64,8 +64,8 @@ impl Sources {
     }
 }
 
-/// What to tell of files without a single document; nothing if there is one.
-pub(super) fn note(files: &[pb::DocumentFile]) -> Option<String> {
+/// Returns a note for the user if none of the files contains a document.
+pub(super) fn no_documents_note(files: &[pb::DocumentFile]) -> Option<String> {
     let is_said = |line: &str| {
         let words = line.trim_start_matches('\u{feff}').trim();
         !words.is_empty() && !words.starts_with('#') && words != "---"
@@ -75,42 +75,43 @@ pub(super) fn note(files: &[pb::DocumentFile]) -> Option<String> {
     is_empty.then(|| format!("no documents found in {}: only blank lines and comments", names()))
 }
 
-fn read_folder(folder: &Path, endings: &[&str], files: &mut Vec<pb::DocumentFile>) -> Result<(), Failure> {
-    let entries = fs::read_dir(folder).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let entries = entries.map_err(|error| Failure::file(folder, &error))?;
-    let mut paths: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).filter(|path| !is_left_behind(path)).collect();
+fn read_directory(directory: &Path, extensions: &[&str], files: &mut Vec<pb::DocumentFile>) -> Result<(), CliError> {
+    let entries = fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let entries = entries.map_err(|error| CliError::file(directory, &error))?;
+    let mut paths: Vec<PathBuf> =
+        entries.iter().map(fs::DirEntry::path).filter(|path| !is_hidden_or_lock_file(path)).collect();
     paths.sort();
     for path in paths {
         let name = path.to_string_lossy().to_lowercase();
         if path.is_dir() {
-            read_folder(&path, endings, files)?;
-        } else if endings.iter().any(|ending| name.ends_with(ending)) && !path.ends_with("baton.schema.json") {
+            read_directory(&path, extensions, files)?;
+        } else if extensions.iter().any(|ending| name.ends_with(ending)) && !path.ends_with("baton.schema.json") {
             files.push(read_file(&path)?);
         }
     }
     Ok(())
 }
 
-/// Whether nobody wrote that: what a system or an editor leaves beside documents is hidden (`._a.yaml`, and the `..data` of a volume of
-/// Kubernetes, which has each document again), or a lock (`~$a.yaml`).
-fn is_left_behind(path: &Path) -> bool {
+/// Whether the path is an artefact of a system or editor: hidden (`._a.yaml`, or the `..data` of a Kubernetes volume,
+/// which duplicates each document) or a lock file (`~$a.yaml`).
+fn is_hidden_or_lock_file(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     name.starts_with('.') || name.starts_with("~$")
 }
 
 /// Reads one file in UTF-8 or UTF-16.
-pub fn read_file(path: &Path) -> Result<pb::DocumentFile, Failure> {
-    let bytes = fs::read(path).map_err(|error| Failure::file(path, &error))?;
+pub fn read_file(path: &Path) -> Result<pb::DocumentFile, CliError> {
+    let bytes = fs::read(path).map_err(|error| CliError::file(path, &error))?;
     let text = decode(bytes).ok_or_else(|| {
         let message = format!("{} is neither UTF-8 nor UTF-16", path.display());
-        Failure::new(Exit::Refused, message, "save it as UTF-8, or use another file")
+        CliError::new(CliExit::Refused, message, "save it as UTF-8, or use another file")
     })?;
     // Where lines end in a carriage return alone, the first comment would have no end.
     let text = if text.contains('\n') { text } else { text.replace('\r', "\n") };
     Ok(pb::DocumentFile { name: path.display().to_string(), text })
 }
 
-/// UTF-8, or UTF-16 behind its byte-order mark, as some editors of Windows save.
+/// Decodes UTF-8, or UTF-16 with a byte-order mark, as some Windows editors save it.
 pub(super) fn decode(bytes: Vec<u8>) -> Option<String> {
     let utf16 = |unit: fn([u8; 2]) -> u16| {
         let units: Vec<u16> = bytes[2..].chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
@@ -127,8 +128,8 @@ pub(super) fn decode(bytes: Vec<u8>) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn names(paths: &[&Path]) -> Result<Vec<String>, Failure> {
-        let sources = Sources { files: paths.iter().map(|path| path.to_path_buf()).collect() };
+    fn names(paths: &[&Path]) -> Result<Vec<String>, CliError> {
+        let sources = DocumentSources { files: paths.iter().map(|path| path.to_path_buf()).collect() };
         Ok(sources.read()?.into_iter().map(|file| file.name.rsplit('/').next().unwrap().to_owned()).collect())
     }
 
@@ -140,20 +141,20 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_gives_its_documents_in_order_and_nothing_else() {
-        let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join("b")).unwrap();
+    fn directory_yields_only_documents_in_order() {
+        let directory = tempfile::tempdir().unwrap();
+        fs::create_dir(directory.path().join("b")).unwrap();
         for name in ["c.yml", "a.yaml", "README.md", "b/d.json"] {
-            fs::write(folder.path().join(name), "kind: Topic").unwrap();
+            fs::write(directory.path().join(name), "kind: Topic").unwrap();
         }
-        assert_eq!(names(&[folder.path()]).unwrap(), ["a.yaml", "d.json", "c.yml"]);
-        assert_eq!(names(&[&folder.path().join("README.md")]).unwrap(), ["README.md"], "what is named is read");
+        assert_eq!(names(&[directory.path()]).unwrap(), ["a.yaml", "d.json", "c.yml"]);
+        assert_eq!(names(&[&directory.path().join("README.md")]).unwrap(), ["README.md"], "what is named is read");
     }
 
     #[test]
-    fn what_systems_leave_in_a_folder_is_no_document_and_endings_have_any_letter_case() {
-        let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join("..2026_01_31")).unwrap();
+    fn hidden_files_are_skipped_and_extensions_ignore_case() {
+        let directory = tempfile::tempdir().unwrap();
+        fs::create_dir(directory.path().join("..2026_01_31")).unwrap();
         let left = [
             "._a.yaml",
             ".DS_Store",
@@ -165,23 +166,23 @@ mod tests {
             "..2026_01_31/a.yaml",
         ];
         for name in left {
-            fs::write(folder.path().join(name), [0, 0xff]).unwrap();
+            fs::write(directory.path().join(name), [0, 0xff]).unwrap();
         }
         for name in ["a.yaml", "B.YAML", "c.Yml", "d.JSON"] {
-            fs::write(folder.path().join(name), "kind: Topic").unwrap();
+            fs::write(directory.path().join(name), "kind: Topic").unwrap();
         }
-        assert_eq!(names(&[folder.path()]).unwrap(), ["B.YAML", "a.yaml", "c.Yml", "d.JSON"]);
-        let named = names(&[&folder.path().join("._a.yaml")]).unwrap_err();
+        assert_eq!(names(&[directory.path()]).unwrap(), ["B.YAML", "a.yaml", "c.Yml", "d.JSON"]);
+        let named = names(&[&directory.path().join("._a.yaml")]).unwrap_err();
         assert!(named.message.ends_with("._a.yaml is neither UTF-8 nor UTF-16"), "{}", named.message);
     }
 
     #[test]
-    fn files_without_a_document_are_told() {
+    fn files_without_documents_get_a_note() {
         let file = |text: &str| pb::DocumentFile { name: "a.yaml".to_owned(), text: text.to_owned() };
         let expected = "no documents found in a.yaml, a.yaml: only blank lines and comments";
-        assert_eq!(note(&[file(""), file("\u{feff}# later\n\n---\n  # more\n")]).unwrap(), expected);
-        assert_eq!(note(&[file(""), file("# a topic\nkind: Topic\n")]), None);
-        assert_eq!(note(&[file("\u{feff}kind: Topic\n")]), None);
+        assert_eq!(no_documents_note(&[file(""), file("\u{feff}# later\n\n---\n  # more\n")]).unwrap(), expected);
+        assert_eq!(no_documents_note(&[file(""), file("# a topic\nkind: Topic\n")]), None);
+        assert_eq!(no_documents_note(&[file("\u{feff}kind: Topic\n")]), None);
     }
 
     #[test]
@@ -194,10 +195,10 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_without_documents_and_a_missing_file_are_errors() {
-        let folder = tempfile::tempdir().unwrap();
-        assert_eq!(names(&[folder.path()]).unwrap_err().message, "no documents found in the given paths");
-        let missing = names(&[&folder.path().join("x.yaml")]).unwrap_err();
+    fn empty_directory_and_missing_file_are_errors() {
+        let directory = tempfile::tempdir().unwrap();
+        assert_eq!(names(&[directory.path()]).unwrap_err().message, "no documents found in the given paths");
+        let missing = names(&[&directory.path().join("x.yaml")]).unwrap_err();
         assert!(missing.message.contains("x.yaml: "), "{}", missing.message);
     }
 }

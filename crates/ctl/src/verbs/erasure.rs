@@ -8,10 +8,10 @@ use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
-use super::paging::{self, Limit};
-use crate::reading::when;
+use super::paging::{self, LimitArgs};
+use crate::display::format_time;
 use crate::table::table;
-use crate::{Answer, Connection, Exit, Failure, private_file};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput, private_file};
 
 /// List and export the records of erased customers.
 #[derive(Debug, clap::Subcommand)]
@@ -19,7 +19,7 @@ pub enum ErasureVerb {
     /// List erasures, newest first
     ///
     /// Customer IDs are not stored, so each erasure is listed under a keyed hash.
-    List(List),
+    List(ErasureListArgs),
     /// Show when a customer was erased, by whom and why, and when their data was removed from disk
     Show {
         /// ID that the customer had
@@ -34,49 +34,52 @@ pub enum ErasureVerb {
 
 /// List erasures, newest first.
 #[derive(Debug, clap::Args)]
-pub struct List {
+pub struct ErasureListArgs {
     /// List the erasures that have started but are not complete
     #[arg(long)]
     in_progress: bool,
     #[command(flatten)]
-    limit: Limit,
+    limit: LimitArgs,
 }
 
 impl ErasureVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         match self {
-            Self::List(List { in_progress, limit }) => {
+            Self::List(ErasureListArgs { in_progress, limit }) => {
                 let mut erasures =
-                    all(connection, pb::ListErasuresRequest { in_progress, ..Default::default() }).await?;
+                    fetch_all(connection, pb::ListErasuresRequest { in_progress, ..Default::default() }).await?;
                 erasures.sort_by_key(|erasure| std::cmp::Reverse(erasure.erase_time.map(|at| (at.seconds, at.nanos))));
                 let count = erasures.len();
-                let is_cut = limit.is_reached(&mut erasures) && erasures.len() < count;
-                let text = if erasures.is_empty() { "no erasures".to_owned() } else { listed(&erasures) };
+                let is_cut = limit.truncate_if_reached(&mut erasures) && erasures.len() < count;
+                let text = if erasures.is_empty() { "no erasures".to_owned() } else { format_list(&erasures) };
                 let value = paging::list("erasures", erasures.iter().map(json::from_pb), is_cut);
-                Ok(Answer::new(value, text + &limit.note(is_cut, "erasures")))
+                Ok(CommandOutput::new(value, text + &limit.note(is_cut, "erasures")))
             }
             Self::Show { customer_id } => {
-                let missing =
-                    Failure::new(Exit::NotFound, format!("customer `{customer_id}` was never erased"), "check the ID");
+                let missing = CliError::new(
+                    CliExit::NotFound,
+                    format!("customer `{customer_id}` was never erased"),
+                    "check the ID",
+                );
                 let request = pb::ListErasuresRequest { customer_id: customer_id.clone(), ..Default::default() };
-                let erasures = if customer_id.is_empty() { Vec::new() } else { all(connection, request).await? };
-                Ok(Answer::new(json::from_pb(erasures.first().ok_or(missing)?), listed(&erasures)))
+                let erasures = if customer_id.is_empty() { Vec::new() } else { fetch_all(connection, request).await? };
+                Ok(CommandOutput::new(json::from_pb(erasures.first().ok_or(missing)?), format_list(&erasures)))
             }
             Self::Export { file } => {
-                let erasures = all(connection, pb::ListErasuresRequest::default()).await?;
-                private_file::write(&file, &lines(&erasures), private_file::SECRET)?;
+                let erasures = fetch_all(connection, pb::ListErasuresRequest::default()).await?;
+                private_file::write(&file, &to_json_lines(&erasures), private_file::SECRET_MODE)?;
                 let text = format!("{} written to {}", counted(erasures.len(), "erasure"), file.display());
-                Ok(Answer::new(json!({"erasures": erasures.len()}), text))
+                Ok(CommandOutput::new(json!({"erasures": erasures.len()}), text))
             }
         }
     }
 }
 
-/// All pages of a list.
-pub(super) async fn all(
-    connection: &Connection,
+/// Fetches all pages of erasures.
+pub(super) async fn fetch_all(
+    connection: &ClusterConnection,
     mut request: pb::ListErasuresRequest,
-) -> Result<Vec<pb::Erasure>, Failure> {
+) -> Result<Vec<pb::Erasure>, CliError> {
     request.page_size = PAGE_SIZE_MAX.try_into().unwrap_or_default();
     let mut erasures = Vec::new();
     loop {
@@ -90,28 +93,28 @@ pub(super) async fn all(
     }
 }
 
-/// The erasures as an export and a backup have them.
-pub(super) fn lines(erasures: &[pb::Erasure]) -> String {
+/// Formats erasures as JSON Lines, as exports and backups store them.
+pub(super) fn to_json_lines(erasures: &[pb::Erasure]) -> String {
     erasures.iter().map(|erasure| json::as_set(erasure).to_string() + "\n").collect()
 }
 
-fn listed(erasures: &[pb::Erasure]) -> String {
+fn format_list(erasures: &[pb::Erasure]) -> String {
     let row = |erasure: &pb::Erasure| {
         let pb::Erasure { id, erase_time, by, reason, suppress_time, allow_time, .. } = erasure.clone();
         [
             id,
-            when(erase_time),
+            format_time(erase_time),
             by,
             reason,
             if suppress_time.is_some() { "yes" } else { "no" }.to_owned(),
-            when(allow_time),
+            format_time(allow_time),
             match erasure.removal_time {
                 None if !erasure.outstanding_removals.is_empty() => format!(
                     "not yet: {}",
-                    erasure.outstanding_removals.iter().map(outstanding).collect::<Vec<_>>().join("; ")
+                    erasure.outstanding_removals.iter().map(format_outstanding).collect::<Vec<_>>().join("; ")
                 ),
-                None => format!("not yet, due by {}", when(erasure.removal_deadline_time)),
-                time => when(time),
+                None => format!("not yet, due by {}", format_time(erasure.removal_deadline_time)),
+                time => format_time(time),
             },
         ]
     };
@@ -121,7 +124,9 @@ fn listed(erasures: &[pb::Erasure]) -> String {
     )
 }
 
-fn outstanding(pb::OutstandingRemoval { sync, provider, list, state, reason }: &pb::OutstandingRemoval) -> String {
+fn format_outstanding(
+    pb::OutstandingRemoval { sync, provider, list, state, reason }: &pb::OutstandingRemoval,
+) -> String {
     format!("the removal from {provider}/{list} (sync {sync}) is {state}: {reason}")
         .trim_end_matches([':', ' '])
         .to_owned()

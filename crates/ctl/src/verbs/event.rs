@@ -4,7 +4,7 @@ pub(super) mod import;
 mod names;
 mod send;
 
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 pub(super) use send::{object, pair};
 
@@ -12,15 +12,15 @@ pub(super) use send::{object, pair};
 #[derive(Debug, clap::Subcommand)]
 pub enum EventVerb {
     /// Send one event and show the result
-    Send(Box<send::SendEvent>),
+    Send(Box<send::SendEventArgs>),
     /// Import events from a JSON, CSV or Excel file
-    Import(Box<import::ImportEvents>),
+    Import(Box<import::ImportEventsArgs>),
     /// List the events, properties and traits that have arrived
     Names,
 }
 
 impl EventVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         match self {
             Self::Send(verb) => verb.run(connection).await,
             Self::Names => names::run(connection).await,

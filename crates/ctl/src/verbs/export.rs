@@ -1,18 +1,19 @@
 //! `baton export`
 //!
 //! A *pass* visits all customers in order of shard and id, and continues each history from the position at which the
-//! previous pass left it. It is written in *parts*. Memory holds one part, and the positions of one older part. The cluster reads
-//! only the customers whom the [change feed](changed) names. If it names nobody, a large export needs no pass.
+//! previous pass left it. It is written in *parts*. Memory holds one part, and the positions of one older part. The
+//! cluster reads only the customers whom the [change feed](changed) names. If it names none, a large export needs no
+//! pass.
 
 mod changed;
 mod checkpoint;
 mod destination;
-mod known;
+mod previous_positions;
 
 use std::collections::BTreeMap;
 use std::io::Write;
 
-use baton_backup::{Address, Place};
+use baton_backup::{StoreAddress, StoreDirectory};
 use baton_client::Node;
 use baton_model::plural::counted;
 use baton_wire::limits::PAGE_SIZE_MAX;
@@ -21,36 +22,42 @@ use flate2::write::GzEncoder;
 use indicatif::ProgressBar;
 use serde_json::json;
 
-use self::changed::Changed;
-use self::checkpoint::{Checkpoint, Position, gzip};
-use self::destination::{DATASETS, Destination};
-use self::known::Known;
+use self::changed::ChangedCustomers;
+use self::checkpoint::{CustomerPosition, ExportCheckpoint, gzip};
+use self::destination::{DATASETS, ExportDestination};
+use self::previous_positions::PreviousPositions;
 use super::backup::bar;
-use crate::backup::ServerOption;
-use crate::{Answer, Connection, Exit, Failure, Surroundings};
+use crate::backup::S3Args;
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput, ProcessEnv};
 
 /// What a position counts towards the size of a part, beside its id. Parts therefore also end among idle customers.
 const POSITION_BYTES: usize = 200;
 
 /// Export events, decisions, messages, profiles and permissions.
 #[derive(Debug, clap::Args)]
-pub struct Export {
+pub struct ExportArgs {
     /// Directory or `s3://bucket/path` to write to; use the same one for every run
     #[arg(value_name = "LOCATION")]
-    to: Address,
+    to: StoreAddress,
     /// Uncompressed size in MiB after which files are written and progress is saved
     #[arg(long, value_name = "MIB", default_value = "64", value_parser = clap::value_parser!(u16).range(1..=1024))]
     part_mib: u16,
     /// Location that was used before a restore; its customers who have since been erased are listed in `changes`
     #[arg(long, value_name = "LOCATION")]
-    previous: Option<Address>,
+    previous: Option<StoreAddress>,
     #[command(flatten)]
-    server: ServerOption,
+    server: S3Args,
 }
 
-impl Export {
-    pub(super) async fn run(self, connection: &Connection, surroundings: &Surroundings) -> Result<Answer, Failure> {
-        let destination = Destination::new(Place::make(&self.to, &self.server.with(surroundings)).await?);
+impl ExportArgs {
+    pub(super) async fn run(
+        self,
+        connection: &ClusterConnection,
+        process_env: &ProcessEnv,
+    ) -> Result<CommandOutput, CliError> {
+        let destination = ExportDestination::new(
+            StoreDirectory::open_or_create(&self.to, &self.server.to_config(process_env)).await?,
+        );
         let mut checkpoint = destination.resume().await?;
         let header =
             read_histories(connection, pb::ReadHistoriesRequest { only_known: true, ..Default::default() }).await?;
@@ -63,7 +70,7 @@ impl Export {
         {
             return Err(destination.other_cluster());
         }
-        let mut run = Run {
+        let mut run = ExportRun {
             connection,
             destination: &destination,
             part_bytes: usize::from(self.part_mib) << 20,
@@ -78,12 +85,12 @@ impl Export {
         if let Some(previous) = &self.previous {
             run.add_erasures(
                 &mut checkpoint,
-                &Destination::new(Place::open(previous, &self.server.with(surroundings)).await?),
+                &ExportDestination::new(StoreDirectory::open(previous, &self.server.to_config(process_env)).await?),
             )
             .await?;
         }
         checkpoint.feed = feed;
-        if checkpoint.is_large() && changed.as_ref().is_some_and(Changed::is_empty) {
+        if checkpoint.is_large() && changed.as_ref().is_some_and(ChangedCustomers::is_empty) {
             checkpoint.confirm_pass(&run.header);
         } else {
             checkpoint.begin_pass();
@@ -94,10 +101,14 @@ impl Export {
             run.commit(&mut checkpoint).await?;
         }
         run.bar.finish_and_clear();
-        Ok(self.answer(&run.rows, &checkpoint))
+        Ok(self.build_output(&run.rows, &checkpoint))
     }
 
-    fn answer(&self, rows: &BTreeMap<&str, usize>, Checkpoint { gaps, .. }: &Checkpoint) -> Answer {
+    fn build_output(
+        &self,
+        rows: &BTreeMap<&str, usize>,
+        ExportCheckpoint { gaps, .. }: &ExportCheckpoint,
+    ) -> CommandOutput {
         let counts = DATASETS.map(|dataset| counted(rows[dataset], &dataset.trim_end_matches('s').replace('_', " ")));
         let mut lines = vec![format!("{} written to {}", counts.join(", "), self.to)];
         if gaps.before_first_run > 0 {
@@ -119,38 +130,43 @@ impl Export {
             lines.push(format!("warning: {file} of an interrupted run is missing or damaged: unless you have loaded it, export to a new location"));
         }
         let exit = if gaps.missed > 0 || !gaps.lost_files.is_empty() || gaps.may_lack_customers {
-            Exit::Incomplete
+            CliExit::Incomplete
         } else {
-            Exit::Done
+            CliExit::Success
         };
         let value = json!({"place": self.to.to_string(), "rows": rows, "gaps": gaps});
-        Answer { exit, ..Answer::new(value, lines.join("\n")) }
+        CommandOutput { exit, ..CommandOutput::new(value, lines.join("\n")) }
     }
 }
 
-struct Run<'a> {
-    connection: &'a Connection,
-    destination: &'a Destination,
+/// The state of one run of the command.
+struct ExportRun<'a> {
+    connection: &'a ClusterConnection,
+    destination: &'a ExportDestination,
     part_bytes: usize,
     bar: ProgressBar,
     /// The number of rows that this run has written, by dataset.
     rows: BTreeMap<&'static str, usize>,
     /// The files of the current part.
     files: BTreeMap<&'static str, GzEncoder<Vec<u8>>>,
-    /// Every node can export state.
+    /// Whether the cluster has the change feed, and so every node can export state.
     has_feed: bool,
     /// The first response, for what it says about the cluster.
     header: pb::ReadHistoriesResponse,
 }
 
-impl Run<'_> {
-    async fn finish_pass(&mut self, checkpoint: &mut Checkpoint, changed: Option<&Changed>) -> Result<(), Failure> {
-        let mut known = Known::new(self.destination, checkpoint.previous_pass.clone());
+impl ExportRun<'_> {
+    async fn finish_pass(
+        &mut self,
+        checkpoint: &mut ExportCheckpoint,
+        changed: Option<&ChangedCustomers>,
+    ) -> Result<(), CliError> {
+        let mut known = PreviousPositions::new(self.destination, checkpoint.previous_pass.clone());
         while checkpoint.shard.is_some() {
             checkpoint.begin_part();
             let mut bytes = 0;
             while let Some(shard) = checkpoint.shard.filter(|_| bytes < self.part_bytes) {
-                let start = checkpoint.start.as_ref().map(Position::to_pb);
+                let start = checkpoint.start.as_ref().map(CustomerPosition::to_pb);
                 let known = known.after(shard, start.as_ref().map_or("", |start| &start.customer_id)).await?;
                 let request =
                     pb::ReadHistoriesRequest { shard, start, known, with_state: self.has_feed, ..Default::default() };
@@ -166,13 +182,13 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// The response to a request, of which the cluster reads only the customers who have changed.
+    /// Fetches a page of histories. With `changed`, the cluster reads only those customers.
     async fn page(
         &self,
-        checkpoint: &mut Checkpoint,
+        checkpoint: &mut ExportCheckpoint,
         mut request: pb::ReadHistoriesRequest,
-        changed: Option<&Changed>,
-    ) -> Result<pb::ReadHistoriesResponse, Failure> {
+        changed: Option<&ChangedCustomers>,
+    ) -> Result<pb::ReadHistoriesResponse, CliError> {
         let shard = request.shard;
         let (mut unchanged, next) = changed.map(|changed| changed.narrow(&mut request)).unwrap_or_default();
         let mut page = self.header.clone();
@@ -189,15 +205,21 @@ impl Run<'_> {
         Ok(page)
     }
 
-    /// Writes a part that lists the erased customers of an export from before a restore, which may have had other shards.
-    async fn add_erasures(&mut self, checkpoint: &mut Checkpoint, previous: &Destination) -> Result<(), Failure> {
+    /// Writes a part that lists the erased customers of an export from before a restore, which may have had other
+    /// shards.
+    async fn add_erasures(
+        &mut self,
+        checkpoint: &mut ExportCheckpoint,
+        previous: &ExportDestination,
+    ) -> Result<(), CliError> {
         if !self.has_feed {
-            return Err(Failure::new(Exit::Refused, "`--previous` needs data format 9", "upgrade all nodes first"));
+            return Err(CliError::new(CliExit::Refused, "`--previous` needs data format 9", "upgrade all nodes first"));
         }
         let newest = previous.newest().await?;
         for part in (newest.previous_pass.start..newest.current_pass.end).filter(|part| newest.needs(*part)) {
             let mut by_shard = BTreeMap::<_, BTreeMap<_, _>>::new();
-            for position in previous.checkpoint(part).await?.positions.iter().chain(&newest.start).map(Position::to_pb)
+            for position in
+                previous.checkpoint(part).await?.positions.iter().chain(&newest.start).map(CustomerPosition::to_pb)
             {
                 let shard = changed::slot_of(&position.customer_id)
                     .map_or(0, |slot| slot.initial_shard(self.header.shard_count).0);
@@ -222,7 +244,7 @@ impl Run<'_> {
         self.commit(checkpoint).await
     }
 
-    /// Returns their uncompressed size.
+    /// Adds a page's rows to the current part. Returns their uncompressed size.
     fn add_rows(&mut self, page: &pb::ReadHistoriesResponse) -> usize {
         let mut bytes = 0;
         for (dataset, count) in &mut self.rows {
@@ -234,7 +256,7 @@ impl Run<'_> {
         bytes
     }
 
-    async fn commit(&mut self, checkpoint: &mut Checkpoint) -> Result<(), Failure> {
+    async fn commit(&mut self, checkpoint: &mut ExportCheckpoint) -> Result<(), CliError> {
         let files = std::mem::take(&mut self.files)
             .into_iter()
             .map(|(dataset, file)| (dataset, file.finish().expect("it writes to memory")));
@@ -243,10 +265,10 @@ impl Run<'_> {
 }
 
 async fn read_histories(
-    connection: &Connection,
+    connection: &ClusterConnection,
     mut request: pb::ReadHistoriesRequest,
-) -> Result<pb::ReadHistoriesResponse, Failure> {
-    // They would count towards the limit on the entries of a request.
+) -> Result<pb::ReadHistoriesResponse, CliError> {
+    // The address tags would count towards the limit on the entries of a request.
     for position in &mut request.known {
         position.address_tags.clear();
     }

@@ -7,33 +7,33 @@ use baton_wire::pb::v1 as pb;
 use jiff::SignedDuration;
 
 use super::by::by;
-use super::length::length;
-use crate::{Answer, Connection, Exit, Failure, table};
+use super::duration::parse_duration;
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput, table};
 
 /// Stream changes to other systems.
 #[derive(Debug, clap::Subcommand)]
 pub enum FeedVerb {
     /// Register a consumer, which gets the current state and then every change
-    Create(Create),
+    Create(FeedCreateArgs),
     /// Show the state and lag of each consumer
     List,
     /// Print a consumer's new changes as JSON Lines, and acknowledge them
-    Read(Read),
+    Read(FeedReadArgs),
     /// Start a consumer again at the present, after it has fallen behind the retention or the cluster was restored
     Reset {
         #[command(flatten)]
-        target: Target,
+        target: FeedTarget,
         /// Leave out the snapshot of the current state
         #[arg(long)]
         no_snapshot: bool,
     },
     /// Delete a consumer
-    Delete(Target),
+    Delete(FeedTarget),
 }
 
 /// The consumer to change.
 #[derive(Debug, clap::Args)]
-pub struct Target {
+pub struct FeedTarget {
     /// Name of the consumer
     name: String,
     /// Your name, for the audit log
@@ -43,9 +43,9 @@ pub struct Target {
 
 /// Register a consumer.
 #[derive(Debug, clap::Args)]
-pub struct Create {
+pub struct FeedCreateArgs {
     #[command(flatten)]
-    target: Target,
+    target: FeedTarget,
     /// Send the changes as signed webhooks through this provider
     #[arg(long, value_name = "PROVIDER")]
     to: Option<String>,
@@ -53,19 +53,20 @@ pub struct Create {
     #[arg(long, value_name = "TYPES", value_delimiter = ',', value_parser = baton_model::feed::CHANGE_TYPES)]
     types: Vec<String>,
     /// Keep changes for this long, up to 30 days
-    #[arg(long, value_name = "DURATION", default_value = "7d", value_parser = length)]
+    #[arg(long, value_name = "DURATION", default_value = "7d", value_parser = parse_duration)]
     retention: SignedDuration,
     /// Leave out the snapshot of the current state
     #[arg(long)]
     no_snapshot: bool,
-    /// Replace all settings of an existing consumer, and keep its position; added types get a snapshot only after a reset
+    /// Replace all settings of an existing consumer, and keep its position; added types get a snapshot only after a
+    /// reset
     #[arg(long)]
     replace: bool,
 }
 
 /// Print a consumer's changes.
 #[derive(Debug, clap::Args)]
-pub struct Read {
+pub struct FeedReadArgs {
     /// Name of the consumer
     name: String,
     /// Keep waiting for further changes
@@ -77,14 +78,14 @@ pub struct Read {
 }
 
 impl FeedVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         self.call(connection).await.map_err(|failure| match failure.exit {
-            Exit::NotFound | Exit::Refused => Failure { advice: "see `baton feed list`".to_owned(), ..failure },
+            CliExit::NotFound | CliExit::Refused => CliError { advice: "see `baton feed list`".to_owned(), ..failure },
             _ => failure,
         })
     }
 
-    async fn call(self, connection: &Connection) -> Result<Answer, Failure> {
+    async fn call(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let client = connection.client();
         let consumer = match self {
             Self::Read(read) => return read.run(connection).await,
@@ -94,17 +95,17 @@ impl FeedVerb {
                         node.feed().list_consumers(request).await
                     })
                     .await?;
-                return Ok(Answer::new(json::from_pb(&found), listed(found.consumers)));
+                return Ok(CommandOutput::new(json::from_pb(&found), format_list(found.consumers)));
             }
-            Self::Delete(Target { name, by }) => {
+            Self::Delete(FeedTarget { name, by }) => {
                 let done = client
                     .tell(pb::DeleteConsumerRequest { workspace: 0, name, by }, async |node, request| {
                         node.feed().delete_consumer(request).await
                     })
                     .await?;
-                return Ok(Answer::new(json::from_pb(&done), "deleted"));
+                return Ok(CommandOutput::new(json::from_pb(&done), "deleted"));
             }
-            Self::Reset { target: Target { name, by }, no_snapshot } => {
+            Self::Reset { target: FeedTarget { name, by }, no_snapshot } => {
                 client
                     .ask(
                         pb::ResetConsumerRequest { workspace: 0, name, skip_snapshot: no_snapshot, by },
@@ -112,9 +113,16 @@ impl FeedVerb {
                     )
                     .await?
             }
-            Self::Create(Create { target: Target { name, by }, to, types, retention, no_snapshot, replace }) => {
+            Self::Create(FeedCreateArgs {
+                target: FeedTarget { name, by },
+                to,
+                types,
+                retention,
+                no_snapshot,
+                replace,
+            }) => {
                 if retention.as_secs() == 0 {
-                    return Err(Failure::usage("`--retention` is too short", "use a duration from `1s` to `30d`"));
+                    return Err(CliError::usage("`--retention` is too short", "use a duration from `1s` to `30d`"));
                 }
                 let retention_seconds = retention.as_secs().try_into().unwrap_or(u32::MAX);
                 let request = pb::CreateConsumerRequest {
@@ -130,12 +138,12 @@ impl FeedVerb {
                 client.ask(request, async |node, request| node.feed().create_consumer(request).await).await?
             }
         };
-        Ok(Answer::new(json::from_pb(&consumer), listed(vec![consumer])))
+        Ok(CommandOutput::new(json::from_pb(&consumer), format_list(vec![consumer])))
     }
 }
 
-impl Read {
-    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl FeedReadArgs {
+    async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let client = connection.client();
         let mut changes = client.changes(&self.name, None);
         let mut request = pb::ReadFeedRequest { consumer: self.name, ..Default::default() };
@@ -150,8 +158,8 @@ impl Read {
             match written {
                 Err(error) if error.kind() == io::ErrorKind::BrokenPipe => break,
                 Err(error) => {
-                    return Err(Failure::new(
-                        Exit::Failed,
+                    return Err(CliError::new(
+                        CliExit::Failed,
                         format!("cannot print the changes: {error}"),
                         "they will be delivered again",
                     ));
@@ -163,11 +171,11 @@ impl Read {
             }
             request.cursor = batch.cursor;
         }
-        Ok(Answer::new(serde_json::Value::Null, ""))
+        Ok(CommandOutput::new(serde_json::Value::Null, ""))
     }
 }
 
-fn listed(consumers: Vec<pb::Consumer>) -> String {
+fn format_list(consumers: Vec<pb::Consumer>) -> String {
     let duration = |seconds: u64| match seconds {
         1.. if seconds.is_multiple_of(86_400) => format!("{}d", seconds / 86_400),
         _ => format!("{:#}", SignedDuration::from_secs(seconds.cast_signed())),

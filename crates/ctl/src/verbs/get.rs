@@ -6,11 +6,11 @@ use baton_wire::pb::v1 as pb;
 
 use super::kind::{advise, kind};
 use super::paging::PAGE_SIZE;
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// Show one published document.
 #[derive(Debug, clap::Args)]
-pub struct Get {
+pub struct GetArgs {
     /// Kind of the document, such as `journey`
     #[arg(value_parser = kind)]
     kind: String,
@@ -21,29 +21,29 @@ pub struct Get {
     version: u64,
 }
 
-impl Get {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl GetArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { kind, id, version } = self;
         let mut request = pb::GetDefinitionRequest { workspace: 0, kind, id, version };
         let document = match get(connection, &request).await {
-            Err(error) if error.exit == Exit::NotFound => {
-                let meant = in_other_letters(connection, &request).await;
+            Err(error) if error.exit == CliExit::NotFound => {
+                let meant = find_id_ignoring_case(connection, &request).await;
                 request.id = meant.ok_or_else(|| advise(&request.kind, error))?;
                 get(connection, &request).await?
             }
             found => found?,
         };
-        Ok(Answer::new(json::from_pb(&document), document.text))
+        Ok(CommandOutput::new(json::from_pb(&document), document.text))
     }
 }
 
-async fn get(connection: &Connection, request: &pb::GetDefinitionRequest) -> Result<pb::Definition, Failure> {
+async fn get(connection: &ClusterConnection, request: &pb::GetDefinitionRequest) -> Result<pb::Definition, CliError> {
     let call = async |node: Node, request| node.definitions().get(request).await;
     Ok(connection.client().ask(request.clone(), call).await?)
 }
 
-/// The one id of that kind that differs in its letter case alone.
-async fn in_other_letters(connection: &Connection, request: &pb::GetDefinitionRequest) -> Option<String> {
+/// Finds the only document id of the requested kind that differs just in letter case.
+async fn find_id_ignoring_case(connection: &ClusterConnection, request: &pb::GetDefinitionRequest) -> Option<String> {
     let pb::GetDefinitionRequest { kind, id, .. } = request;
     let list = pb::ListDefinitionsRequest { kind: kind.clone(), page_size: PAGE_SIZE, ..Default::default() };
     let call = async |node: Node, request| node.definitions().list(request).await;

@@ -9,7 +9,7 @@ use baton_wire::pb::v1 as pb;
 
 use super::by::by;
 use crate::table::table;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Enough of a file for the node to say that it is too large.
 const READ_BYTES_MAX: u64 = 2 << 20;
@@ -35,18 +35,18 @@ pub enum ImageVerb {
 }
 
 impl ImageVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let client = connection.client();
         match self {
             Self::Upload { file } => {
                 let mut content = Vec::new();
                 File::open(&file)
                     .and_then(|opened| opened.take(READ_BYTES_MAX).read_to_end(&mut content))
-                    .map_err(|error| Failure::file(&file, &error))?;
+                    .map_err(|error| CliError::file(&file, &error))?;
                 let file_name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
                 let request = pb::UploadImageRequest { workspace: 0, content, file_name };
                 let image = client.ask(request, async |node, request| node.images().upload(request).await).await?;
-                Ok(Answer::new(json::from_pb(&image), image.url))
+                Ok(CommandOutput::new(json::from_pb(&image), image.url))
             }
             Self::List => {
                 let list = client
@@ -56,7 +56,7 @@ impl ImageVerb {
                     .images
                     .iter()
                     .map(|image| [image.file_name.clone(), image.bytes.to_string(), image.url.clone()]);
-                Ok(Answer::new(json::from_pb(&list), table(["FILE", "BYTES", "URL"], rows)))
+                Ok(CommandOutput::new(json::from_pb(&list), table(["FILE", "BYTES", "URL"], rows)))
             }
             Self::Delete { id, by } => {
                 let response = client
@@ -64,7 +64,10 @@ impl ImageVerb {
                         node.images().delete(request).await
                     })
                     .await?;
-                Ok(Answer::new(json::from_pb(&response), if response.deleted { "deleted" } else { "no such image" }))
+                Ok(CommandOutput::new(
+                    json::from_pb(&response),
+                    if response.deleted { "deleted" } else { "no such image" },
+                ))
             }
         }
     }

@@ -6,13 +6,13 @@ use baton_wire::spreadsheet::csv;
 use baton_wire::summary::insight_notes;
 
 use super::amounts::money;
-use super::length::positive_days;
-use crate::table::filled;
-use crate::{Answer, Connection, Failure};
+use super::duration::positive_days;
+use crate::table::non_empty_table;
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Show what journeys and channels earn and cost.
 #[derive(Debug, clap::Args)]
-pub struct Insights {
+pub struct InsightsArgs {
     /// Number of days to include, ending with today or --until [default: all time]
     #[arg(long, value_name = "COUNT", value_parser = positive_days)]
     days: Option<u32>,
@@ -52,8 +52,8 @@ enum CsvTable {
     Budgets,
 }
 
-impl Insights {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl InsightsArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let attribution = match self.attribution {
             Attribution::FirstTouch => pb::Attribution::FirstTouch,
             Attribution::LastTouch => pb::Attribution::LastTouch,
@@ -78,7 +78,7 @@ impl Insights {
             Some(CsvTable::Months) => csv(&insights.months),
             Some(CsvTable::Budgets) => csv(&insights.budgets),
         };
-        Ok(Answer::new(json::from_pb(&insights), text))
+        Ok(CommandOutput::new(json::from_pb(&insights), text))
     }
 }
 
@@ -98,9 +98,9 @@ fn text(insights: &pb::Insights) -> String {
         (!insights.currency.is_empty()).then(|| format!("Values, costs and budgets are in {}.", insights.currency)),
         earnings(&[insights.shared_holdouts.as_slice(), &insights.journeys].concat())
             .or_else(|| Some("no customer entered a journey in this period".to_owned())),
-        filled(["CHANNEL", "SENT", "CREDITED GOALS", "CREDITED VALUE", "COST"], channels),
-        filled(["MONTH", "CREDITED GOALS", "CREDITED VALUE"], months),
-        filled(["JOURNEY", "PERIOD", "BUDGET", "USED", "WAITING"], budgets),
+        non_empty_table(["CHANNEL", "SENT", "CREDITED GOALS", "CREDITED VALUE", "COST"], channels),
+        non_empty_table(["MONTH", "CREDITED GOALS", "CREDITED VALUE"], months),
+        non_empty_table(["JOURNEY", "PERIOD", "BUDGET", "USED", "WAITING"], budgets),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n")
 }
@@ -142,7 +142,7 @@ pub(super) fn earnings(journeys: &[pb::JourneyInsight]) -> Option<String> {
                   window, with its 95% interval.";
     let notes =
         journeys.iter().flat_map(|one| insight_notes(one).into_iter().map(|note| format!("{}: {note}", one.journey)));
-    Some([filled(heading, rows)?, legend.to_owned()].into_iter().chain(notes).collect::<Vec<_>>().join("\n"))
+    Some([non_empty_table(heading, rows)?, legend.to_owned()].into_iter().chain(notes).collect::<Vec<_>>().join("\n"))
 }
 
 fn goals(credit: pb::Credit) -> String {

@@ -1,8 +1,8 @@
-//! Kinds of documents as people type them.
+//! Parses document kinds on the command line.
 
-use crate::{Exit, Failure};
+use crate::{CliError, CliExit};
 
-/// As documents write them.
+/// The kinds, spelled as in documents.
 const KINDS: [&str; 17] = [
     "Journey",
     "Segment",
@@ -23,7 +23,7 @@ const KINDS: [&str; 17] = [
     "Fit",
 ];
 
-/// Reads a kind in any letter case, also when it means several: `journeys`. One that is not known here may be known to the node.
+/// Parses a kind in any letter case, singular or plural. An unknown kind is passed on, because the node may know it.
 #[expect(clippy::unnecessary_wraps, reason = "clap wants a parser that may fail")]
 pub(super) fn kind(text: &str) -> Result<String, String> {
     let typed = text.trim().to_lowercase();
@@ -35,9 +35,9 @@ pub(super) fn kind(text: &str) -> Result<String, String> {
     Ok(KINDS.iter().find(is_meant).map_or_else(|| text.to_owned(), |kind| (*kind).to_owned()))
 }
 
-/// Says what kinds there are, if it was the kind that does not exist.
-pub(super) fn advise(kind: &str, mut failure: Failure) -> Failure {
-    if failure.exit == Exit::NotFound && !kind.is_empty() && !KINDS.contains(&kind) {
+/// Adds the list of kinds to an error that an unknown kind caused.
+pub(super) fn advise(kind: &str, mut failure: CliError) -> CliError {
+    if failure.exit == CliExit::NotFound && !kind.is_empty() && !KINDS.contains(&kind) {
         failure.advice = format!("use one of these document kinds: {}", KINDS.join(", "));
     }
     failure
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_kind_is_meant_in_any_letter_case_and_number() {
+    fn kinds_accept_any_letter_case_and_plurals() {
         let check = |kind_meant: &str, typed: &[&str]| {
             for text in typed {
                 assert_eq!(kind(text).unwrap(), kind_meant);
@@ -57,7 +57,7 @@ mod tests {
         check("Journey", &["Journey", "journey", "JOURNEY", "journeys", "Journeys", " journey "]);
         check("Policy", &["policy", "policies", "policys", "POLICIES"]);
         check("Proposal", &["Proposal"]);
-        let missing = || Failure::new(Exit::NotFound, "", "look");
+        let missing = || CliError::new(CliExit::NotFound, "", "look");
         assert!(advise("Proposal", missing()).advice.contains("Journey, Segment"));
         assert_eq!(advise("Journey", missing()), missing());
         check("", &[""]);

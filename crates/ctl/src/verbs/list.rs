@@ -6,21 +6,21 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
 use super::kind::{advise, kind};
-use super::paging::{Limit, PAGE_SIZE, list};
-use crate::{Answer, Connection, Failure, reading, table};
+use super::paging::{LimitArgs, PAGE_SIZE, list};
+use crate::{CliError, ClusterConnection, CommandOutput, display, table};
 
 /// List published documents.
 #[derive(Debug, clap::Args)]
-pub struct List {
+pub struct ListArgs {
     /// Kind of document to list, such as `journeys` [default: all kinds]
     #[arg(default_value = "", hide_default_value = true, value_parser = kind)]
     kind: String,
     #[command(flatten)]
-    limit: Limit,
+    limit: LimitArgs,
 }
 
-impl List {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ListArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let mut request = pb::ListDefinitionsRequest {
             kind: self.kind,
             page_size: PAGE_SIZE,
@@ -36,13 +36,13 @@ impl List {
             definitions.extend(page.definitions);
             request.page_token = page.next_page_token;
             let is_last = request.page_token.is_empty();
-            if self.limit.is_reached(&mut definitions) || is_last {
+            if self.limit.truncate_if_reached(&mut definitions) || is_last {
                 break !is_last;
             }
         };
         let states = if request.kind == "Journey" { states(connection).await } else { BTreeMap::new() };
         let row = |document: &pb::Definition| {
-            let published = reading::when(document.publish_time);
+            let published = display::format_time(document.publish_time);
             [document.kind.clone(), document.id.clone(), document.version.to_string(), published]
         };
         let text = if states.is_empty() {
@@ -55,12 +55,12 @@ impl List {
             table(["KIND", "ID", "VERSION", "PUBLISHED", "STATE"], definitions.iter().map(row).map(with_state))
         };
         let text = text + &self.limit.note(is_cut, "documents");
-        Ok(Answer::new(list("definitions", definitions.iter().map(json::from_pb), is_cut), text))
+        Ok(CommandOutput::new(list("definitions", definitions.iter().map(json::from_pb), is_cut), text))
     }
 }
 
 /// The state of each journey; none if the node does not report them.
-async fn states(connection: &Connection) -> BTreeMap<String, String> {
+async fn states(connection: &ClusterConnection) -> BTreeMap<String, String> {
     let request = pb::ListJourneysRequest::default();
     let listed = connection.client().ask(request, async |node, request| node.journeys().list(request).await).await;
     let journeys = listed.unwrap_or_default().journeys.into_iter();

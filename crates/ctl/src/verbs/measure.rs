@@ -6,13 +6,13 @@ use baton_wire::{instant, json};
 use jiff::tz::TimeZone;
 
 use super::amounts::duration;
-use super::length::positive_days;
-use crate::table::filled;
-use crate::{Answer, Connection, Failure};
+use super::duration::positive_days;
+use crate::table::non_empty_table;
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Show the results of measures.
 #[derive(Debug, clap::Args)]
-pub struct Measure {
+pub struct MeasureArgs {
     /// ID of one measure to show, with its groups and histogram [default: all measures]
     #[arg(value_name = "MEASURE", default_value = "", hide_default_value = true)]
     id: String,
@@ -30,8 +30,8 @@ pub struct Measure {
     csv: bool,
 }
 
-impl Measure {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl MeasureArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { id: measure, by_day, days, until, csv: as_csv } = self;
         let has_histogram = !measure.is_empty() && !by_day;
         let days = days.unwrap_or_default();
@@ -40,7 +40,7 @@ impl Measure {
         let found =
             connection.client().ask(request, async |node, request| node.insights().get_measures(request).await).await?;
         let text = if as_csv { csv(&found.rows) } else { text(&found, has_histogram) };
-        Ok(Answer::new(json::from_pb(&found), text))
+        Ok(CommandOutput::new(json::from_pb(&found), text))
     }
 }
 
@@ -52,27 +52,27 @@ fn text(found: &pb::GetMeasuresResponse, has_histogram: bool) -> String {
         let group = row.group.as_deref().map(|group| if group.is_empty() { "(none)" } else { group }.to_owned());
         let name = [Some(row.measure.clone()), day, group].into_iter().flatten().collect::<Vec<_>>().join(" ");
         let [mean, median] =
-            [row.mean, row.median].map(|value| value.map_or_else(|| "-".to_owned(), |value| shown(row, value)));
+            [row.mean, row.median].map(|value| value.map_or_else(|| "-".to_owned(), |value| format_value(row, value)));
         let waiting = if row.started == 0 { "-".to_owned() } else { format!("{} of {}", row.not_arrived, row.started) };
         [name, row.count.to_string(), mean, median, waiting]
     });
-    let Some(results) = filled(["MEASURE", "COUNT", "MEAN", "MEDIAN", "NOT ARRIVED"], rows) else {
+    let Some(results) = non_empty_table(["MEASURE", "COUNT", "MEAN", "MEDIAN", "NOT ARRIVED"], rows) else {
         return "nothing was measured: publish a document with `kind: Measure`, and send its event".to_owned();
     };
     let all = found.rows.first().filter(|all| has_histogram && all.unit != "count");
     let buckets = all.into_iter().flat_map(|all| {
         all.buckets.iter().map(|bucket| {
-            let bound = bucket.up_to.map_or_else(|| "more".to_owned(), |bound| shown(all, bound));
+            let bound = bucket.up_to.map_or_else(|| "more".to_owned(), |bound| format_value(all, bound));
             [bound, bucket.count.to_string(), bucket.cumulative_count.to_string()]
         })
     });
-    [Some(results), filled(["UP TO", "COUNT", "CUMULATIVE"], buckets)]
+    [Some(results), non_empty_table(["UP TO", "COUNT", "CUMULATIVE"], buckets)]
         .into_iter()
         .flatten()
         .collect::<Vec<_>>()
         .join("\n\n")
 }
 
-fn shown(row: &pb::MeasureResult, value: f64) -> String {
+fn format_value(row: &pb::MeasureResult, value: f64) -> String {
     if row.unit == "seconds" { duration(value) } else { ((value * 1e3).round() / 1e3).to_string() }
 }

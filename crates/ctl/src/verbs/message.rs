@@ -9,31 +9,31 @@ mod retry;
 mod send;
 mod show;
 
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Send, inspect, retry and resend messages.
 #[derive(Debug, clap::Subcommand)]
 pub enum MessageVerb {
     /// Send a transactional message from a template
-    Send(send::SendMessage),
+    Send(send::SendMessageArgs),
     /// List messages and their delivery attempts, newest first
-    List(list::ListMessages),
+    List(list::ListMessagesArgs),
     /// Show the content of a message as the customer received it
-    Show(show::ShowMessage),
+    Show(show::ShowMessageArgs),
     /// Report the outcome of a sent message, such as a delivery or a bounce
-    Report(report::ReportMessage),
+    Report(report::ReportMessageArgs),
     /// Show or change whether a phone number has opted out
-    OptOut(opt_out::OptOut),
+    OptOut(opt_out::OptOutArgs),
     /// Send a message again as a new message, or all that match `--state unknown`
-    Resend(resend::ResendMessage),
+    Resend(resend::ResendMessageArgs),
     /// Retry a failed or dead message, or all messages that match a filter
-    Retry(retry::RetryMessages),
+    Retry(retry::RetryMessagesArgs),
     /// Drop a dead message (one whose retries are exhausted)
-    Drop(dead::DeadMessage),
+    Drop(dead::DropMessageArgs),
 }
 
 impl MessageVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         match self {
             Self::Send(verb) => verb.run(connection).await,
             Self::List(verb) => verb.run(connection).await,

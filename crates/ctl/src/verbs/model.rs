@@ -9,9 +9,9 @@ use baton_wire::summary::model_state;
 use tonic::{Code, Status};
 
 use super::by::by;
-use crate::reading::when;
-use crate::table::filled;
-use crate::{Answer, Connection, Failure};
+use crate::display::format_time;
+use crate::table::non_empty_table;
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Show, fit and restore what Baton learns.
 #[derive(Debug, clap::Subcommand)]
@@ -34,7 +34,7 @@ pub enum ModelVerb {
     ///
     /// The file must have all examples, because Baton does not store them. The fit is published if the classifier has
     /// `approve: automatic`, and otherwise becomes a proposal.
-    Upload(examples::Upload),
+    Upload(examples::ModelUploadArgs),
     /// Show the labels that a classifier gives to a text
     Classify {
         /// ID of the classifier
@@ -69,7 +69,7 @@ pub enum ModelVerb {
 }
 
 impl ModelVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let client = connection.client();
         let list = async |id| {
             let request = pb::ListModelsRequest { workspace: 0, id };
@@ -77,29 +77,29 @@ impl ModelVerb {
         };
         let fitted = match self {
             Self::List => {
-                let all = list(String::new()).await.map_err(failed)?;
-                return Ok(Answer::new(json::from_pb(&all), overview(&all.models)));
+                let all = list(String::new()).await.map_err(with_advice)?;
+                return Ok(CommandOutput::new(json::from_pb(&all), overview(&all.models)));
             }
             Self::Show { id } => {
-                let model = list(id).await.map_err(failed)?.models.pop().unwrap_or_default();
-                return Ok(Answer::new(json::from_pb(&model), details(&model)));
+                let model = list(id).await.map_err(with_advice)?.models.pop().unwrap_or_default();
+                return Ok(CommandOutput::new(json::from_pb(&model), details(&model)));
             }
             Self::Fit { id } => {
                 let request = pb::FitModelRequest { workspace: 0, id };
                 client
                     .ask_for_long(request, async |node: Node, request| node.models().fit(request).await)
                     .await
-                    .map_err(failed)?
+                    .map_err(with_advice)?
             }
             Self::Upload(upload) => {
                 let train = async |node: Node, request| node.models().train(request).await;
-                client.ask_for_long(upload.request()?, train).await.map_err(failed)?
+                client.ask_for_long(upload.request()?, train).await.map_err(with_advice)?
             }
             Self::Classify { id, text } => {
                 let request = pb::ClassifyRequest { workspace: 0, id, text };
                 let call = async |node: Node, request| node.models().classify(request).await;
-                let given = client.ask(request, call).await.map_err(failed)?;
-                return Ok(Answer::new(json::from_pb(&given), labelled(&given)));
+                let given = client.ask(request, call).await.map_err(with_advice)?;
+                return Ok(CommandOutput::new(json::from_pb(&given), format_labels(&given)));
             }
             Self::Recommend { id, customer, items, count } => {
                 let request = pb::RecommendRequest {
@@ -110,29 +110,29 @@ impl ModelVerb {
                     count,
                 };
                 let call = async |node: Node, request| node.models().recommend(request).await;
-                let picks = client.ask(request, call).await.map_err(failed)?;
-                return Ok(Answer::new(json::from_pb(&picks), recommended(&picks.recommendations)));
+                let picks = client.ask(request, call).await.map_err(with_advice)?;
+                return Ok(CommandOutput::new(json::from_pb(&picks), format_recommendations(&picks.recommendations)));
             }
             Self::Restore { id, number, by } => {
                 let request = pb::RestoreFitRequest { workspace: 0, id, number, by };
                 client
                     .tell(request, async |node: Node, request| node.models().restore(request).await)
                     .await
-                    .map_err(failed)?
+                    .map_err(with_advice)?
             }
         };
-        Ok(Answer::new(json::from_pb(&fitted), fitted.detail.clone()))
+        Ok(CommandOutput::new(json::from_pb(&fitted), fitted.detail.clone()))
     }
 }
 
-fn failed(status: Status) -> Failure {
+fn with_advice(status: Status) -> CliError {
     match status.code() {
-        Code::NotFound => Failure { advice: "see `baton model list`".to_owned(), ..status.into() },
+        Code::NotFound => CliError { advice: "see `baton model list`".to_owned(), ..status.into() },
         _ => status.into(),
     }
 }
 
-fn labelled(given: &pb::ClassifyResponse) -> String {
+fn format_labels(given: &pb::ClassifyResponse) -> String {
     let similar = |pb::LabelSimilarity { value, runner_up, runner_up_value }| {
         format!(
             "similarity {value:.2}, ahead of {} with {runner_up_value:.2}",
@@ -142,7 +142,7 @@ fn labelled(given: &pb::ClassifyResponse) -> String {
     let rows = given.labels.iter().cloned().map(|label| {
         [label.name, label.words.into_iter().chain(label.similarity.map(similar)).collect::<Vec<_>>().join(", ")]
     });
-    let text = filled(["LABEL", "BECAUSE OF"], rows).unwrap_or_else(|| "no label".to_owned());
+    let text = non_empty_table(["LABEL", "BECAUSE OF"], rows).unwrap_or_else(|| "no label".to_owned());
     if given.fallback_reason.is_empty() {
         text
     } else {
@@ -150,17 +150,17 @@ fn labelled(given: &pb::ClassifyResponse) -> String {
     }
 }
 
-fn recommended(picks: &[pb::Recommendation]) -> String {
+fn format_recommendations(picks: &[pb::Recommendation]) -> String {
     let id = |item: Option<&pb::Item>| item.map_or_else(|| "-".to_owned(), |item| item.id.clone());
     let rows = picks.iter().map(|pick| [id(pick.item.as_ref()), pick.reason.clone(), id(pick.because.as_ref())]);
     let hint = "no learned items: check the fit with `baton model show`, and that the catalog's items pass the recommender's \
                 `where`; numbers in a CSV file need a type, as in `--map stock=stock:number`";
     let hint = picks.iter().all(|pick| pick.reason == "fallback").then(|| hint.to_owned());
-    filled(["ITEM", "REASON", "BECAUSE OF"], rows).into_iter().chain(hint).collect::<Vec<_>>().join("\n")
+    non_empty_table(["ITEM", "REASON", "BECAUSE OF"], rows).into_iter().chain(hint).collect::<Vec<_>>().join("\n")
 }
 
 fn overview(models: &[pb::Model]) -> String {
-    filled(["MODEL", "STATE"], models.iter().map(|model| [model.id.clone(), model_state(model)])).unwrap_or_else(|| {
+    non_empty_table(["MODEL", "STATE"], models.iter().map(|model| [model.id.clone(), model_state(model)])).unwrap_or_else(|| {
         "nothing is learned: publish a classifier or a recommender, or use `learn` or `guardrails` in a split, `predicts` in a score, or `send_time` or `strategy: affinity` in a message".to_owned()
     })
 }
@@ -194,23 +194,31 @@ fn details(model: &pb::Model) -> String {
             it.cases.to_string(),
         ]
     });
-    let fits = model
-        .fits
-        .iter()
-        .map(|it| [it.number.to_string(), when(it.publish_time), it.version.to_string(), it.observations.to_string()]);
+    let fits = model.fits.iter().map(|it| {
+        [it.number.to_string(), format_time(it.publish_time), it.version.to_string(), it.observations.to_string()]
+    });
     let parts = [
         Some(model_state(model)),
-        filled(
+        non_empty_table(
             ["SEGMENT", "VARIANT", "WEIGHT", "PARTICIPANTS", "OUTCOME AFTER COSTS", "CHANCE OF BEING BEST"],
             weights,
         ),
         (!stops.is_empty()).then(|| stops.join("\n")),
-        filled(["HOUR", "INTERACTIONS"], hours.map(|(hour, share)| [format!("{hour:02}:00"), percent(*share)])),
-        filled(["CHANNEL", "INTERACTION RATE"], channels.into_iter()),
-        filled(["SIGNAL", "POINTS"], model.signals.iter().map(|it| [it.name.clone(), format!("{:+}", it.points)])),
-        filled(["LABEL", "EXAMPLES"], labels.into_iter().map(|(name, count)| [name.clone(), count.to_string()])),
-        filled(["QUALITY", "LEARNED", "BASELINE", "CASES"], quality),
-        filled(["FIT", "PUBLISHED", "VERSION", "OBSERVATIONS"], fits),
+        non_empty_table(
+            ["HOUR", "INTERACTIONS"],
+            hours.map(|(hour, share)| [format!("{hour:02}:00"), percent(*share)]),
+        ),
+        non_empty_table(["CHANNEL", "INTERACTION RATE"], channels.into_iter()),
+        non_empty_table(
+            ["SIGNAL", "POINTS"],
+            model.signals.iter().map(|it| [it.name.clone(), format!("{:+}", it.points)]),
+        ),
+        non_empty_table(
+            ["LABEL", "EXAMPLES"],
+            labels.into_iter().map(|(name, count)| [name.clone(), count.to_string()]),
+        ),
+        non_empty_table(["QUALITY", "LEARNED", "BASELINE", "CASES"], quality),
+        non_empty_table(["FIT", "PUBLISHED", "VERSION", "OBSERVATIONS"], fits),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n")
 }

@@ -4,10 +4,10 @@ use baton_client::Node;
 use baton_wire::pb::v1 as pb;
 use tonic::{Code, Status};
 
-use crate::Connection;
+use crate::ClusterConnection;
 
 /// The ids of a journey's steps in their order, at `version` or, for 0, the newest. Deleted journeys are found too.
-pub(super) async fn steps(connection: &Connection, journey: &str, version: u64) -> Result<Vec<String>, Status> {
+pub(super) async fn steps(connection: &ClusterConnection, journey: &str, version: u64) -> Result<Vec<String>, Status> {
     let request = pb::ListJourneysRequest { workspace: 0, journey: journey.to_owned(), version };
     let call = async |node: Node, request| node.journeys().list(request).await;
     let listed = connection.client().ask(request, call).await?;
@@ -15,7 +15,7 @@ pub(super) async fn steps(connection: &Connection, journey: &str, version: u64) 
 }
 
 /// Explains an empty result, if it was filtered by a journey that has never been published.
-pub(super) async fn unknown_journey(connection: &Connection, journey: &str) -> Option<String> {
+pub(super) async fn unknown_journey(connection: &ClusterConnection, journey: &str) -> Option<String> {
     if journey.is_empty() {
         return None;
     }

@@ -12,15 +12,15 @@ use super::documents::DocumentPaths;
 use super::insights::earnings;
 use super::journey::preview::effects;
 use super::journey::stats::experiments;
-use crate::reading::{document_error, when};
-use crate::table::filled;
-use crate::{Answer, Connection, Failure};
+use crate::display::{document_error, format_time};
+use crate::table::non_empty_table;
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Propose changes of documents, and approve or reject proposals.
 #[derive(Debug, clap::Subcommand)]
 pub enum ProposalVerb {
     /// Propose changed documents, without publishing them
-    Create(Create),
+    Create(ProposalCreateArgs),
     /// List proposals, newest first
     List {
         /// Only proposals in this state
@@ -39,16 +39,16 @@ pub enum ProposalVerb {
         patch: bool,
     },
     /// Publish a proposal that somebody else has made
-    Approve(Decide),
+    Approve(ProposalDecideArgs),
     /// Reject a proposal, or dismiss a note
-    Reject(Decide),
+    Reject(ProposalDecideArgs),
     /// Run the daily review now
     Review,
 }
 
 /// A new proposal.
 #[derive(Debug, clap::Args)]
-pub struct Create {
+pub struct ProposalCreateArgs {
     #[command(flatten)]
     sources: DocumentPaths,
     /// What you propose, in one line
@@ -70,7 +70,7 @@ pub struct Create {
 
 /// A decision on a proposal.
 #[derive(Debug, clap::Args)]
-pub struct Decide {
+pub struct ProposalDecideArgs {
     /// Number of the proposal
     number: u64,
     /// Comment for the author; required to reject a change
@@ -82,20 +82,27 @@ pub struct Decide {
 }
 
 impl ProposalVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         self.call(connection.client()).await.map_err(|error| match error {
-            Error::Call(status) if matches!(status.code(), Code::FailedPrecondition | Code::NotFound) => {
-                Failure { advice: "see `baton proposal list`".to_owned(), ..status.into() }
+            ProposalCommandError::Call(status)
+                if matches!(status.code(), Code::FailedPrecondition | Code::NotFound) =>
+            {
+                CliError { advice: "see `baton proposal list`".to_owned(), ..status.into() }
             }
-            Error::Call(status) => status.into(),
-            Error::Other(failure) => failure,
+            ProposalCommandError::Call(status) => status.into(),
+            ProposalCommandError::Other(failure) => failure,
         })
     }
 
-    async fn call(self, client: &baton_client::Client) -> Result<Answer, Error> {
-        let decision = |Decide { number, comment, by }| pb::DecideProposalRequest { workspace: 0, number, by, comment };
+    async fn call(self, client: &baton_client::Client) -> Result<CommandOutput, ProposalCommandError> {
+        let decision = |ProposalDecideArgs { number, comment, by }| pb::DecideProposalRequest {
+            workspace: 0,
+            number,
+            by,
+            comment,
+        };
         Ok(match self {
-            Self::Create(Create { sources, title, reason, evidence, edited, by }) => {
+            Self::Create(ProposalCreateArgs { sources, title, reason, evidence, edited, by }) => {
                 let request = pb::CreateProposalRequest {
                     files: sources.read()?,
                     title,
@@ -109,12 +116,15 @@ impl ProposalVerb {
                     client.ask(request, async |node: Node, request| node.proposals().create(request).await).await?;
                 let text =
                     format!("proposal {0} is open; another person can run `baton proposal approve {0}`", made.number);
-                Answer::new(json::from_pb(&made), text)
+                CommandOutput::new(json::from_pb(&made), text)
             }
             Self::List { state, csv: as_csv } => {
                 let request = pb::ListProposalsRequest { workspace: 0, state: state.unwrap_or_default() };
                 let all = client.ask(request, async |node: Node, request| node.proposals().list(request).await).await?;
-                Answer::new(json::from_pb(&all), if as_csv { csv(&all.proposals) } else { list(&all, "no proposals") })
+                CommandOutput::new(
+                    json::from_pb(&all),
+                    if as_csv { csv(&all.proposals) } else { list(&all, "no proposals") },
+                )
             }
             Self::Show { number, patch } => {
                 let request = pb::GetProposalRequest { workspace: 0, number };
@@ -122,7 +132,7 @@ impl ProposalVerb {
                     client.ask(request, async |node: Node, request| node.proposals().get(request).await).await?;
                 let details = proposal.details.clone().unwrap_or_default();
                 let text = if patch { details.patch } else { text(&proposal, &details) };
-                Answer { is_verbatim: patch, ..Answer::new(json::from_pb(&proposal), text) }
+                CommandOutput { is_verbatim: patch, ..CommandOutput::new(json::from_pb(&proposal), text) }
             }
             Self::Approve(verb) => {
                 let call = async |node: Node, request| node.proposals().approve(request).await;
@@ -134,35 +144,35 @@ impl ProposalVerb {
                 );
                 let reminder = if is_fit(&approved) { "" } else { &reminder };
                 let text = format!("published as version {}{reminder}", approved.published_version);
-                Answer::new(json::from_pb(&approved), text)
+                CommandOutput::new(json::from_pb(&approved), text)
             }
             Self::Reject(verb) => {
                 let call = async |node: Node, request| node.proposals().reject(request).await;
                 let rejected = client.ask(decision(verb), call).await?;
-                Answer::new(json::from_pb(&rejected), format!("proposal {} is rejected", rejected.number))
+                CommandOutput::new(json::from_pb(&rejected), format!("proposal {} is rejected", rejected.number))
             }
             Self::Review => {
                 let call = async |node: Node, request| node.proposals().review(request).await;
                 let added = client.ask(pb::ReviewRequest::default(), call).await?;
-                Answer::new(json::from_pb(&added), list(&added, "the review found nothing new"))
+                CommandOutput::new(json::from_pb(&added), list(&added, "the review found nothing new"))
             }
         })
     }
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Error {
+enum ProposalCommandError {
     #[error(transparent)]
     Call(#[from] Status),
     #[error(transparent)]
-    Other(#[from] Failure),
+    Other(#[from] CliError),
 }
 
 fn list(all: &pb::ListProposalsResponse, otherwise: &str) -> String {
     let row = |it: &pb::Proposal| {
-        [it.number.to_string(), state(it), when(it.create_time), it.author.clone(), it.title.clone()]
+        [it.number.to_string(), state(it), format_time(it.create_time), it.author.clone(), it.title.clone()]
     };
-    filled(["NUMBER", "STATE", "CREATED", "AUTHOR", "TITLE"], all.proposals.iter().map(row))
+    non_empty_table(["NUMBER", "STATE", "CREATED", "AUTHOR", "TITLE"], all.proposals.iter().map(row))
         .unwrap_or_else(|| otherwise.to_owned())
 }
 
@@ -177,7 +187,7 @@ fn text(proposal: &pb::Proposal, details: &pb::ProposalDetails) -> String {
         [earnings(insights), experiments::text(&all)].into_iter().flatten().collect::<Vec<_>>().join("\n\n")
     };
     let gain = proposal.finding.as_ref().and_then(|finding| finding.monthly_gain);
-    let decision = format!("{} by {reviewer} at {}\n{comment}", proposal.state, when(proposal.review_time));
+    let decision = format!("{} by {reviewer} at {}\n{comment}", proposal.state, format_time(proposal.review_time));
     let competing = details.competing.iter().map(|other| format!("approving it makes proposal {other} outdated"));
     let problems = details.errors.iter().map(document_error).chain(details.warnings.iter().cloned()).chain(competing);
     let sections = [
@@ -205,7 +215,7 @@ fn text(proposal: &pb::Proposal, details: &pb::ProposalDetails) -> String {
     let heading = format!(
         "Proposal {number}: {title}\n{}; by {author} at {}; based on version {base_version}",
         state(proposal),
-        when(proposal.create_time)
+        format_time(proposal.create_time)
     );
     let sections = sections.map(|(name, text)| format!("{name}:\n{}", text.trim_matches('\n')));
     [heading].into_iter().chain(sections).collect::<Vec<_>>().join("\n\n")

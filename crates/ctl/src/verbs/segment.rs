@@ -6,9 +6,9 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use baton_wire::spreadsheet::csv;
 
-use super::length::positive_days;
-use super::paging::{Limit, PAGE_SIZE, list};
-use crate::{Answer, Connection, Failure, table};
+use super::duration::positive_days;
+use super::paging::{LimitArgs, PAGE_SIZE, list};
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// List segments and their members.
 #[derive(Debug, clap::Subcommand)]
@@ -16,16 +16,16 @@ pub enum SegmentVerb {
     /// List segments with their member counts
     List,
     /// List the customers in a segment
-    Members(Members),
+    Members(SegmentMembersArgs),
     /// Write the members of a segment and their traits to a CSV or JSON Lines file
-    Export(export::ExportSegment),
+    Export(export::ExportSegmentArgs),
     /// Show the size of a segment on each day
-    History(History),
+    History(SegmentHistoryArgs),
 }
 
 /// Show the size of a segment on each day.
 #[derive(Debug, clap::Args)]
-pub struct History {
+pub struct SegmentHistoryArgs {
     /// ID of the segment
     segment: String,
     /// Number of days to show, ending with today
@@ -38,15 +38,15 @@ pub struct History {
 
 /// List the customers in a segment.
 #[derive(Debug, clap::Args)]
-pub struct Members {
+pub struct SegmentMembersArgs {
     /// ID of the segment
     segment: String,
     #[command(flatten)]
-    limit: Limit,
+    limit: LimitArgs,
 }
 
 impl SegmentVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         match self {
             Self::List => segments(connection).await,
             Self::Members(verb) => verb.run(connection).await,
@@ -56,23 +56,23 @@ impl SegmentVerb {
     }
 }
 
-async fn sizes(connection: &Connection) -> Result<pb::ListSegmentsResponse, Failure> {
+async fn sizes(connection: &ClusterConnection) -> Result<pb::ListSegmentsResponse, CliError> {
     let call = async |node: baton_client::Node, request| node.customers().list_segments(request).await;
     Ok(connection.client().ask(pb::ListSegmentsRequest::default(), call).await?)
 }
 
-async fn segments(connection: &Connection) -> Result<Answer, Failure> {
+async fn segments(connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
     let found = sizes(connection).await?;
     let row = |segment: &pb::SegmentSize| {
         let more = if segment.building { " (still building)" } else { "" };
         [segment.id.clone(), format!("{}{more}", segment.members)]
     };
     let text = table(["SEGMENT", "MEMBERS"], found.segments.iter().map(row));
-    Ok(Answer::new(json::from_pb(&found), text))
+    Ok(CommandOutput::new(json::from_pb(&found), text))
 }
 
-impl Members {
-    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl SegmentMembersArgs {
+    async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { segment, limit } = self;
         let mut request = pb::ListMembersRequest { segment, page_size: PAGE_SIZE, ..pb::ListMembersRequest::default() };
         let mut members = Vec::new();
@@ -82,18 +82,18 @@ impl Members {
             members.extend(page.members);
             request.page_token = page.next_page_token;
             let is_last = request.page_token.is_empty();
-            if limit.is_reached(&mut members) || is_last {
+            if limit.truncate_if_reached(&mut members) || is_last {
                 break !is_last;
             }
         };
         let text = table(["CUSTOMER"], members.iter().map(|member| [member.customer_id.clone()]));
         let text = text + &limit.note(is_cut, "members");
-        Ok(Answer::new(list("members", members.iter().map(json::from_pb), is_cut), text))
+        Ok(CommandOutput::new(list("members", members.iter().map(json::from_pb), is_cut), text))
     }
 }
 
-impl History {
-    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl SegmentHistoryArgs {
+    async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = pb::GetSegmentHistoryRequest { workspace: 0, segment: self.segment, days: self.days };
         let call = async |node: baton_client::Node, request| node.insights().get_segment_history(request).await;
         let history = connection.client().ask(request, call).await?;
@@ -105,6 +105,6 @@ impl History {
         } else {
             table(["DAY", "MEMBERS", "ENTERED", "LEFT"], history.days.iter().map(row))
         };
-        Ok(Answer::new(json::from_pb(&history), text))
+        Ok(CommandOutput::new(json::from_pb(&history), text))
     }
 }

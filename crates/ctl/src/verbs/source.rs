@@ -3,7 +3,7 @@
 pub(super) mod status;
 mod trial;
 
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Inspect sources and test payloads.
 #[derive(Debug, clap::Subcommand)]
@@ -16,11 +16,11 @@ pub enum SourceVerb {
         source: String,
     },
     /// Show the events that a payload would produce (dry run)
-    Try(trial::Trial),
+    Try(trial::SourceTryArgs),
 }
 
 impl SourceVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         match self {
             Self::List => status::list(connection).await,
             Self::Show { source } => status::show(connection, source).await,

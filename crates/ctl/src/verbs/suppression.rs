@@ -9,10 +9,10 @@ use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 
 use super::by::by;
-use super::paging::{self, Limit};
-use crate::reading::when;
+use super::paging::{self, LimitArgs};
+use crate::display::format_time;
 use crate::table::table;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 const TYPES: [&str; 4] = ["email", "sms", "whatsapp", "chat"];
 const CAUSES: [&str; 5] = ["stop", "bounce", "complaint", "unsubscribe", "manual"];
@@ -21,17 +21,17 @@ const CAUSES: [&str; 5] = ["stop", "bounce", "complaint", "unsubscribe", "manual
 #[derive(Debug, clap::Subcommand)]
 pub enum SuppressionVerb {
     /// List the entries for one address or for all addresses
-    List(ListEntries),
+    List(SuppressionListArgs),
     /// Stop messages to an address, whichever customer has it
-    Add(Add),
+    Add(SuppressionAddArgs),
     /// Allow messages to an address again
-    Lift(Lift),
+    Lift(SuppressionLiftArgs),
     /// Import addresses from a file, such as an export from another provider
-    Import(import::ImportEntries),
+    Import(import::SuppressionImportArgs),
     /// Remove the entries that an import added, unless another statement has touched them
-    Undo(undo::Undo),
+    Undo(undo::SuppressionUndoArgs),
     /// Export all active entries to a CSV file that `import` can read
-    Export(export::Export),
+    Export(export::SuppressionExportArgs),
 }
 
 /// Which entries are meant.
@@ -47,7 +47,7 @@ struct EntryFilter {
 
 /// Who asks.
 #[derive(Debug, clap::Args)]
-struct By {
+struct OperatorArgs {
     /// Your name, for the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
@@ -55,7 +55,7 @@ struct By {
 
 /// List entries.
 #[derive(Debug, clap::Args)]
-pub struct ListEntries {
+pub struct SuppressionListArgs {
     /// Email address or phone number, in any format
     address: Option<String>,
     #[command(flatten)]
@@ -64,12 +64,12 @@ pub struct ListEntries {
     #[arg(long)]
     lifted: bool,
     #[command(flatten)]
-    limit: Limit,
+    limit: LimitArgs,
 }
 
 /// Add an entry.
 #[derive(Debug, clap::Args)]
-pub struct Add {
+pub struct SuppressionAddArgs {
     /// Email address, or phone number with its country code
     address: String,
     /// Channel type [default: email if the address contains @, otherwise sms and whatsapp]
@@ -86,12 +86,12 @@ pub struct Add {
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     #[command(flatten)]
-    by: By,
+    by: OperatorArgs,
 }
 
 /// Lift entries.
 #[derive(Debug, clap::Args)]
-pub struct Lift {
+pub struct SuppressionLiftArgs {
     /// Email address or phone number, in any format
     address: String,
     #[command(flatten)]
@@ -106,11 +106,11 @@ pub struct Lift {
     #[arg(long, value_name = "TEXT")]
     reason: String,
     #[command(flatten)]
-    by: By,
+    by: OperatorArgs,
 }
 
 impl SuppressionVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         match self {
             Self::List(verb) => verb.run(connection).await,
             Self::Add(verb) => verb.run(connection).await,
@@ -135,8 +135,8 @@ impl EntryFilter {
     }
 }
 
-impl ListEntries {
-    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl SuppressionListArgs {
+    async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let address = self.address.unwrap_or_default();
         let include_lifted = self.lifted;
         let mut request = pb::ListSuppressionsRequest { address, include_lifted, ..self.filter.request() };
@@ -149,7 +149,7 @@ impl ListEntries {
             entries.extend(page.suppressions);
             request.page_token = page.next_page_token;
             let found = entries.len();
-            if self.limit.is_reached(&mut entries) || request.page_token.is_empty() {
+            if self.limit.truncate_if_reached(&mut entries) || request.page_token.is_empty() {
                 break found > entries.len() || !request.page_token.is_empty();
             }
         };
@@ -160,7 +160,7 @@ impl ListEntries {
                 channel_type,
                 if lifted { format!("{cause} (lifted)") } else { cause },
                 scope,
-                when(time),
+                format_time(time),
                 by,
                 detail,
             ]
@@ -168,12 +168,12 @@ impl ListEntries {
         let heading = ["ADDRESS", "TYPE", "CAUSE", "SCOPE", "SINCE", "BY", "DETAIL"];
         let text = if entries.is_empty() { "no entries".to_owned() } else { table(heading, entries.iter().map(row)) };
         let value = paging::list("suppressions", entries.iter().map(json::from_pb), is_cut);
-        Ok(Answer::new(value, text + &self.limit.note(is_cut, "entries")))
+        Ok(CommandOutput::new(value, text + &self.limit.note(is_cut, "entries")))
     }
 }
 
-impl Add {
-    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl SuppressionAddArgs {
+    async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let suppression = pb::Suppression {
             address: self.address,
             channel_type: self.channel_type.unwrap_or_default(),
@@ -186,12 +186,12 @@ impl Add {
         let request = pb::AddSuppressionRequest { workspace: 0, suppression: Some(suppression), by: self.by.by };
         let added =
             connection.client().ask(request, async |node, request| node.suppressions().add(request).await).await?;
-        Ok(Answer::new(json::from_pb(&added), if added.changed { "suppressed" } else { "already suppressed" }))
+        Ok(CommandOutput::new(json::from_pb(&added), if added.changed { "suppressed" } else { "already suppressed" }))
     }
 }
 
-impl Lift {
-    async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl SuppressionLiftArgs {
+    async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = pb::LiftSuppressionRequest {
             workspace: 0,
             address: self.address,
@@ -205,11 +205,14 @@ impl Lift {
         };
         let lifted =
             connection.client().ask(request, async |node, request| node.suppressions().lift(request).await).await?;
-        Ok(Answer::new(json::from_pb(&lifted), if lifted.changed { "lifted" } else { "no matching active entry" }))
+        Ok(CommandOutput::new(
+            json::from_pb(&lifted),
+            if lifted.changed { "lifted" } else { "no matching active entry" },
+        ))
     }
 }
 
-/// The client may repeat a request; with this id that changes nothing.
+/// Generates the id that makes a request idempotent, because the client may repeat it.
 fn new_id() -> String {
     uuid::Uuid::new_v4().simple().to_string()
 }

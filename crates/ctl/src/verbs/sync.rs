@@ -7,7 +7,7 @@ use baton_wire::pb::v1 as pb;
 use jiff::SignedDuration;
 
 use super::by::by;
-use crate::{Answer, Connection, Failure, table};
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Inspect and repair the syncs that keep external lists equal to segments.
 #[derive(Debug, clap::Subcommand)]
@@ -32,26 +32,26 @@ pub enum SyncVerb {
     /// Stop sending changes, except the removal of people who opt out or are erased
     Pause {
         #[command(flatten)]
-        target: Target,
+        target: SyncTarget,
         /// Pause a sync before it is published, so that you can preview its first upload
         #[arg(long)]
         unpublished: bool,
     },
     /// End a pause, or the wait after repeated refusals
-    Resume(Target),
+    Resume(SyncTarget),
     /// Read the whole segment, and send every member again
-    Resync(Target),
+    Resync(SyncTarget),
     /// Send the removals that the brake holds back after an edit
-    Confirm(Target),
+    Confirm(SyncTarget),
     /// Stop emptying the failing former lists of a sync, and leave their members at the provider
     ///
     /// Use this if a list or its account no longer exists.
-    Abandon(Target),
+    Abandon(SyncTarget),
 }
 
 /// The sync to change.
 #[derive(Debug, clap::Args)]
-pub struct Target {
+pub struct SyncTarget {
     /// ID of the sync
     sync: String,
     /// Your name, for the audit log
@@ -60,9 +60,10 @@ pub struct Target {
 }
 
 impl SyncVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let client = connection.client();
-        let request = |Target { sync, by }, unpublished| pb::ControlSyncRequest { workspace: 0, sync, by, unpublished };
+        let request =
+            |SyncTarget { sync, by }, unpublished| pb::ControlSyncRequest { workspace: 0, sync, by, unpublished };
         let text = match self {
             Self::List => return list(connection).await,
             Self::Preview { sync } => return preview(connection, sync).await,
@@ -85,7 +86,7 @@ impl SyncVerb {
                 client.tell(request(target, false), async |node, request| node.syncs().confirm(request).await).await?;
                 "confirmed; the removals will be sent"
             }
-            Self::Abandon(Target { sync, by }) => {
+            Self::Abandon(SyncTarget { sync, by }) => {
                 client
                     .tell(pb::AbandonListsRequest { workspace: 0, sync, by }, async |node, request| {
                         node.syncs().abandon(request).await
@@ -94,20 +95,20 @@ impl SyncVerb {
                 "abandoned; remaining members stay at the provider"
             }
         };
-        Ok(Answer::new(serde_json::json!({}), text))
+        Ok(CommandOutput::new(serde_json::json!({}), text))
     }
 }
 
-async fn list(connection: &Connection) -> Result<Answer, Failure> {
+async fn list(connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
     let found = connection
         .client()
         .ask(pb::ListSyncsRequest::default(), async |node, request| node.syncs().list(request).await)
         .await?;
     let heading = ["SYNC", "LIST", "STATE", "SIZE", "PENDING", "REFUSED", "NO CONSENT", "INVALID", "LAG", "ERROR"];
-    Ok(Answer::new(json::from_pb(&found), table(heading, found.syncs.iter().map(row))))
+    Ok(CommandOutput::new(json::from_pb(&found), table(heading, found.syncs.iter().map(row))))
 }
 
-async fn preview(connection: &Connection, sync: String) -> Result<Answer, Failure> {
+async fn preview(connection: &ClusterConnection, sync: String) -> Result<CommandOutput, CliError> {
     let found = connection
         .client()
         .ask(pb::PreviewSyncRequest { workspace: 0, sync }, async |node, request| node.syncs().preview(request).await)
@@ -123,10 +124,10 @@ async fn preview(connection: &Connection, sync: String) -> Result<Answer, Failur
             table(["ACTION", "MEMBERS", "EXAMPLES"], rows)
         )
     });
-    Ok(Answer::new(json::from_pb(&found), lists.collect::<Vec<_>>().join("\n\n")))
+    Ok(CommandOutput::new(json::from_pb(&found), lists.collect::<Vec<_>>().join("\n\n")))
 }
 
-async fn refused(connection: &Connection, sync: String, limit: usize) -> Result<Answer, Failure> {
+async fn refused(connection: &ClusterConnection, sync: String, limit: usize) -> Result<CommandOutput, CliError> {
     let mut all = pb::ListRefusedResponse::default();
     loop {
         let page_size =
@@ -147,7 +148,7 @@ async fn refused(connection: &Connection, sync: String, limit: usize) -> Result<
         .cloned()
         .map(|member| [member.list, member.key, member.customer_id, member.action, member.reason]);
     let more = if all.next_page_token.is_empty() { "" } else { "\nthere may be more: raise `--limit`" };
-    Ok(Answer::new(json::from_pb(&all), table(["LIST", "KEY", "CUSTOMER", "ACTION", "REASON"], rows) + more))
+    Ok(CommandOutput::new(json::from_pb(&all), table(["LIST", "KEY", "CUSTOMER", "ACTION", "REASON"], rows) + more))
 }
 
 fn row(sync: &pb::SyncStatus) -> [String; 10] {

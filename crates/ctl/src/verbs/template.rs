@@ -1,10 +1,10 @@
 //! `baton template`
 
 mod preview;
+mod render_args;
 mod send_test;
-mod which;
 
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Preview and test templates.
 #[derive(Debug, clap::Subcommand)]
@@ -12,15 +12,15 @@ pub enum TemplateVerb {
     /// Render a template for a customer without sending it
     ///
     /// Also lists every missing value that would prevent the message from being sent.
-    Preview(preview::PreviewTemplate),
+    Preview(preview::PreviewTemplateArgs),
     /// Send a test message to an address of your choice
     ///
     /// The template is rendered for a customer, but the test does not count as a message to that customer.
-    SendTest(send_test::SendTest),
+    SendTest(send_test::SendTestArgs),
 }
 
 impl TemplateVerb {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         match self {
             Self::Preview(verb) => verb.run(connection).await,
             Self::SendTest(verb) => verb.run(connection).await,

@@ -4,11 +4,11 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
 use super::journey::stats::experiments;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Show the results of policy trials.
 #[derive(Debug, clap::Args)]
-pub struct Trial {
+pub struct TrialArgs {
     /// ID of one policy to show [default: all policies that have a trial]
     #[arg(value_name = "POLICY", default_value = "", hide_default_value = true)]
     policy: String,
@@ -17,8 +17,8 @@ pub struct Trial {
     csv: bool,
 }
 
-impl Trial {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl TrialArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = pb::GetTrialsRequest { workspace: 0, policy: self.policy };
         let found =
             connection.client().ask(request, async |node, request| node.insights().get_trials(request).await).await?;
@@ -28,6 +28,6 @@ impl Trial {
         } else {
             experiments::text(&found.trials).unwrap_or_else(none)
         };
-        Ok(Answer::new(json::from_pb(&found), text))
+        Ok(CommandOutput::new(json::from_pb(&found), text))
     }
 }

@@ -5,11 +5,11 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
 use super::documents::{self, DocumentPaths};
-use crate::{Answer, Connection, Exit, Failure, reading};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput, display};
 
 /// Check documents for errors.
 #[derive(Debug, clap::Args)]
-pub struct Validate {
+pub struct ValidateArgs {
     #[command(flatten)]
     sources: DocumentPaths,
     /// Check the files as a complete set, without a node
@@ -17,43 +17,46 @@ pub struct Validate {
     pub offline: bool,
 }
 
-impl Validate {
+impl ValidateArgs {
     /// Checks the documents with a function instead of a node.
-    pub fn run_offline(self, check: fn(&[pb::DocumentFile]) -> pb::ValidateResponse) -> Result<Answer, Failure> {
+    pub fn run_offline(
+        self,
+        check: fn(&[pb::DocumentFile]) -> pb::ValidateResponse,
+    ) -> Result<CommandOutput, CliError> {
         let files = self.sources.read()?;
         let response = check(&files);
         let valid = || format!("valid: {}", counted(response.changed.len(), "document"));
-        Ok(answer(&response, documents::note(&files).unwrap_or_else(valid)))
+        Ok(build_output(&response, documents::no_documents_note(&files).unwrap_or_else(valid)))
     }
 
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let files = self.sources.read()?;
-        let note = documents::note(&files);
+        let note = documents::no_documents_note(&files);
         let mut response = validate(connection, files).await?;
-        // The details are for the warnings; the texts would only repeat the files.
+        // Details were requested for the warnings. The changed documents would only repeat the files.
         response.changes.clear();
         let count = response.changed.len();
         let valid = || format!("valid: {} {} new or changed", counted(count, "document"), agreeing(count, "is", "are"));
-        Ok(answer(&response, note.unwrap_or_else(valid)))
+        Ok(build_output(&response, note.unwrap_or_else(valid)))
     }
 }
 
 pub(super) async fn validate(
-    connection: &Connection,
+    connection: &ClusterConnection,
     files: Vec<pb::DocumentFile>,
-) -> Result<pb::ValidateResponse, Failure> {
+) -> Result<pb::ValidateResponse, CliError> {
     let request = pb::ValidateRequest { files, detailed: true, ..pb::ValidateRequest::default() };
     Ok(connection.client().ask(request, async |node, request| node.definitions().validate(request).await).await?)
 }
 
 /// The errors, or else `valid` followed by the warnings.
-pub(super) fn answer(response: &pb::ValidateResponse, valid: String) -> Answer {
+pub(super) fn build_output(response: &pb::ValidateResponse, valid: String) -> CommandOutput {
     let value = json::from_pb(response);
     if response.errors.is_empty() {
         let warnings = response.warnings.iter().map(|warning| format!("warning: {warning}"));
-        return Answer::new(value, std::iter::once(valid).chain(warnings).collect::<Vec<_>>().join("\n"));
+        return CommandOutput::new(value, std::iter::once(valid).chain(warnings).collect::<Vec<_>>().join("\n"));
     }
-    let mut lines: Vec<String> = response.errors.iter().map(reading::document_error).collect();
+    let mut lines: Vec<String> = response.errors.iter().map(display::document_error).collect();
     lines.push(counted(response.errors.len(), "error"));
-    Answer { exit: Exit::Refused, ..Answer::new(value, lines.join("\n")) }
+    CommandOutput { exit: CliExit::Refused, ..CommandOutput::new(value, lines.join("\n")) }
 }

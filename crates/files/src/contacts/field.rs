@@ -8,7 +8,7 @@ use baton_model::suppression::SuppressionCause;
 /// The meaning of a column.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
 #[serde(try_from = "String")]
-pub enum Field {
+pub enum ContactField {
     /// The email address.
     Email,
     /// The id under which services send the customer's events.
@@ -35,11 +35,11 @@ pub enum Field {
     Attributes,
     /// The trait with this name.
     Trait(String),
-    /// Nothing.
+    /// The column is not imported.
     Ignore,
 }
 
-impl Field {
+impl ContactField {
     /// All but traits, each with its name and its label.
     pub const NAMED: [(Self, &str, &str); 13] = [
         (Self::Email, "email", "Email address"),
@@ -72,7 +72,7 @@ impl Field {
     }
 }
 
-impl TryFrom<String> for Field {
+impl TryFrom<String> for ContactField {
     type Error = String;
 
     fn try_from(name: String) -> Result<Self, String> {
@@ -89,7 +89,7 @@ impl TryFrom<String> for Field {
     }
 }
 
-impl fmt::Display for Field {
+impl fmt::Display for ContactField {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Trait(name) => write!(f, "traits.{name}"),
@@ -101,7 +101,7 @@ impl fmt::Display for Field {
 /// What a file says about a contact. Of several statuses, the greatest applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Status {
+pub enum ContactStatus {
     /// They agreed to marketing.
     Subscribed,
     /// They neither agreed nor opted out.
@@ -114,7 +114,7 @@ pub enum Status {
     Bounced,
 }
 
-impl Status {
+impl ContactStatus {
     /// All statuses.
     pub const ALL: [Self; 5] =
         [Self::Subscribed, Self::NotSubscribed, Self::Unsubscribed, Self::Complained, Self::Bounced];
@@ -141,7 +141,7 @@ impl Status {
     }
 }
 
-impl FromStr for Status {
+impl FromStr for ContactStatus {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {

@@ -8,9 +8,12 @@ use baton_wire::pb::v1 as pb;
 use futures::stream::{FuturesOrdered, StreamExt as _};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::row::Contact;
-use super::{Cells, Column, ContactFile, Field, Outcome, Report, Settings, SourceRow, Status};
-use crate::{OpenError, RowError, StoredFile};
+use super::row::ContactRow;
+use super::{
+    ContactColumn, ContactField, ContactFile, ContactImportReport, ContactSettings, ContactStatus, RowCells,
+    RowOutcome, SourceRow,
+};
+use crate::{ImportOpenError, ImportRowError, InputFile};
 
 const BATCH_ROWS: usize = 500;
 
@@ -26,17 +29,17 @@ const WAITING_MAX: usize = 50_000;
 /// The most known values of status columns that are listed, and the most unknown ones.
 const VALUES_MAX: usize = 20;
 
-/// What is refused as too large.
+/// The size limits of an import.
 #[derive(Debug, Clone, Copy)]
-pub struct Limits {
+pub struct ImportLimits {
     /// The rows of all files.
     pub rows: u64,
     /// The expanded size of archives and workbooks.
     pub bytes: u64,
 }
 
-impl Limits {
-    /// For the command line.
+impl ImportLimits {
+    /// No limits, as on the command line.
     pub const NONE: Self = Self { rows: u64::MAX, bytes: u64::MAX };
 }
 
@@ -44,36 +47,40 @@ impl Limits {
 pub struct ContactImport {
     /// Its name in the audit log.
     pub name: String,
-    /// With those in archives.
+    /// The files, including those in ZIP archives.
     pub files: Vec<ContactFile>,
     /// The number of rows.
     pub rows: u64,
     /// The values of the status columns in lower case, with their meanings.
-    pub values: BTreeMap<String, Option<Status>>,
+    pub values: BTreeMap<String, Option<ContactStatus>>,
     /// How often each repeated address occurs, by its hash.
     repetitions: HashMap<u64, usize>,
 }
 
-/// Rows on their way to the cluster.
+/// The rows of one request.
 #[derive(Default)]
 struct Batch {
     contacts: Vec<pb::Contact>,
-    rows: Vec<(SourceRow, Status)>,
+    rows: Vec<(SourceRow, ContactStatus)>,
     bytes: usize,
 }
 
 /// Combines the rows of each address.
 struct Combiner {
     repetitions_left: HashMap<u64, usize>,
-    waiting: HashMap<u64, (SourceRow, Contact)>,
-    /// The hash of the address of each customer id's hash.
+    waiting: HashMap<u64, (SourceRow, ContactRow)>,
+    /// Maps the hash of each customer id to the hash of its address.
     addresses: HashMap<u64, u64>,
 }
 
 impl ContactImport {
     /// Opens files and archives, and reads them once.
-    pub fn open(stored: &[StoredFile], settings: &Settings, limits: Limits) -> Result<Self, OpenError> {
-        let refuse = |name: &str, error: OpenError| OpenError::Refused(format!("{name}: {error}"));
+    pub fn open(
+        stored: &[InputFile],
+        settings: &ContactSettings,
+        limits: ImportLimits,
+    ) -> Result<Self, ImportOpenError> {
+        let refuse = |name: &str, error: ImportOpenError| ImportOpenError::Refused(format!("{name}: {error}"));
         let mut files = Vec::new();
         for outer in stored {
             for file in
@@ -84,7 +91,7 @@ impl ContactImport {
         }
         files.iter_mut().for_each(ContactFile::assume_utc);
         let mut import = Self {
-            name: StoredFile::import_name(stored)?,
+            name: InputFile::import_name(stored)?,
             files,
             rows: 0,
             values: BTreeMap::new(),
@@ -94,19 +101,19 @@ impl ContactImport {
             settings.columns.iter().find(|it| import.files.iter().all(|file| file.find(&it.source).is_none()))
         {
             let names: Vec<_> = import.columns().iter().map(|column| column.name.as_str()).collect();
-            return Err(OpenError::Refused(format!(
+            return Err(ImportOpenError::Refused(format!(
                 "column `{}` not found; the header has {}",
                 mapping.source,
                 names.join(", ")
             )));
         }
-        import.survey(limits.rows)?;
+        import.first_pass(limits.rows)?;
         Ok(import)
     }
 
     /// The columns of all files, each name once.
-    pub fn columns(&self) -> Vec<&Column> {
-        let mut columns: Vec<&Column> = Vec::new();
+    pub fn columns(&self) -> Vec<&ContactColumn> {
+        let mut columns: Vec<&ContactColumn> = Vec::new();
         for column in self.files.iter().flat_map(|file| &file.columns) {
             if columns.iter().all(|known| known.name != column.name) {
                 columns.push(column);
@@ -121,7 +128,7 @@ impl ContactImport {
     }
 
     /// Whether any file has a column of a field.
-    pub fn has(&self, field: &Field) -> bool {
+    pub fn has(&self, field: &ContactField) -> bool {
         self.files.iter().any(|file| file.position(field).is_some())
     }
 
@@ -129,10 +136,13 @@ impl ContactImport {
     pub fn notes(&self) -> Vec<&'static str> {
         let mut notes: Vec<_> = self.files.iter().filter_map(|file| Some(file.vendor()?.1)).collect();
         notes.dedup();
-        if !self.has(&Field::CustomerId) {
+        if !self.has(&ContactField::CustomerId) {
             notes.push("Without a column of customer ids, a new customer’s id is their address. If your shop sends events, add its ids.");
         }
-        if self.columns().iter().any(|column| column.field == Field::trait_for("phone") && !column.examples.is_empty())
+        if self
+            .columns()
+            .iter()
+            .any(|column| column.field == ContactField::trait_for("phone") && !column.examples.is_empty())
         {
             notes.push("Consent to a purpose covers all channels. Use another purpose for SMS, unless these contacts agreed to that too.");
         }
@@ -140,16 +150,16 @@ impl ContactImport {
     }
 
     /// Sends the contacts in copies of `request`. `observe` gets the outcome of each row, and why it was skipped.
-    pub async fn run<E: From<OpenError>>(
+    pub async fn run<E: From<ImportOpenError>>(
         &self,
         request: &pb::ImportContactsRequest,
         send: impl AsyncFn(pb::ImportContactsRequest) -> Result<pb::ImportContactsResponse, E>,
-        mut observe: impl FnMut(&SourceRow, Outcome, &str),
-    ) -> Result<Report, E> {
-        let mut report = Report::default();
+        mut observe: impl FnMut(&SourceRow, RowOutcome, &str),
+    ) -> Result<ContactImportReport, E> {
+        let mut report = ContactImportReport::default();
         let mut combiner =
             Combiner { repetitions_left: self.repetitions.clone(), waiting: HashMap::new(), addresses: HashMap::new() };
-        let mut rows = self.all_rows().map_err(OpenError::from)?.peekable();
+        let mut rows = self.all_rows().map_err(ImportOpenError::from)?.peekable();
         let mut in_flight = FuturesOrdered::new();
         while rows.peek().is_some() || !in_flight.is_empty() {
             let mut batch = Batch::default();
@@ -161,9 +171,11 @@ impl ContactImport {
                     report.count(outcome);
                     observe(row, outcome, problem);
                 };
-                if let Some((row, contact)) =
-                    combiner.add(&self.files[file], SourceRow { file, cells: row.unwrap_or_else(Cells::from) }, settle)
-                {
+                if let Some((row, contact)) = combiner.add(
+                    &self.files[file],
+                    SourceRow { file, cells: row.unwrap_or_else(RowCells::from) },
+                    settle,
+                ) {
                     batch.push(row, contact);
                 }
             }
@@ -185,31 +197,36 @@ impl ContactImport {
     }
 
     /// Each row with the index of its file.
-    fn all_rows(&self) -> io::Result<impl Iterator<Item = (usize, Result<Cells, RowError>)>> {
+    fn all_rows(&self) -> io::Result<impl Iterator<Item = (usize, Result<RowCells, ImportRowError>)>> {
         let files: Vec<_> = self.files.iter().map(ContactFile::rows).collect::<Result<_, _>>()?;
         Ok(files.into_iter().enumerate().flat_map(|(file, rows)| rows.map(move |row| (file, row))))
     }
 
-    fn survey(&mut self, rows_max: u64) -> Result<(), OpenError> {
+    fn first_pass(&mut self, rows_max: u64) -> Result<(), ImportOpenError> {
         let mut addresses = Vec::new();
         for file in &self.files {
             for row in file.rows()? {
                 self.rows += 1;
                 if self.rows > rows_max {
-                    return Err(OpenError::Refused(format!("more than {rows_max} rows: use `baton customer import`")));
+                    return Err(ImportOpenError::Refused(format!(
+                        "more than {rows_max} rows: use `baton customer import`"
+                    )));
                 }
                 let row = match row {
                     Ok(row) => row,
                     // The rest of the file could have opt-outs.
-                    Err(error) if error.ends_file => return Err(OpenError::Refused(format!("{}: {error}", file.name))),
-                    Err(error) => Cells::from(error),
+                    Err(error) if error.ends_file => {
+                        return Err(ImportOpenError::Refused(format!("{}: {error}", file.name)));
+                    }
+                    Err(error) => RowCells::from(error),
                 };
                 let Ok(email) = file.email(&row) else { continue };
                 addresses.push(xxh3_64(email.as_bytes()));
                 for (column, value) in file.status_values(&row).into_iter().filter(|_| row.problem.is_none()) {
                     let meaning = file.meaning(&value);
-                    let is_listed = meaning
-                        .is_none_or(|status| status.cause().is_some() || file.columns[column].field == Field::Status);
+                    let is_listed = meaning.is_none_or(|status| {
+                        status.cause().is_some() || file.columns[column].field == ContactField::Status
+                    });
                     if is_listed
                         && self.values.values().filter(|known| known.is_some() == meaning.is_some()).count()
                             < VALUES_MAX
@@ -227,7 +244,7 @@ impl ContactImport {
 }
 
 impl Batch {
-    fn push(&mut self, row: SourceRow, contact: Contact) {
+    fn push(&mut self, row: SourceRow, contact: ContactRow) {
         self.rows.push((row, contact.status()));
         let contact = contact.into_pb();
         self.bytes += contact.traits_json.len();
@@ -241,8 +258,8 @@ impl Combiner {
         &mut self,
         file: &ContactFile,
         row: SourceRow,
-        mut settle: impl FnMut(&SourceRow, Outcome, &str),
-    ) -> Option<(SourceRow, Contact)> {
+        mut settle: impl FnMut(&SourceRow, RowOutcome, &str),
+    ) -> Option<(SourceRow, ContactRow)> {
         let address = xxh3_64(file.email(&row.cells).unwrap_or_default().as_bytes());
         let mut combined = self.waiting.remove(&address);
         match (file.contact(&row.cells).and_then(|contact| self.check_id(contact, address)), &mut combined) {
@@ -252,15 +269,15 @@ impl Combiner {
             {
                 settle(
                     &row,
-                    Outcome::Skipped,
+                    RowOutcome::Skipped,
                     &format!("an earlier row has this address with the id `{}`", first.customer_id),
                 );
             }
             (Ok(contact), Some((_, first))) => {
                 first.absorb(contact);
-                settle(&row, Outcome::Combined, "");
+                settle(&row, RowOutcome::Combined, "");
             }
-            (Err(problem), _) => settle(&row, Outcome::Skipped, &problem),
+            (Err(problem), _) => settle(&row, RowOutcome::Skipped, &problem),
         }
         if let Some(left) = self.repetitions_left.get_mut(&address) {
             *left = left.saturating_sub(1);
@@ -272,7 +289,7 @@ impl Combiner {
     }
 
     /// An id has one address. An opt-out of another address is kept, without the id.
-    fn check_id(&mut self, mut contact: Contact, address: u64) -> Result<Contact, String> {
+    fn check_id(&mut self, mut contact: ContactRow, address: u64) -> Result<ContactRow, String> {
         let id = &contact.customer_id;
         if !id.is_empty() && *self.addresses.entry(xxh3_64(id.as_bytes())).or_insert(address) != address {
             if contact.status().cause().is_none() {

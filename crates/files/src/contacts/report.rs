@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use baton_wire::pb::v1 as pb;
 use baton_wire::spreadsheet::as_text;
 
-use super::{Cells, ContactImport, Field, Status};
+use super::{ContactField, ContactImport, ContactStatus, RowCells};
 
 /// A row of one of an import's files.
 #[derive(Debug, Clone)]
@@ -14,12 +14,12 @@ pub struct SourceRow {
     /// The index of the file.
     pub file: usize,
     /// Its line and its content.
-    pub cells: Cells,
+    pub cells: RowCells,
 }
 
 /// What became of a row. Each row has exactly one outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Outcome {
+pub enum RowOutcome {
     /// It has a problem.
     Skipped,
     /// It was added to an earlier row with the same address.
@@ -36,7 +36,7 @@ pub enum Outcome {
     Subscribed,
 }
 
-impl Outcome {
+impl RowOutcome {
     /// Each outcome with its name in JSON and its label.
     pub const ALL: [(Self, &str, &str); 7] = [
         (Self::Skipped, "skipped", "Skipped because of a problem"),
@@ -51,8 +51,8 @@ impl Outcome {
 
 /// What an import has done, or would do.
 #[derive(Debug, Default)]
-pub struct Report {
-    outcomes: BTreeMap<Outcome, u64>,
+pub struct ContactImportReport {
+    outcomes: BTreeMap<RowOutcome, u64>,
     /// New customers.
     pub created: u64,
     /// Known customers whose profile changes.
@@ -69,21 +69,21 @@ pub struct Report {
     pub topics: Vec<String>,
 }
 
-impl Report {
+impl ContactImportReport {
     /// The number of rows with an outcome.
-    pub fn rows(&self, outcome: Outcome) -> u64 {
+    pub fn rows(&self, outcome: RowOutcome) -> u64 {
         self.outcomes.get(&outcome).copied().unwrap_or_default()
     }
 
-    pub(super) fn count(&mut self, outcome: Outcome) {
+    pub(super) fn count(&mut self, outcome: RowOutcome) {
         *self.outcomes.entry(outcome).or_default() += 1;
     }
 
     pub(super) fn add(
         &mut self,
-        sent: &[(SourceRow, Status)],
+        sent: &[(SourceRow, ContactStatus)],
         response: pb::ImportContactsResponse,
-        observe: &mut impl FnMut(&SourceRow, Outcome, &str),
+        observe: &mut impl FnMut(&SourceRow, RowOutcome, &str),
     ) {
         for ((row, status), result) in sent.iter().zip(&response.results) {
             match result.change() {
@@ -93,12 +93,14 @@ impl Report {
                 _ => {}
             }
             let outcome = match status {
-                _ if !result.problem.is_empty() => Outcome::Skipped,
-                Status::Subscribed if result.opted_out => Outcome::OptOutKept,
-                Status::Subscribed => Outcome::Subscribed,
-                Status::NotSubscribed if !result.opted_out => Outcome::NotSubscribed,
-                Status::NotSubscribed | Status::Unsubscribed | Status::Complained => Outcome::Unsubscribed,
-                Status::Bounced => Outcome::Bounced,
+                _ if !result.problem.is_empty() => RowOutcome::Skipped,
+                ContactStatus::Subscribed if result.opted_out => RowOutcome::OptOutKept,
+                ContactStatus::Subscribed => RowOutcome::Subscribed,
+                ContactStatus::NotSubscribed if !result.opted_out => RowOutcome::NotSubscribed,
+                ContactStatus::NotSubscribed | ContactStatus::Unsubscribed | ContactStatus::Complained => {
+                    RowOutcome::Unsubscribed
+                }
+                ContactStatus::Bounced => RowOutcome::Bounced,
             };
             self.count(outcome);
             observe(row, outcome, &result.problem);
@@ -142,8 +144,8 @@ impl<'i, W: Write> SkippedRows<'i, W> {
     pub fn write(&mut self, SourceRow { file, cells }: &SourceRow, problem: &str) -> io::Result<()> {
         let file = &self.import.files[*file];
         // A row's own status columns still apply, so they need no help.
-        let neutral = file.position(&Field::Status).map(|_| Status::Subscribed);
-        let status = file.statuses(cells).pop_last().or(neutral).map_or("", Status::name);
+        let neutral = file.position(&ContactField::Status).map(|_| ContactStatus::Subscribed);
+        let status = file.statuses(cells).pop_last().or(neutral).map_or("", ContactStatus::name);
         let own = [file.name.clone(), cells.line.to_string(), problem.to_owned(), status.to_owned()];
         let original = self
             .columns

@@ -1,4 +1,4 @@
-//! What one row says about its contact.
+//! Parses one row of a file into a contact.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -9,28 +9,28 @@ use jiff::Timestamp;
 use serde_json::{Map, Value};
 
 use super::vendor::contains;
-use super::{Cells, ContactFile, Field, Status};
+use super::{ContactField, ContactFile, ContactStatus, RowCells};
+use crate::cell::{CellType, boolean, email, is_non_text_null_marker, is_null_marker, unwrap_cell};
 use crate::ids;
-use crate::reading::{Reading, email, is_nothing, is_nothing_but_text, truth, undressed};
 
 const TAGS: &str = "tags";
 
 #[derive(Debug, Default)]
-pub(super) struct Contact {
+pub(super) struct ContactRow {
     pub(super) email: String,
     pub(super) customer_id: String,
     /// A status column says no.
     has_declined: bool,
-    statuses: BTreeSet<Status>,
+    statuses: BTreeSet<ContactStatus>,
     traits: Map<String, Value>,
     consent_time: Option<Timestamp>,
     opt_out_time: Option<Timestamp>,
     update_time: Option<Timestamp>,
 }
 
-impl Contact {
-    pub(super) fn status(&self) -> Status {
-        self.statuses.last().copied().unwrap_or(Status::NotSubscribed)
+impl ContactRow {
+    pub(super) fn status(&self) -> ContactStatus {
+        self.statuses.last().copied().unwrap_or(ContactStatus::NotSubscribed)
     }
 
     pub(super) fn is_other_customer(&self, other: &Self) -> bool {
@@ -60,7 +60,7 @@ impl Contact {
 
     pub(super) fn into_pb(self) -> pb::Contact {
         pb::Contact {
-            subscribed: self.status() == Status::Subscribed,
+            subscribed: self.status() == ContactStatus::Subscribed,
             opt_outs: self.statuses.iter().filter_map(|status| Some(status.cause()?.name().to_owned())).collect(),
             email: self.email,
             customer_id: self.customer_id,
@@ -87,7 +87,7 @@ impl Contact {
     }
 }
 
-impl Cells {
+impl RowCells {
     /// The text of a cell. It is empty if the cell has no value.
     pub fn text(&self, column: usize) -> Cow<'_, str> {
         self.values.get(column).map(text).unwrap_or_default()
@@ -96,21 +96,21 @@ impl Cells {
 
 impl ContactFile {
     /// The values in a row's status columns that must have a [meaning](Self::meaning), each with its column.
-    pub fn status_values(&self, row: &Cells) -> Vec<(usize, String)> {
+    pub fn status_values(&self, row: &RowCells) -> Vec<(usize, String)> {
         let columns = self
             .columns
             .iter()
             .zip(&row.values)
             .enumerate()
-            .filter(|(_, (column, _))| matches!(column.field, Field::Status | Field::Unsubscribed));
+            .filter(|(_, (column, _))| matches!(column.field, ContactField::Status | ContactField::Unsubscribed));
         let values = columns.flat_map(|(index, (_, cell))| list(cell).into_iter().map(move |value| (index, value)));
         values
-            .filter(|(_, value)| !is_nothing_but_text(value) && !contains(&self.vendor.ignored_values, value))
+            .filter(|(_, value)| !is_non_text_null_marker(value) && !contains(&self.vendor.ignored_values, value))
             .collect()
     }
 
     /// All statuses that the file gives a row.
-    pub fn statuses(&self, row: &Cells) -> BTreeSet<Status> {
+    pub fn statuses(&self, row: &RowCells) -> BTreeSet<ContactStatus> {
         if row.values.len() != self.columns.len() {
             let words = row
                 .values
@@ -122,39 +122,42 @@ impl ContactFile {
         let mut statuses = BTreeSet::new();
         for (index, value) in self.status_values(row) {
             statuses.extend(match (&self.columns[index].field, self.meaning(&value)) {
-                (Field::Unsubscribed, Some(Status::Subscribed)) => Some(Status::Unsubscribed),
-                (Field::Unsubscribed, Some(Status::NotSubscribed)) => None,
+                (ContactField::Unsubscribed, Some(ContactStatus::Subscribed)) => Some(ContactStatus::Unsubscribed),
+                (ContactField::Unsubscribed, Some(ContactStatus::NotSubscribed)) => None,
                 (_, status) => status,
             });
         }
         for (column, cell) in self.columns.iter().zip(&row.values) {
             statuses.extend(match column.field {
-                Field::Reason => self.meaning(&text(cell)).filter(|status| status.cause().is_some()),
-                Field::UnsubscribeTime if has_time(cell) => Some(Status::Unsubscribed),
-                Field::BounceTime if has_time(cell) => Some(Status::Bounced),
+                ContactField::Reason => self.meaning(&text(cell)).filter(|status| status.cause().is_some()),
+                ContactField::UnsubscribeTime if has_time(cell) => Some(ContactStatus::Unsubscribed),
+                ContactField::BounceTime if has_time(cell) => Some(ContactStatus::Bounced),
                 _ => None,
             });
         }
         if statuses.is_empty() {
             // Subscribers have a date of consent, if the export has such dates.
-            let mut dates = self.cells_of(row, &Field::ConsentTime).peekable();
+            let mut dates = self.cells_of(row, &ContactField::ConsentTime).peekable();
             let lacks_date = dates.peek().is_some() && !dates.any(has_time);
-            statuses.extend(self.default_status.filter(|status| *status != Status::Subscribed || !lacks_date));
+            statuses.extend(self.default_status.filter(|status| *status != ContactStatus::Subscribed || !lacks_date));
         }
         statuses.extend(self.least_status);
         statuses
     }
 
     /// When a row's opt-out was made, if the row says so legibly.
-    pub fn opt_out_time(&self, row: &Cells) -> Option<Timestamp> {
+    pub fn opt_out_time(&self, row: &RowCells) -> Option<Timestamp> {
         let columns = (0..self.columns.len()).filter(|index| {
-            matches!(self.columns[*index].field, Field::StatusTime | Field::UnsubscribeTime | Field::BounceTime)
+            matches!(
+                self.columns[*index].field,
+                ContactField::StatusTime | ContactField::UnsubscribeTime | ContactField::BounceTime
+            )
         });
         columns.filter_map(|index| self.time(row, index).ok()?).max()
     }
 
     /// The time in a column that is mapped to one.
-    pub fn time(&self, row: &Cells, column: usize) -> Result<Option<Timestamp>, String> {
+    pub fn time(&self, row: &RowCells, column: usize) -> Result<Option<Timestamp>, String> {
         if !has_time(&row.values[column]) {
             return Ok(None);
         }
@@ -162,50 +165,50 @@ impl ContactFile {
     }
 
     /// The email address, phone number or id in a column.
-    pub fn identifier(&self, row: &Cells, column: usize) -> Result<Option<String>, String> {
+    pub fn identifier(&self, row: &RowCells, column: usize) -> Result<Option<String>, String> {
         let Some(mut mapping) = self.import.options.columns.get(column).cloned() else { return Ok(None) };
-        mapping.reading = mapping.reading.filter(|reading| *reading == Reading::Verbatim).or(Some(Reading::Id));
+        mapping.cell_type = mapping.cell_type.filter(|reading| *reading == CellType::Verbatim).or(Some(CellType::Id));
         let cell = &row.values[column];
         if let Some(integer) = ids::integer(cell) {
             if self.import.options.file.integer_ids {
                 return Ok(Some(text(&integer).into_owned()));
             }
-            // The zero after the point would become a digit of somebody else's number.
+            // The zero after the point would become a digit, giving a different phone number.
             return Err(format!(
                 "`{}` is written as a float: add --integer-ids to read it without the fraction",
                 text(cell)
             ));
         }
-        let value = self.import.read(&mapping, cell, &|| self.import.proofs(column))?;
+        let value = self.import.read(&mapping, cell, &|| self.import.column_evidence(column))?;
         let value = value.map(|value| text(&value).into_owned());
         value.iter().try_for_each(|id| ids::check_decoded(id))?;
         Ok(value)
     }
 
-    pub(super) fn email(&self, row: &Cells) -> Result<String, String> {
-        let cell = self.position(&Field::Email).map(|column| row.text(column)).unwrap_or_default();
+    pub(super) fn email(&self, row: &RowCells) -> Result<String, String> {
+        let cell = self.position(&ContactField::Email).map(|column| row.text(column)).unwrap_or_default();
         if let Some(problem) = &row.problem {
-            return email::of(&cell)
-                .or_else(|| row.values.iter().find_map(|cell| email::of(&text(cell))))
+            return email::parse(&cell)
+                .or_else(|| row.values.iter().find_map(|cell| email::parse(&text(cell))))
                 .ok_or_else(|| problem.clone());
         }
         if cell.is_empty() {
             return Err("the row has no email address".to_owned());
         }
-        email::of(&cell).ok_or_else(|| format!("`{cell}` is not a valid email address"))
+        email::parse(&cell).ok_or_else(|| format!("`{cell}` is not a valid email address"))
     }
 
     /// An opt-out is kept without its unreadable cells, because skipping it could leave the contact subscribed.
-    pub(super) fn contact(&self, row: &Cells) -> Result<Contact, String> {
-        let mut contact = Contact { email: self.email(row)?, statuses: self.statuses(row), ..Contact::default() };
+    pub(super) fn contact(&self, row: &RowCells) -> Result<ContactRow, String> {
+        let mut contact = ContactRow { email: self.email(row)?, statuses: self.statuses(row), ..ContactRow::default() };
         let is_opt_out = contact.status().cause().is_some();
         if let Some(problem) = &row.problem {
             return if is_opt_out { Ok(contact) } else { Err(problem.clone()) };
         }
-        for status in self.cells_of(row, &Field::Status).map(text) {
-            contact.statuses.extend(status.is_empty().then_some(Status::NotSubscribed));
+        for status in self.cells_of(row, &ContactField::Status).map(text) {
+            contact.statuses.extend(status.is_empty().then_some(ContactStatus::NotSubscribed));
             contact.has_declined |=
-                truth::of(&status) == Some(false) && self.meaning(&status) == Some(Status::NotSubscribed);
+                boolean::parse(&status) == Some(false) && self.meaning(&status) == Some(ContactStatus::NotSubscribed);
         }
         if is_opt_out {
             contact.opt_out_time = self.opt_out_time(row);
@@ -220,46 +223,48 @@ impl ContactFile {
         Ok(contact)
     }
 
-    fn read_into(&self, contact: &mut Contact, row: &Cells, column: usize) -> Result<(), String> {
+    fn read_into(&self, contact: &mut ContactRow, row: &RowCells, column: usize) -> Result<(), String> {
         if row.text(column).is_empty() {
             return Ok(());
         }
         match &self.columns[column].field {
-            Field::CustomerId => contact.customer_id = self.identifier(row, column)?.unwrap_or_default(),
-            Field::ConsentTime | Field::StatusTime => {
+            ContactField::CustomerId => contact.customer_id = self.identifier(row, column)?.unwrap_or_default(),
+            ContactField::ConsentTime | ContactField::StatusTime => {
                 contact.consent_time = contact.consent_time.max(self.time(row, column)?);
             }
-            Field::UpdateTime => contact.update_time = contact.update_time.max(self.time(row, column)?),
-            Field::Tags => contact.set_trait(TAGS.to_owned(), list(&row.values[column]).into()),
-            Field::Attributes => {
+            ContactField::UpdateTime => contact.update_time = contact.update_time.max(self.time(row, column)?),
+            ContactField::Tags => contact.set_trait(TAGS.to_owned(), list(&row.values[column]).into()),
+            ContactField::Attributes => {
                 let attributes: Map<_, _> = serde_json::from_str(&row.text(column))
                     .map_err(|_| format!("column `{}` is not a JSON object", self.columns[column].name))?;
                 for (name, value) in attributes {
                     contact.traits.entry(name).or_insert(value);
                 }
             }
-            Field::Trait(name) if name == "phone" => {
+            ContactField::Trait(name) if name == "phone" => {
                 contact.traits.extend(self.identifier(row, column)?.map(|phone| (name.clone(), phone.into())));
             }
-            Field::Trait(name) => contact.traits.extend(self.value(row, column)?.map(|value| (name.clone(), value))),
+            ContactField::Trait(name) => {
+                contact.traits.extend(self.value(row, column)?.map(|value| (name.clone(), value)))
+            }
             _ => {}
         }
         Ok(())
     }
 
-    fn cells_of<'r>(&self, row: &'r Cells, field: &Field) -> impl Iterator<Item = &'r Value> {
+    fn cells_of<'r>(&self, row: &'r RowCells, field: &ContactField) -> impl Iterator<Item = &'r Value> {
         self.columns.iter().zip(&row.values).filter(move |(column, _)| column.field == *field).map(|(_, cell)| cell)
     }
 
-    fn value(&self, row: &Cells, column: usize) -> Result<Option<Value>, String> {
-        let proofs = || self.import.proofs(column).or_order(self.day_order);
+    fn value(&self, row: &RowCells, column: usize) -> Result<Option<Value>, String> {
+        let proofs = || self.import.column_evidence(column).or_order(self.day_order);
         self.import.read(&self.import.options.columns[column], &row.values[column], &proofs)
     }
 }
 
 pub(super) fn text(cell: &Value) -> Cow<'_, str> {
     match cell {
-        Value::String(text) => Some(undressed(text)).filter(|text| !is_nothing(text)).unwrap_or_default().into(),
+        Value::String(text) => Some(unwrap_cell(text)).filter(|text| !is_null_marker(text)).unwrap_or_default().into(),
         Value::Null => "".into(),
         other => other.to_string().into(),
     }
@@ -281,8 +286,8 @@ pub(super) fn list(cell: &Value) -> Vec<String> {
 /// Some databases write a date of zeros for none.
 fn has_time(cell: &Value) -> bool {
     let cell = text(cell);
-    !is_nothing_but_text(&cell)
-        && truth::of(&cell) != Some(false)
+    !is_non_text_null_marker(&cell)
+        && boolean::parse(&cell) != Some(false)
         && !cell.eq_ignore_ascii_case("never")
         && cell.contains(|sign: char| sign.is_alphanumeric() && sign != '0')
 }

@@ -1,4 +1,4 @@
-//! What is sent for a file.
+//! Tests which contacts an import sends for a file, and which rows it skips.
 
 use std::cell::RefCell;
 use std::io::{Cursor, Write as _};
@@ -6,12 +6,16 @@ use std::io::{Cursor, Write as _};
 use baton_wire::pb::v1 as pb;
 use futures::executor::block_on;
 
-use super::{ContactImport, Limits, Settings, SkippedRows, Status};
-use crate::{OpenError, StoredFile};
+use super::{ContactImport, ContactSettings, ContactStatus, ImportLimits, SkippedRows};
+use crate::{ImportOpenError, InputFile};
 
-fn open(name: &str, bytes: &[u8], status: Option<Status>) -> Result<ContactImport, OpenError> {
-    let file = StoredFile::in_memory(name, bytes.to_vec().into());
-    ContactImport::open(&[file], &Settings { status, ..Settings::default() }, Limits { rows: 2_000, bytes: 1 << 20 })
+fn open(name: &str, bytes: &[u8], status: Option<ContactStatus>) -> Result<ContactImport, ImportOpenError> {
+    let file = InputFile::in_memory(name, bytes.to_vec().into());
+    ContactImport::open(
+        &[file],
+        &ContactSettings { status, ..ContactSettings::default() },
+        ImportLimits { rows: 2_000, bytes: 1 << 20 },
+    )
 }
 
 /// A line for each contact that is sent, and the file of skipped rows.
@@ -20,7 +24,7 @@ fn run(import: &ContactImport) -> (Vec<String>, String) {
     let mut skipped = SkippedRows::new(import, Vec::new()).unwrap();
     let send = async |request: pb::ImportContactsRequest| {
         sent.borrow_mut().extend(request.contacts.iter().map(describe));
-        Ok::<_, OpenError>(pb::ImportContactsResponse::default())
+        Ok::<_, ImportOpenError>(pb::ImportContactsResponse::default())
     };
     block_on(
         import.run(&pb::ImportContactsRequest::default(), send, |row, _, problem| skipped.write(row, problem).unwrap()),
@@ -38,7 +42,7 @@ fn describe(contact: &pb::Contact) -> String {
 
 #[track_caller]
 fn check(text: &str, expected: &[&str]) {
-    assert_eq!(run(&open("list.csv", text.as_bytes(), Some(Status::Subscribed)).unwrap()).0, expected, "{text}");
+    assert_eq!(run(&open("list.csv", text.as_bytes(), Some(ContactStatus::Subscribed)).unwrap()).0, expected, "{text}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use super::{Field, Status};
+use super::{ContactField, ContactStatus};
 
 /// Applies to every file, after the mapping of its vendor.
 pub(super) static GENERIC: LazyLock<Vendor> = LazyLock::new(|| Vendor::parse(include_str!("mappings/generic.toml")));
@@ -29,15 +29,15 @@ pub(super) struct Vendor {
     /// A file is this vendor's if it has all columns of one of these lists.
     recognised_by: Vec<Vec<String>>,
     /// The status of every row, by the first of these words that is in the file's name.
-    status_by_file_name: Vec<(String, Status)>,
+    status_by_file_name: Vec<(String, ContactStatus)>,
     /// The status of rows without one, by the first of these columns that the file has.
-    status_by_column: Vec<(String, Status)>,
+    status_by_column: Vec<(String, ContactStatus)>,
     /// Values of status columns that say nothing about email.
     pub(super) ignored_values: Vec<String>,
     /// A column of yes and no is an opt-out if its name ends with one of these.
     opt_out_endings: Vec<String>,
-    pub(super) columns: BTreeMap<Field, Vec<String>>,
-    values: BTreeMap<Status, Vec<String>>,
+    pub(super) columns: BTreeMap<ContactField, Vec<String>>,
+    values: BTreeMap<ContactStatus, Vec<String>>,
 }
 
 impl Vendor {
@@ -47,7 +47,7 @@ impl Vendor {
         VENDORS.iter().find(is_match).unwrap_or(&GENERIC)
     }
 
-    pub(super) fn field(&self, column: &str) -> Option<Field> {
+    pub(super) fn field(&self, column: &str) -> Option<ContactField> {
         self.columns
             .iter()
             .chain(&GENERIC.columns)
@@ -56,7 +56,7 @@ impl Vendor {
     }
 
     /// The status of each folded value.
-    pub(super) fn meanings(&self) -> impl Iterator<Item = (String, Status)> {
+    pub(super) fn meanings(&self) -> impl Iterator<Item = (String, ContactStatus)> {
         GENERIC
             .values
             .iter()
@@ -69,11 +69,11 @@ impl Vendor {
         !column.contains("soft") && self.opt_out_endings.iter().any(|ending| column.ends_with(&fold(ending)))
     }
 
-    pub(super) fn status_of_file(&self, name: &str) -> Option<Status> {
+    pub(super) fn status_of_file(&self, name: &str) -> Option<ContactStatus> {
         self.status_by_file_name.iter().find(|(word, _)| fold(name).contains(&fold(word))).map(|(_, status)| *status)
     }
 
-    pub(super) fn default_status(&self, columns: &[String]) -> Option<Status> {
+    pub(super) fn default_status(&self, columns: &[String]) -> Option<ContactStatus> {
         self.status_by_column.iter().find(|(name, _)| contains(columns, name)).map(|(_, status)| *status)
     }
 

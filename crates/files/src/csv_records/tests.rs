@@ -1,21 +1,21 @@
-//! Text in, records out, and what another reader makes of them.
+//! Tests the CSV reader, and compares it with the `csv` crate.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::*;
 
-/// Each record with its line, read by pieces of that many bytes.
+/// Parses `text` in chunks of `piece` bytes, and formats each record with its line.
 fn read(text: &str, piece: usize) -> Vec<String> {
     let reader = std::io::BufReader::with_capacity(piece, text.as_bytes());
-    let told = |record: Result<Record, RowError>| match record {
+    let told = |record: Result<CsvRecord, ImportRowError>| match record {
         Ok(record) => {
             let cells = (0..record.len()).map(|place| std::str::from_utf8(record.cell(place)).unwrap());
             format!("{}: {}", record.line, cells.collect::<Vec<_>>().join("|"))
         }
         Err(error) => error.to_string(),
     };
-    Records::new(reader, b',').map(told).collect()
+    CsvReader::new(reader, b',').map(told).collect()
 }
 
 fn check(text: &str, expected: &[&str]) {
@@ -24,7 +24,8 @@ fn check(text: &str, expected: &[&str]) {
     }
 }
 
-const OPEN: &str = "unterminated quoted field: add the closing quote, or double the quote if it is part of the value";
+const UNTERMINATED: &str =
+    "unterminated quoted field: add the closing quote, or double the quote if it is part of the value";
 
 #[test]
 fn cells_in_quotes_may_hold_anything() {
@@ -37,17 +38,17 @@ fn cells_in_quotes_may_hold_anything() {
 }
 
 #[test]
-fn a_quote_that_is_never_closed_costs_only_its_line() {
-    check("1,\"a\n2,b\n3,c\n", &[&format!("line 1: {OPEN}"), "2: 2|b", "3: 3|c"]);
-    check("1,\"a\n2,b\n3,\"c\"\n4,d\n", &[&format!("line 1: {OPEN}"), "2: 2|b", "3: 3|c", "4: 4|d"]);
-    check("1,\"a\nb\",\"c\n2,d\n", &[&format!("line 2: {OPEN}"), "3: 2|d"]);
-    check("1,\"a", &[&format!("line 1: {OPEN}")]);
+fn unterminated_quote_rejects_only_its_line() {
+    check("1,\"a\n2,b\n3,c\n", &[&format!("line 1: {UNTERMINATED}"), "2: 2|b", "3: 3|c"]);
+    check("1,\"a\n2,b\n3,\"c\"\n4,d\n", &[&format!("line 1: {UNTERMINATED}"), "2: 2|b", "3: 3|c", "4: 4|d"]);
+    check("1,\"a\nb\",\"c\n2,d\n", &[&format!("line 2: {UNTERMINATED}"), "3: 2|d"]);
+    check("1,\"a", &[&format!("line 1: {UNTERMINATED}")]);
 }
 
 #[test]
 fn an_open_quote_holds_no_more_than_a_record_in_memory() {
     let rows = "2,some text\n".repeat(RECORD_BYTES_MAX / 8);
-    let mut records = Records::new(Cursor::new(format!("1,\"a\n{rows}")), b',');
+    let mut records = CsvReader::new(Cursor::new(format!("1,\"a\n{rows}")), b',');
     assert_eq!(records.next().unwrap().unwrap_err().line, 1);
     assert_eq!(
         records.filter(|record| record.as_ref().is_ok_and(|record| record.len() == 2)).count(),
@@ -56,9 +57,9 @@ fn an_open_quote_holds_no_more_than_a_record_in_memory() {
 }
 
 proptest! {
-    /// Cells, their text as a whole, and the lines from which ids came are those of the `csv` crate, for whatever is in order.
+    /// For valid input, the cells and the line numbers of legacy ids equal those of the `csv` crate.
     #[test]
-    fn records_are_those_of_another_reader(
+    fn records_match_the_csv_crate(
         rows in vec(vec("[a-c ,\"\n\r]{0,4}", 2..4), 0..6),
         is_windows: bool,
         empty_after in 0..6_usize,
@@ -78,9 +79,9 @@ proptest! {
             let record = record.unwrap();
             (record.position().unwrap().line(), record.as_slice().to_owned(), record.len())
         });
-        let ours = Records::new(&text[..], b',').map(|record| {
+        let ours = CsvReader::new(&text[..], b',').map(|record| {
             let record = record.unwrap();
-            (record.feeds, record.text().to_owned(), record.len())
+            (record.legacy_line, record.text().to_owned(), record.len())
         });
         prop_assert_eq!(ours.collect::<Vec<_>>(), theirs.collect::<Vec<_>>());
     }

@@ -4,16 +4,16 @@ use std::fmt::Write;
 
 use crate::rule;
 
-enum Part {
+enum PathSegment {
     Name(String),
     Index(u32),
 }
 
-/// The path below `root` in CEL. The error describes a path that can lead to several values, or is none.
+/// Converts a path below `root` to CEL. Fails if it is invalid or can match several values.
 pub(super) fn field(root: &str, path: &str) -> Result<String, String> {
     let append = |mut field: String, part| match part {
-        Part::Name(name) => rule::member(&field, &name),
-        Part::Index(index) => {
+        PathSegment::Name(name) => rule::member(&field, &name),
+        PathSegment::Index(index) => {
             // Writing to a string cannot fail.
             let _ = write!(field, "[{index}]");
             field
@@ -25,7 +25,7 @@ pub(super) fn field(root: &str, path: &str) -> Result<String, String> {
 /// The path as the `property` of an aggregate, which has only names with dots between them.
 pub(super) fn property(path: &str) -> Result<String, String> {
     let name = |part| match part {
-        Part::Name(name) if !name.contains('.') => Some(name),
+        PathSegment::Name(name) if !name.contains('.') => Some(name),
         _ => None,
     };
     let names: Option<Vec<String>> = parts(path).and_then(|parts| parts.into_iter().map(name).collect());
@@ -36,7 +36,7 @@ fn unsupported(path: &str) -> String {
     format!("the path {path}")
 }
 
-fn parts(path: &str) -> Option<Vec<Part>> {
+fn parts(path: &str) -> Option<Vec<PathSegment>> {
     let below_root = path.strip_prefix('$').filter(|rest| rest.starts_with(['.', '[']));
     let path = below_root.map_or_else(|| format!(".{path}"), str::to_owned);
     let mut parts = Vec::new();
@@ -53,33 +53,33 @@ fn parts(path: &str) -> Option<Vec<Part>> {
 }
 
 /// The name after a dot, and the rest.
-fn name(text: &str) -> Option<(Part, &str)> {
+fn name(text: &str) -> Option<(PathSegment, &str)> {
     if text.starts_with(['"', '\'']) {
         return quoted(text);
     }
     let (name, rest) = text.split_at(text.find(['.', '[']).unwrap_or(text.len()));
-    (!["", "*", "$"].contains(&name)).then(|| (Part::Name(name.to_owned()), rest))
+    (!["", "*", "$"].contains(&name)).then(|| (PathSegment::Name(name.to_owned()), rest))
 }
 
-/// What stands between brackets, and the rest after the closing one.
-fn subscript(text: &str) -> Option<(Part, &str)> {
+/// Parses the content of brackets, and returns the text after the closing one.
+fn subscript(text: &str) -> Option<(PathSegment, &str)> {
     if text.starts_with(['"', '\'']) {
         let (name, rest) = quoted(text)?;
         return Some((name, rest.trim_start().strip_prefix(']')?));
     }
     let (index, rest) = text.split_once(']')?;
-    Some((Part::Index(index.trim().parse().ok()?), rest))
+    Some((PathSegment::Index(index.trim().parse().ok()?), rest))
 }
 
 /// The name in the quotes that `text` begins with, and the rest.
-fn quoted(text: &str) -> Option<(Part, &str)> {
+fn quoted(text: &str) -> Option<(PathSegment, &str)> {
     let mut chars = text.chars();
     let quote = chars.next()?;
     let mut name = String::new();
     loop {
         match chars.next()? {
             '\\' => name.push(chars.next().filter(|escaped| "\"'\\/".contains(*escaped))?),
-            end if end == quote => return Some((Part::Name(name), chars.as_str())),
+            end if end == quote => return Some((PathSegment::Name(name), chars.as_str())),
             other => name.push(other),
         }
     }

@@ -6,30 +6,30 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::path;
-use crate::rule::{self, Rule};
+use crate::rule::{self, RuleResult};
 
-/// How deep conditions may stand in each other; deeper ones stand in themselves.
+/// The deepest nesting of conditions. Anything deeper is taken to be a cycle.
 const DEPTH_MAX: usize = 32;
 
-/// How many conditions there may be: one that several others name counts for each.
+/// The most conditions. A shared condition counts once for each reference.
 const CONDITIONS_MAX: usize = 1_000;
 
 /// The condition of a `SegmentDefinition`.
-pub(super) fn rule(definition: &Value, id: &str) -> Rule {
+pub(super) fn rule(definition: &Value, id: &str) -> RuleResult {
     let nodes = definition["nodes"].as_array().into_iter().flatten();
     let nodes = nodes.filter_map(|node| Some((node["id"].as_str()?, node))).collect();
-    Tree { nodes, id, left: Cell::new(CONDITIONS_MAX) }.rule(&definition["entryNode"], 0)
+    ConditionTree { nodes, id, conditions_left: Cell::new(CONDITIONS_MAX) }.rule(&definition["entryNode"], 0)
 }
 
-/// Nodes that name their parts.
-struct Tree<'a> {
+/// A segment's nodes, which refer to their children by id.
+struct ConditionTree<'a> {
     nodes: BTreeMap<&'a str, &'a Value>,
     id: &'a str,
-    left: Cell<usize>,
+    conditions_left: Cell<usize>,
 }
 
-impl Tree<'_> {
-    fn rule(&self, node: &Value, depth: usize) -> Rule {
+impl ConditionTree<'_> {
+    fn rule(&self, node: &Value, depth: usize) -> RuleResult {
         let text = |field: &str| node[field].as_str().unwrap_or_default();
         match text("type") {
             "And" => Ok(rule::all(self.parts(node, depth)?)),
@@ -40,7 +40,7 @@ impl Tree<'_> {
             "SubscriptionGroup" => Ok(json!({"subscribed": text("subscriptionGroupId")})),
             "RandomBucket" => Ok(json!({"random": {"seed": self.id, "below": node["percent"]}})),
             "Everyone" => Ok(json!(true)),
-            // A step `list` puts customers on it, and takes them off.
+            // A manual segment becomes a list, which `list` steps maintain.
             "Manual" => Ok(json!(format!("{} in customer.traits.lists", rule::quoted(self.id)))),
             "Email" if node["templateId"].as_str().is_none_or(str::is_empty) => email(node),
             _ => Err(node.to_string()),
@@ -51,8 +51,8 @@ impl Tree<'_> {
         if depth == DEPTH_MAX {
             return Err("a condition that contains itself or is nested too deeply".to_owned());
         }
-        let left = self.left.get().checked_sub(1).ok_or("this many conditions")?;
-        self.left.set(left);
+        let left = self.conditions_left.get().checked_sub(1).ok_or("this many conditions")?;
+        self.conditions_left.set(left);
         let children = node["children"].as_array().into_iter().flatten();
         let part = |child: &Value| {
             let node = self.nodes.get(child.as_str().unwrap_or_default());
@@ -62,8 +62,8 @@ impl Tree<'_> {
     }
 }
 
-/// Events that happened so many times: once, if nothing else is said.
-fn performed(node: &Value) -> Rule {
+/// Converts a condition on how often an event happened. The default count is one.
+fn performed(node: &Value) -> RuleResult {
     if node["event"].as_str().is_some_and(|event| event.ends_with('*')) {
         return Err(format!("the wildcard event name {}", node["event"]));
     }
@@ -77,7 +77,7 @@ fn performed(node: &Value) -> Rule {
     let times = if bound == "at_most" { times - 1 } else { times };
     let mut did = json!({"event": node["event"], "times": {bound: times}});
     if node["withinSeconds"].as_f64().is_some_and(|within| within > 0.0) {
-        did["within"] = json!(rule::length(&node["withinSeconds"]));
+        did["within"] = json!(rule::format_duration(&node["withinSeconds"]));
     }
     if let Some(filter) = properties(&node["properties"])? {
         did["where"] = filter;
@@ -85,8 +85,8 @@ fn performed(node: &Value) -> Rule {
     Ok(json!({"did": did}))
 }
 
-/// What the newest event of some has.
-fn last_performed(node: &Value) -> Rule {
+/// Converts a condition on the properties of the latest matching event.
+fn last_performed(node: &Value) -> RuleResult {
     let filter = properties(&node["whereProperties"])?;
     let wanted: Vec<&Value> = node["hasProperties"].as_array().into_iter().flatten().collect();
     if wanted.is_empty() {
@@ -112,7 +112,7 @@ fn last_performed(node: &Value) -> Rule {
             }
             json!({"aggregate": aggregate})
         };
-        // What is written as a text is the number, too.
+        // A numeric string also matches the number.
         let value = &operator["value"];
         let number = value.as_str().and_then(|text| text.parse::<f64>().ok()).filter(|number| number.is_finite());
         let number = number.map(|number| aggregate(&json!(number)));
@@ -121,8 +121,8 @@ fn last_performed(node: &Value) -> Rule {
     Ok(rule::all(wanted.iter().map(part).collect::<Result<_, String>>()?))
 }
 
-/// What became of messages by email.
-fn email(node: &Value) -> Rule {
+/// Converts a condition on the outcome of emails.
+fn email(node: &Value) -> RuleResult {
     let status = match node["event"].as_str().unwrap_or_default() {
         "DFInternalMessageSent" => "accepted",
         "DFEmailDelivered" => "delivered",
@@ -133,7 +133,7 @@ fn email(node: &Value) -> Rule {
     Ok(json!({"message": {"channel": "email", "status": status}}))
 }
 
-/// What the properties of an event must be; nothing if that is not said.
+/// Converts the conditions on an event's properties; `None` if there are none.
 fn properties(list: &Value) -> Result<Option<Value>, String> {
     let conditions = list.as_array().into_iter().flatten().map(|property| {
         let path = property["path"].as_str().unwrap_or_default();
@@ -143,8 +143,8 @@ fn properties(list: &Value) -> Result<Option<Value>, String> {
     Ok((!conditions.is_empty()).then(|| rule::all(conditions)))
 }
 
-/// One field, one operator.
-fn condition(field: &str, operator: &Value) -> Rule {
+/// Converts the comparison of one field.
+fn condition(field: &str, operator: &Value) -> RuleResult {
     let value = &operator["value"];
     match operator["type"].as_str().unwrap_or_default() {
         "Equals" => Ok(json!(rule::equals(field, value))),

@@ -2,28 +2,29 @@
 
 use serde_json::{Value, json};
 
-use super::Segments;
-use crate::graph::{Drawn, Graph};
-use crate::report::Report;
+use super::SegmentIds;
+use crate::graph::{ConvertedNode, StepGraph};
+use crate::report::ConversionReport;
 use crate::rule;
 
 /// The days in the order of Dittofeed's numbers.
 const DAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
-/// Where notes of a step go.
-pub(super) struct Place<'a> {
-    pub(super) place: &'a str,
-    pub(super) report: &'a mut Report,
+/// Adds notes about one step to the report.
+pub(super) struct StepNotes<'a> {
+    pub(super) location: &'a str,
+    pub(super) report: &'a mut ConversionReport,
 }
 
-impl Place<'_> {
+impl StepNotes<'_> {
     fn note(&mut self, text: impl Into<String>) {
-        self.report.note(self.place, text);
+        self.report.note(self.location, text);
     }
 }
 
-/// What the id of a step is made of: its name, else its type, as ids of nodes are made up.
-pub(super) fn wanted(node: &Value) -> &str {
+/// Returns the basis of a step's id: the node's name, or else its type. Dittofeed's own ids are generated and
+/// meaningless.
+pub(super) fn preferred_id(node: &Value) -> &str {
     let by_type = match node["type"].as_str().unwrap_or_default() {
         "DelayNode" => "delay",
         "SegmentSplitNode" => "branch",
@@ -44,51 +45,51 @@ pub(super) fn links(node: &Value) -> Vec<&str> {
     one.into_iter().chain(many).chain([node["timeoutChild"].as_str()]).flatten().collect()
 }
 
-/// The zone of customers whose own is not known.
+/// Returns the fallback time zone for customers who have none.
 pub(super) fn timezone(node: &Value) -> Option<String> {
     node["variant"]["defaultTimezone"].as_str().filter(|zone| !zone.is_empty()).map(ToOwned::to_owned)
 }
 
-/// The node as a step.
-pub(super) fn draw<'a>(
+/// Converts a node to a step.
+pub(super) fn convert<'a>(
     node: &'a Value,
-    graph: &Graph<'a>,
+    graph: &StepGraph<'a>,
     topic: Option<&str>,
-    segments: &Segments,
-    place: &mut Place<'_>,
-) -> Drawn<'a> {
+    segments: &SegmentIds,
+    notes: &mut StepNotes<'_>,
+) -> ConvertedNode<'a> {
     let target = |value: &Value| graph.id(value.as_str().unwrap_or_default()).to_owned();
     let variant = &node["variant"];
     let action = match node["type"].as_str().unwrap_or_default() {
-        "DelayNode" => json!({"delay": delay(variant, place)}),
-        "MessageNode" => json!({"message": message(node, topic, place)}),
+        "DelayNode" => json!({"delay": delay(variant, notes)}),
+        "MessageNode" => json!({"message": message(node, topic, notes)}),
         "SegmentSplitNode" => {
-            let segment = segments.id(variant["segment"].as_str().unwrap_or_default(), place.report);
+            let segment = segments.id(variant["segment"].as_str().unwrap_or_default(), notes.report);
             let case = json!({"when": {"segment": segment}, "then": target(&variant["trueChild"])});
             json!({"branch": {"cases": [case], "else": target(&variant["falseChild"])}})
         }
-        "RandomCohortNode" => json!({"split": split(node, place, &target)}),
+        "RandomCohortNode" => json!({"split": split(node, notes, &target)}),
         "WaitForNode" => {
             let children = node["segmentChildren"].as_array().into_iter().flatten();
             let branches: Vec<Value> = children
                 .map(|child| {
-                    let segment = segments.id(child["segmentId"].as_str().unwrap_or_default(), place.report);
+                    let segment = segments.id(child["segmentId"].as_str().unwrap_or_default(), notes.report);
                     json!({"when": {"segment": segment}, "then": target(&child["id"])})
                 })
                 .collect();
-            let timeout = rule::length(&node["timeoutSeconds"]);
+            let timeout = rule::format_duration(&node["timeoutSeconds"]);
             json!({"wait_for": {"branches": branches, "timeout": timeout, "on_timeout": target(&node["timeoutChild"])}})
         }
         other => {
-            place.note(format!("Baton has no equivalent of `{other}`: define this step yourself"));
+            notes.note(format!("Baton has no equivalent of `{other}`: define this step yourself"));
             Value::Null
         }
     };
     let name = node["name"].as_str().filter(|name| !name.is_empty()).map(ToOwned::to_owned);
-    Drawn { name, action, next: node["child"].as_str() }
+    ConvertedNode { name, action, next: node["child"].as_str() }
 }
 
-fn delay(variant: &Value, place: &mut Place<'_>) -> Value {
+fn delay(variant: &Value, notes: &mut StepNotes<'_>) -> Value {
     match variant["type"].as_str().unwrap_or_default() {
         "LocalTime" => {
             let number = |field: &str| variant[field].as_u64().unwrap_or_default();
@@ -103,7 +104,7 @@ fn delay(variant: &Value, place: &mut Place<'_>) -> Value {
         }
         "UserProperty" => {
             let property = variant["userProperty"].as_str().unwrap_or_default();
-            place.note(format!("replace `?` with the trait that holds the date of the user property `{property}`"));
+            notes.note(format!("replace `?` with the trait that holds the date of the user property `{property}`"));
             let mut until = json!({"at": "customer.traits.?"});
             if variant["offsetSeconds"].as_u64().is_some_and(|offset| offset > 0) {
                 let sign = if variant["offsetDirection"] == "before" { "-" } else { "" };
@@ -111,31 +112,31 @@ fn delay(variant: &Value, place: &mut Place<'_>) -> Value {
             }
             json!({"until": until})
         }
-        _ => json!({"for": rule::length(&variant["seconds"])}),
+        _ => json!({"for": rule::format_duration(&variant["seconds"])}),
     }
 }
 
-fn message(node: &Value, topic: Option<&str>, place: &mut Place<'_>) -> Value {
+fn message(node: &Value, topic: Option<&str>, notes: &mut StepNotes<'_>) -> Value {
     let variant = &node["variant"];
     let channel = match variant["type"].as_str().unwrap_or_default() {
         "MobilePush" => "push".to_owned(),
         other => other.to_lowercase(),
     };
-    place.report.channel(&channel);
+    notes.report.channel(&channel);
     let template = variant["templateId"].as_str().unwrap_or_default();
     let text = "write a `Template` with this ID: the export does not include message content";
-    place.report.note(&format!("template {template}"), text);
+    notes.report.note(&format!("template {template}"), text);
     let mut message = json!({"channel": channel, "template": template});
     if let Some(own) = node["subscriptionGroupId"].as_str().filter(|own| Some(*own) != topic) {
         message["topic"] = json!(own);
     }
-    // A message that is not sent ends a journey there, unless it says otherwise.
+    // In Dittofeed, an unsent message ends the journey unless `skipOnFailure` is set.
     if node["skipOnFailure"].as_bool() != Some(true) {
         message["on_failed"] = json!("exit");
         message["on_unreachable"] = json!("exit");
     }
     if let Some(provider) = variant["providerOverride"].as_str() {
-        place.note(format!(
+        notes.note(format!(
             "the message is sent through `{provider}`: set `providers: [..]` to that provider's name in your \
              configuration"
         ));
@@ -143,7 +144,7 @@ fn message(node: &Value, topic: Option<&str>, place: &mut Place<'_>) -> Value {
     message
 }
 
-fn split(node: &Value, place: &Place<'_>, target: &impl Fn(&Value) -> String) -> Value {
+fn split(node: &Value, notes: &StepNotes<'_>, target: &impl Fn(&Value) -> String) -> Value {
     let children: Vec<&Value> = node["children"].as_array().into_iter().flatten().collect();
     let percent = |child: &Value| child["percent"].as_f64().unwrap_or_default();
     let sum: f64 = children.iter().map(|child| percent(child)).sum();
@@ -152,5 +153,5 @@ fn split(node: &Value, place: &Place<'_>, target: &impl Fn(&Value) -> String) ->
         let id = id.map_or_else(|| format!("{}", index + 1), ToOwned::to_owned);
         json!({"id": id, "weight": rule::share(percent(child), sum), "then": target(&child["id"])})
     });
-    json!({"experiment": place.place.replace("journey ", "").replace(", step ", "/"), "variants": variants.collect::<Vec<_>>()})
+    json!({"experiment": notes.location.replace("journey ", "").replace(", step ", "/"), "variants": variants.collect::<Vec<_>>()})
 }

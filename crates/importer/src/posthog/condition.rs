@@ -1,21 +1,21 @@
-//! Conditions on what people and events have.
+//! Converts PostHog's filters on the properties of people and events.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::rule::{self, Rule};
+use crate::rule::{self, RuleResult};
 
 /// Where the properties of the event that started the workflow are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Scope {
-    /// In the event that is looked at.
+pub(super) enum PropertyScope {
+    /// In the event that is being evaluated.
     Event,
-    /// In what the enrolment carries.
+    /// In the enrolment's context.
     Enrolment,
 }
 
-impl Scope {
+impl PropertyScope {
     pub(super) fn root(self) -> &'static str {
         match self {
             Self::Event => "event.properties",
@@ -24,40 +24,40 @@ impl Scope {
     }
 }
 
-/// Whether filters ask for anything at all.
-pub(super) fn says_something(filters: &Value) -> bool {
+/// Whether the filters have any condition.
+pub(super) fn has_conditions(filters: &Value) -> bool {
     let has = |value: &Value| value.as_array().is_some_and(|items| !items.is_empty());
     has(&filters["properties"]) || has(&filters["properties"]["values"]) || names_events(filters)
 }
 
-/// Whether filters ask for an event.
+/// Whether the filters name an event or action.
 pub(super) fn names_events(filters: &Value) -> bool {
     ["events", "actions"].iter().any(|field| filters[*field].as_array().is_some_and(|items| !items.is_empty()))
 }
 
-/// The conditions of `filters.properties`, which must all hold: a list, or groups in each other.
-pub(super) fn properties(filters: &Value, scope: Scope) -> Result<Vec<Value>, String> {
+/// Converts `filters.properties`, a list or nested groups, to conditions that must all be true.
+pub(super) fn properties(filters: &Value, scope: PropertyScope) -> Result<Vec<Value>, String> {
     let list = filters.get("properties").unwrap_or(&Value::Null);
     match list {
-        Value::Array(conditions) => conditions.iter().map(|condition| one(condition, scope)).collect(),
-        Value::Object(_) => Ok(vec![one(list, scope)?]),
+        Value::Array(conditions) => conditions.iter().map(|condition| convert_condition(condition, scope)).collect(),
+        Value::Object(_) => Ok(vec![convert_condition(list, scope)?]),
         _ => Ok(Vec::new()),
     }
 }
 
 /// A condition, or a group of them.
-fn one(condition: &Value, scope: Scope) -> Rule {
+fn convert_condition(condition: &Value, scope: PropertyScope) -> RuleResult {
     let Some(parts) = condition["values"].as_array() else {
         return property(condition, scope);
     };
-    let parts = parts.iter().map(|part| one(part, scope)).collect::<Result<_, _>>()?;
+    let parts = parts.iter().map(|part| convert_condition(part, scope)).collect::<Result<_, _>>()?;
     Ok(if condition["type"] == "OR" { rule::any(parts) } else { rule::all(parts) })
 }
 
-fn property(condition: &Value, scope: Scope) -> Rule {
+fn property(condition: &Value, scope: PropertyScope) -> RuleResult {
     let key = condition["key"].as_str().unwrap_or_default();
     let value = &condition["value"];
-    // Names have points in them that lead nowhere.
+    // A dot in a PostHog property name is literal, and does not start a nested field.
     let field =
         |root: &str| if key.contains('.') { format!("{root}[{}]", rule::quoted(key)) } else { rule::field(root, key) };
     let field = match condition["type"].as_str().unwrap_or("event") {
@@ -70,7 +70,7 @@ fn property(condition: &Value, scope: Scope) -> Rule {
         _ => return Err(condition.to_string()),
     };
     let not = |rule: String| rule::not(json!(rule));
-    // One of several texts is enough.
+    // With several values, any one may match.
     let some = |fits: fn(&str, &str) -> String| {
         let texts = value.as_array().map_or_else(|| vec![value], |values| values.iter().collect());
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), ToOwned::to_owned);
@@ -93,7 +93,7 @@ fn property(condition: &Value, scope: Scope) -> Rule {
     })
 }
 
-/// The segment that stands for a cohort.
+/// Returns the id of the segment that replaces a cohort.
 fn cohort(value: &Value) -> String {
     format!("cohort-{}", value.to_string().trim_matches('"'))
 }
@@ -114,10 +114,10 @@ pub(super) fn events(filters: &Value) -> Result<Vec<Value>, String> {
     if filters["actions"].as_array().is_some_and(|actions| !actions.is_empty()) {
         return Err(format!("the actions {}", filters["actions"]));
     }
-    let common = properties(filters, Scope::Event)?;
+    let common = properties(filters, PropertyScope::Event)?;
     let event = |event: &Value| {
         let name = event["id"].as_str().or(event["name"].as_str()).ok_or("a filter that matches any event")?;
-        let mut conditions = properties(event, Scope::Event)?;
+        let mut conditions = properties(event, PropertyScope::Event)?;
         conditions.extend(common.iter().cloned());
         let mut found = json!({"event": name});
         if !conditions.is_empty() {

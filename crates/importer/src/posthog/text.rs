@@ -1,23 +1,23 @@
-//! Texts with variables in them.
+//! Converts PostHog's Liquid and Hog templates.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use super::condition::Scope;
+use super::condition::PropertyScope;
 use crate::rule;
 
-/// The variables that texts name, with the expressions that they stand for.
+/// The variables that a template uses, each with the expression that supplies it.
 #[derive(Debug, Default)]
-pub(super) struct Variables(BTreeMap<String, String>);
+pub(super) struct WorkflowVariables(BTreeMap<String, String>);
 
-/// What cannot be said: a piece of markup as it stands.
-pub(super) type Leftover = String;
+/// A piece of markup that has no equivalent in Baton.
+pub(super) type UnconvertedMarkup = String;
 
-impl Variables {
+impl WorkflowVariables {
     /// The variable for a path such as `person.properties.plan`, if it is one that has a counterpart.
     fn variable(&mut self, path: &str) -> Option<String> {
-        let roots = [("person.properties.", "customer.traits"), ("event.properties.", Scope::Enrolment.root())];
+        let roots = [("person.properties.", "customer.traits"), ("event.properties.", PropertyScope::Enrolment.root())];
         let (name, root) = roots.into_iter().find_map(|(prefix, root)| Some((path.strip_prefix(prefix)?, root)))?;
         let plain = name.trim_start_matches('$').replace('.', "_");
         if plain.is_empty() || !plain.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
@@ -45,8 +45,8 @@ impl Variables {
         text + rest
     }
 
-    /// A text in Liquid.
-    pub(super) fn liquid(&mut self, source: &str, left: &mut Vec<Leftover>) -> String {
+    /// Converts a Liquid template.
+    pub(super) fn liquid(&mut self, source: &str, unconverted: &mut Vec<UnconvertedMarkup>) -> String {
         let mut text = String::new();
         let mut rest = source;
         while let Some(start) = [rest.find("{{"), rest.find("{%")].into_iter().flatten().min() {
@@ -54,7 +54,7 @@ impl Variables {
             let end = rest[start..].find(close).map_or(rest.len(), |end| start + end + close.len());
             let markup = self.markup(&rest[start..end]);
             if ["person.", "event.", "variables.", "groups."].iter().any(|root| markup.contains(root)) {
-                left.push(markup.clone());
+                unconverted.push(markup.clone());
             }
             text.push_str(&rest[..start]);
             text.push_str(&markup);
@@ -63,17 +63,23 @@ impl Variables {
         text + rest
     }
 
-    /// A text in Hog, where single braces hold expressions. Each becomes what `written` makes of a variable.
-    pub(super) fn hog(&mut self, source: &str, written: fn(&str) -> String, left: &mut Vec<Leftover>) -> String {
+    /// Converts a Hog template, in which single braces contain expressions. `format_variable` gives the replacement for
+    /// each variable.
+    pub(super) fn hog(
+        &mut self,
+        source: &str,
+        format_variable: fn(&str) -> String,
+        unconverted: &mut Vec<UnconvertedMarkup>,
+    ) -> String {
         let mut text = String::new();
         let mut rest = source;
         while let Some((start, end)) = rest.find('{').and_then(|start| Some((start, start + rest[start..].find('}')?)))
         {
             text.push_str(&rest[..start]);
             if let Some(id) = self.variable(rest[start + 1..end].trim()) {
-                text.push_str(&written(&id));
+                text.push_str(&format_variable(&id));
             } else {
-                left.push(rest[start..=end].to_owned());
+                unconverted.push(rest[start..=end].to_owned());
                 text.push_str(&rest[start..=end]);
             }
             rest = &rest[end + 1..];
@@ -81,13 +87,13 @@ impl Variables {
         text + rest
     }
 
-    /// What a template declares: nothing stands for what a customer does not have.
-    pub(super) fn declared(&self) -> Map<String, Value> {
+    /// Returns the template's `vars`, which default to an empty string.
+    pub(super) fn declarations(&self) -> Map<String, Value> {
         self.0.keys().map(|id| (id.clone(), json!({"default": ""}))).collect()
     }
 
-    /// What a step gives for them.
-    pub(super) fn given(&self) -> Map<String, Value> {
+    /// Returns the step's `vars`, which supply the values.
+    pub(super) fn step_vars(&self) -> Map<String, Value> {
         self.0.iter().map(|(id, expression)| (id.clone(), json!(expression))).collect()
     }
 }

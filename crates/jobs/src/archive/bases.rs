@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use baton_backup::Recipients;
-use baton_backup::archive::{Base, Round};
+use baton_backup::AgeRecipients;
+use baton_backup::archive::{ArchiveBase, ArchiveRound};
 use baton_consensus::group::GroupHandle;
 use baton_consensus::snapshot::{SnapshotChunks, SnapshotData};
 use baton_consensus::state_machine::generations::GroupId;
@@ -68,7 +68,7 @@ impl Archiver {
         }
     }
 
-    fn start_base(self: &Arc<Self>, runner: &JobRunner, round: &Arc<Round>, group: GroupHandle) -> PendingBase {
+    fn start_base(self: &Arc<Self>, runner: &JobRunner, round: &Arc<ArchiveRound>, group: GroupHandle) -> PendingBase {
         let after_round = round.groups[&group.id().0].round;
         let (scope, instance) = match RaftGroup::from_number(group.id().0) {
             RaftGroup::Shard(shard) => (JobScope::ShardLeader, Job::shard_instance(shard)),
@@ -85,12 +85,15 @@ impl Archiver {
         }
     }
 
-    async fn write_base(self: Arc<Self>, round: Arc<Round>, group: GroupHandle) -> Result<()> {
+    async fn write_base(self: Arc<Self>, round: Arc<ArchiveRound>, group: GroupHandle) -> Result<()> {
         let _slot = self.base_slots.acquire().await?;
         let number = group.id().0;
         let after_round = round.groups[&number].round;
-        let mut file =
-            self.open(&round.archive).await?.base_writer(number, after_round, &Recipients::parse(&round.recipients)?);
+        let mut file = self.open(&round.archive).await?.base_writer(
+            number,
+            after_round,
+            &AgeRecipients::parse(&round.recipients)?,
+        );
         self.confirm(&group).await?;
         let mut pieces =
             pieces(group.read(|records| Ok(SnapshotData::from_ranges(records, archived_rows()).into_chunks())).await?);
@@ -106,7 +109,7 @@ impl Archiver {
             file.abort().await;
             return copied;
         }
-        let base = Base { group: number, after_round, files: file.finish().await? };
+        let base = ArchiveBase { group: number, after_round, files: file.finish().await? };
         self.bases.lock().unwrap_or_else(PoisonError::into_inner).insert(number, (round.archive.clone(), base));
         Ok(())
     }

@@ -3,8 +3,8 @@
 use std::sync::PoisonError;
 use std::time::Duration;
 
-use baton_backup::archive::{GroupState, LogPiece, PIECE_BYTES, Position, Report, Round};
-use baton_backup::{PartWriter, Recipients};
+use baton_backup::archive::{ArchiveRound, ArchivedGroup, ArchivedPosition, LogPiece, PIECE_BYTES, RoundReport};
+use baton_backup::{AgeRecipients, PartWriter};
 use baton_consensus::group::GroupHandle;
 use baton_consensus::state_machine::rows::AppliedState;
 use baton_journey::affected_customers::AffectedCustomers;
@@ -27,9 +27,9 @@ const READING_MAX: Duration = Duration::from_secs(2);
 /// The log of one group in one round.
 struct LogTail {
     group: GroupHandle,
-    state: GroupState,
+    state: ArchivedGroup,
     /// The last applied entry.
-    end: Position,
+    end: ArchivedPosition,
     adopted_version: u64,
     offsets: Vec<RowWrite>,
 }
@@ -37,10 +37,10 @@ struct LogTail {
 impl Archiver {
     /// Archives the shards that this node leads, as the controller has requested.
     pub async fn handle_round(&self, manifest: &str) -> Result<String> {
-        Ok(serde_json::to_string(&self.write_log(&Round::from_text(manifest)?, self.led_shards()).await?)?)
+        Ok(serde_json::to_string(&self.write_log(&ArchiveRound::from_text(manifest)?, self.led_shards()).await?)?)
     }
 
-    pub(super) async fn write_log(&self, round: &Round, groups: Vec<GroupHandle>) -> Result<Report> {
+    pub(super) async fn write_log(&self, round: &ArchiveRound, groups: Vec<GroupHandle>) -> Result<RoundReport> {
         // Take the bases before reading the groups, so that the logs reach at least as far as the bases.
         let bases = self.bases.lock().unwrap_or_else(PoisonError::into_inner).clone().into_values();
         let bases = bases.filter(|(archive, base)| {
@@ -50,12 +50,12 @@ impl Archiver {
                     .get(&base.group)
                     .is_some_and(|state| round.needs_base(state) && round.accepts_base(state, base.after_round))
         });
-        let mut report = Report { bases: bases.map(|(_, base)| base).collect(), ..Report::default() };
+        let mut report = RoundReport { bases: bases.map(|(_, base)| base).collect(), ..RoundReport::default() };
 
         let tails = join_all(groups.into_iter().map(|group| self.tail(round, group))).await;
         let mut tails: Vec<LogTail> = tails.into_iter().filter_map(Result::transpose).collect::<Result<_>>()?;
         let mut file =
-            self.open(&round.archive).await?.log_writer(round.number, &Recipients::parse(&round.recipients)?);
+            self.open(&round.archive).await?.log_writer(round.number, &AgeRecipients::parse(&round.recipients)?);
         let until = Instant::now() + READING_MAX;
         while tails.iter().any(LogTail::has_more) && Instant::now() < until {
             for tail in tails.iter_mut().filter(|tail| tail.has_more()) {
@@ -68,7 +68,7 @@ impl Archiver {
                 state.complete = (round.number, round.time);
                 state.adopted_version = adopted_version;
             }
-            report.groups.insert(group.id().0, GroupState { round: round.number, ..state });
+            report.groups.insert(group.id().0, ArchivedGroup { round: round.number, ..state });
             push(&mut file, &mut report, LogPiece { group: group.id().0, is_offsets: true, rows: offsets }).await?;
         }
         report.log.files = file.finish().await?;
@@ -76,7 +76,7 @@ impl Archiver {
     }
 
     /// `None` if the group has no quorum, or another node leads it by now.
-    async fn tail(&self, round: &Round, group: GroupHandle) -> Result<Option<LogTail>> {
+    async fn tail(&self, round: &ArchiveRound, group: GroupHandle) -> Result<Option<LogTail>> {
         if self.confirm(&group).await.is_err() {
             return Ok(None);
         }
@@ -121,8 +121,8 @@ impl Archiver {
         Ok(Some(tail))
     }
 
-    async fn read_more(&self, tail: &mut LogTail, round: &Round) -> Result<Vec<RowWrite>> {
-        let Position { rebuild, index, epoch, seq, definitions_version, at } = tail.state.position;
+    async fn read_more(&self, tail: &mut LogTail, round: &ArchiveRound) -> Result<Vec<RowWrite>> {
+        let ArchivedPosition { rebuild, index, epoch, seq, definitions_version, at } = tail.state.position;
         let gate = EpochGate {
             epoch: Epoch(epoch),
             seq: Seq(seq),
@@ -149,12 +149,12 @@ impl LogTail {
     }
 
     /// Continues after a gap. The log is archived while the new base is written, however long that takes.
-    fn restart(&mut self, round: &Round) {
-        self.state = GroupState { position: self.end, log_start: round.number, ..GroupState::default() };
+    fn restart(&mut self, round: &ArchiveRound) {
+        self.state = ArchivedGroup { position: self.end, log_start: round.number, ..ArchivedGroup::default() };
     }
 }
 
-async fn push(file: &mut PartWriter, report: &mut Report, piece: LogPiece) -> Result<()> {
+async fn push(file: &mut PartWriter, report: &mut RoundReport, piece: LogPiece) -> Result<()> {
     if !piece.rows.is_empty() {
         report.log.groups.insert(piece.group);
         for encoded in blocking(move || piece.encode()).await? {
@@ -164,6 +164,10 @@ async fn push(file: &mut PartWriter, report: &mut Report, piece: LogPiece) -> Re
     Ok(())
 }
 
-fn position(rebuild: u64, index: u64, EpochGate { epoch, seq, definitions_version, at }: EpochGate) -> Position {
-    Position { rebuild, index, epoch: epoch.0, seq: seq.0, definitions_version: definitions_version.0, at }
+fn position(
+    rebuild: u64,
+    index: u64,
+    EpochGate { epoch, seq, definitions_version, at }: EpochGate,
+) -> ArchivedPosition {
+    ArchivedPosition { rebuild, index, epoch: epoch.0, seq: seq.0, definitions_version: definitions_version.0, at }
 }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_backup::archive::{Archive, Report, Round, Schedule};
+use baton_backup::archive::{ArchiveRound, ArchiveSchedule, ClusterArchive, RoundReport};
 use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_placement::observed::RaftGroup;
@@ -76,9 +76,9 @@ impl Archiver {
         }
     }
 
-    fn schedule(&self) -> Schedule {
+    fn schedule(&self) -> ArchiveSchedule {
         let config = &self.target.config;
-        Schedule {
+        ArchiveSchedule {
             base_every: SignedDuration::from_hours(config.base_hours.into()),
             base_requested: self.customers.system.topology().job_run(BASE_REQUEST.0, BASE_REQUEST.1).map(|run| run.at),
             retention: SignedDuration::from_hours(24 * i64::from(config.keep_days)),
@@ -87,7 +87,7 @@ impl Archiver {
     }
 
     /// Adds the reports of all nodes. One that fails delays only its own shards, and the result says why.
-    async fn archive_shards(&self, archive: &Archive, round: &mut Round) -> String {
+    async fn archive_shards(&self, archive: &ClusterArchive, round: &mut ArchiveRound) -> String {
         let topology = self.customers.system.topology();
         let group_of = |shard| RaftGroup::Shard(shard).number();
         let children: Vec<_> = topology.running_splits().flat_map(SplitRecord::child_ids).map(group_of).collect();
@@ -104,7 +104,12 @@ impl Archiver {
         problem
     }
 
-    async fn report_of(&self, node: &NodeRecord, archive: &Archive, round: &Round) -> Result<Report> {
+    async fn report_of(
+        &self,
+        node: &NodeRecord,
+        archive: &ClusterArchive,
+        round: &ArchiveRound,
+    ) -> Result<RoundReport> {
         let system = &self.customers.system;
         if node.node == system.node() {
             return self.write_log(round, self.led_shards()).await;
@@ -114,7 +119,7 @@ impl Archiver {
                 sleep(POLL_EVERY).await;
             }
         };
-        let report: Report = tokio::select! {
+        let report: RoundReport = tokio::select! {
                     report = baton_rpc::peer::archive::request(&self.peers, &node.peer_address, round.to_text()) => {
                         serde_json::from_str(&report?)?
                     }
@@ -122,22 +127,22 @@ impl Archiver {
         };
         for file in report.bases.iter().flat_map(|base| &base.files).chain(&report.log.files) {
             archive
-                .place
-                .find(file)
+                .location
+                .check_size(file)
                 .await
                 .map_err(|error| format!("all nodes must share archive.location: {error}"))?;
         }
         Ok(report)
     }
 
-    async fn begin(&self, previous: Option<&Round>) -> Result<Round> {
-        let round = Round::begin(self.customers.cluster.to_string(), self.customers.system.now());
+    async fn begin(&self, previous: Option<&ArchiveRound>) -> Result<ArchiveRound> {
+        let round = ArchiveRound::begin(self.customers.cluster.to_string(), self.customers.system.now());
         self.store_status(&round, String::new()).await?;
         self.commit(previous, &round).await?;
         Ok(round)
     }
 
-    async fn commit(&self, previous: Option<&Round>, round: &Round) -> Result<()> {
+    async fn commit(&self, previous: Option<&ArchiveRound>, round: &ArchiveRound) -> Result<()> {
         let mut writer = self.customers.system.writer().await?;
         if self.stored_round().await?.as_ref() != previous {
             return Err("another controller has continued the archive".into());
@@ -145,7 +150,7 @@ impl Archiver {
         Ok(writer.write(vec![round_write(&round.to_text())], writer.version()).await?)
     }
 
-    async fn store_status(&self, round: &Round, problem: String) -> Result<()> {
+    async fn store_status(&self, round: &ArchiveRound, problem: String) -> Result<()> {
         let system = &self.customers.system;
         // The age must keep growing if one archive after another is begun.
         let since =

@@ -1,4 +1,4 @@
-//! What is stamped reads as what would have been encoded.
+//! Tests the benchmark's event streams, by decoding the requests that they build from templates.
 
 use std::collections::BTreeMap;
 
@@ -6,9 +6,9 @@ use prost::Message;
 
 use super::*;
 
-fn events(stream: &Stream, places: std::ops::Range<u64>) -> Vec<pb::Event> {
+fn events(stream: &LoadStream, positions: std::ops::Range<u64>) -> Vec<pb::Event> {
     let mut request = BytesMut::new();
-    places.for_each(|place| stream.write(place, &mut request));
+    positions.for_each(|position| stream.write(position, &mut request));
     pb::IngestRequest::decode(request.freeze()).unwrap().events
 }
 
@@ -22,8 +22,8 @@ fn began() -> Timestamp {
 }
 
 #[test]
-fn a_stamped_event_differs_only_in_what_was_stamped() {
-    let stream = Stream::purchases(began(), 1_000, None);
+fn events_differ_only_in_their_placeholders() {
+    let stream = LoadStream::purchases(began(), 1_000, None);
     let event = &events(&stream, 12_340..12_341)[0];
     assert_eq!(event.customer_id, customer_name(stream.customer(12_340)));
     assert!(event.message_id.ends_with("-000000012340"), "{}", event.message_id);
@@ -32,8 +32,8 @@ fn a_stamped_event_differs_only_in_what_was_stamped() {
 }
 
 #[test]
-fn one_in_a_hundred_repeats_an_order_to_the_letter() {
-    let stream = Stream::purchases(began(), 1_000, None);
+fn one_in_a_hundred_repeats_an_order_exactly() {
+    let stream = LoadStream::purchases(began(), 1_000, None);
     let mut sent: BTreeMap<String, pb::Event> = BTreeMap::new();
     let mut repeats = 0;
     let mut orders = 0;
@@ -54,18 +54,18 @@ fn one_in_a_hundred_repeats_an_order_to_the_letter() {
 }
 
 #[test]
-fn somebody_new_comes_in_place_of_whoever_had_their_events() {
-    let stream = Stream::purchases(began(), 1_000, Some(20));
+fn customers_are_replaced_after_their_share_of_events() {
+    let stream = LoadStream::purchases(began(), 1_000, Some(20));
     let mut events_of: BTreeMap<u64, u64> = BTreeMap::new();
-    for place in 0..100_000 {
-        let customer = stream.customer(place);
-        let gone = place / 20;
-        assert!((gone.saturating_sub(REPEAT_DISTANCE)..gone + 1_000).contains(&customer), "{customer} at {place}");
+    for position in 0..100_000 {
+        let customer = stream.customer(position);
+        let gone = position / 20;
+        assert!((gone.saturating_sub(REPEAT_DISTANCE)..gone + 1_000).contains(&customer), "{customer} at {position}");
         *events_of.entry(customer).or_default() += 1;
     }
     stream.next.set(100_000);
     assert_eq!(stream.expected().customers, events_of.len() as u64);
-    // Those who were neither there from the beginning nor are there in the end.
+    // The customers who both appeared and were replaced during the run.
     let whole: Vec<u64> = events_of.range(1_000..5_000).map(|(_, events)| *events).collect();
     assert_eq!(whole.len(), 4_000);
     assert!((19..=20).contains(&(whole.iter().sum::<u64>() / 4_000)), "{whole:?}");
@@ -73,10 +73,10 @@ fn somebody_new_comes_in_place_of_whoever_had_their_events() {
 
 #[test]
 fn timers_are_due_one_after_the_other() {
-    let stream = Stream::waits(began());
+    let stream = LoadStream::waits(began());
     assert_eq!(stream.next(), None);
     let due = began() + Duration::from_mins(1);
-    stream.extend(10, Dues { from: 4, first: due, each: Duration::from_millis(1) });
+    stream.extend(10, TimerSchedule { from: 4, first: due, interval: Duration::from_millis(1) });
     let dues: Vec<String> = events(&stream, 3..6).iter().map(|event| property(event, "due")).collect();
     let expected = ["05:01:00.000000Z", "05:01:00.000000Z", "05:01:00.001000Z"];
     assert_eq!(dues, expected.map(|time| format!("2026-12-17T{time}")));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use baton_config::LoadedConfig;
-use baton_ctl::{Answer, Exit, Failure};
+use baton_ctl::{CliError, CliExit, CommandOutput};
 use baton_delivery::providers::Trial;
 use baton_provider_recipe::{Keyword, Named, Reply, Report, WebhookReport};
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use crate::commands::config::refused;
 
 /// A webhook payload to try a recipe with. No node has to run.
 #[derive(Debug, clap::Args)]
-pub(crate) struct TryPayload {
+pub(crate) struct TryPayloadArgs {
     /// Name of a configured provider or a built-in recipe, or the path to a recipe
     name: String,
     /// File with the request body, as JSON or a URL-encoded form
@@ -26,17 +26,17 @@ pub(crate) struct TryPayload {
     config: Option<PathBuf>,
 }
 
-impl TryPayload {
-    pub(super) fn run(self) -> Result<Answer, Failure> {
+impl TryPayloadArgs {
+    pub(super) fn run(self) -> Result<CommandOutput, CliError> {
         let loaded = LoadedConfig::load(self.config.as_deref(), &[]).map_err(|error| refused(&error))?;
         let recipe = Trial::recipe(&loaded.config, &self.name).map_err(|error| refused(&error))?;
-        let body = std::fs::read(&self.payload).map_err(|error| Failure::file(&self.payload, &error))?;
+        let body = std::fs::read(&self.payload).map_err(|error| CliError::file(&self.payload, &error))?;
         // JSON is recognised under this media type too.
         let form = ("content-type".to_owned(), "application/x-www-form-urlencoded".to_owned());
         let headers: BTreeMap<_, _> = [form].into_iter().chain(self.headers).collect();
         let news = recipe.unverified_news(&headers, body.trim_ascii_end());
         let WebhookReport { reports, replies, ignored, without_sender, subscribe_url } =
-            news.map_err(|error| Failure::new(Exit::Refused, error.to_string(), ""))?;
+            news.map_err(|error| CliError::new(CliExit::Refused, error.to_string(), ""))?;
         let reports: Vec<Value> = reports.iter().map(report).collect();
         let replies: Vec<Value> = replies.iter().map(reply).collect();
         let warnings = recipe.warnings();
@@ -44,7 +44,7 @@ impl TryPayload {
         let mut lines: Vec<String> = reports.iter().map(|report| format!("report: {report}")).collect();
         lines.extend(replies.iter().map(|reply| format!("reply: {reply}")));
         lines.extend(subscribe_url.iter().map(|url| format!("subscribe_url: {url}")));
-        let exit = if lines.is_empty() { Exit::Refused } else { Exit::Done };
+        let exit = if lines.is_empty() { CliExit::Refused } else { CliExit::Success };
         lines.extend(warnings.iter().map(|warning| format!("warning: the recipe {warning}")));
         lines.push(format!(
             "reports: {}, replies: {}, ignored: {ignored}, replies without a sender: {without_sender}",
@@ -55,7 +55,7 @@ impl TryPayload {
             "reports": reports, "replies": replies, "ignored": ignored, "without_sender": without_sender,
             "subscribe_url": subscribe_url, "warnings": warnings,
         });
-        Ok(Answer { exit, ..Answer::new(value, lines.join("\n")) })
+        Ok(CommandOutput { exit, ..CommandOutput::new(value, lines.join("\n")) })
     }
 }
 

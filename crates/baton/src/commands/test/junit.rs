@@ -1,8 +1,8 @@
 //! The results of `baton test` as `JUnit` XML, which CI services display.
 
-use super::Outcome;
+use super::TestOutcome;
 
-pub(super) fn report(outcomes: &[Outcome]) -> String {
+pub(super) fn report(outcomes: &[TestOutcome]) -> String {
     let tests = outcomes.len();
     let failures = outcomes.iter().filter(|outcome| outcome.failure.is_some()).count();
     let cases: String = outcomes.iter().map(case).collect();
@@ -14,7 +14,7 @@ pub(super) fn report(outcomes: &[Outcome]) -> String {
     )
 }
 
-fn case(Outcome { file, failure }: &Outcome) -> String {
+fn case(TestOutcome { file, failure }: &TestOutcome) -> String {
     let failure = failure
         .as_deref()
         .map(escaped)

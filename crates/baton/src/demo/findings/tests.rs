@@ -1,4 +1,4 @@
-//! Records in, counts out.
+//! Tests the counts that the demo derives from decision records.
 
 use baton_wire::pb::google;
 
@@ -17,11 +17,11 @@ fn record(verdict: &str, fate: &str, reason: &str, send: &str) -> pb::DecisionRe
     }
 }
 
-fn found(consents: bool, records: Vec<pb::DecisionRecord>) -> Findings {
+fn findings_for(consents: bool, records: Vec<pb::DecisionRecord>) -> DemoFindings {
     let shopper = Shopper { id: "c".to_owned(), email: String::new(), zone: None, consents, visitor: None };
     let entry = pb::TimelineEntry { records, ..pb::TimelineEntry::default() };
-    let mut findings = Findings::default();
-    findings.take(&shopper, &[], &[entry], &mut Xxh3::new());
+    let mut findings = DemoFindings::default();
+    findings.add_customer(&shopper, &[], &[entry], &mut Xxh3::new());
     findings
 }
 
@@ -32,15 +32,15 @@ fn counts<K: Clone + Ord>(counts: &BTreeMap<K, u64>) -> Vec<(K, u64)> {
 #[test]
 fn an_enrolment_counts_once_by_its_outcome() {
     let key = |outcome: &str| ("welcome".to_owned(), outcome.to_owned());
-    let running = found(true, vec![record("entered", "", "", "")]);
+    let running = findings_for(true, vec![record("entered", "", "", "")]);
     assert_eq!(counts(&running.enrolments), [(key("running"), 1)]);
-    let over = found(true, vec![record("entered", "", "", ""), record("exited", "", "welcomed", "")]);
+    let over = findings_for(true, vec![record("entered", "", "", ""), record("exited", "", "welcomed", "")]);
     assert_eq!(counts(&over.enrolments), [(key("welcomed"), 1)]);
 }
 
 #[test]
-fn a_send_counts_by_its_last_fate_and_once_per_reason_to_wait() {
-    let findings = found(
+fn send_counts_by_its_last_outcome_and_once_per_deferral_reason() {
+    let findings = findings_for(
         true,
         vec![
             record("send", "deferred", "quiet_hours", "a"),
@@ -55,7 +55,7 @@ fn a_send_counts_by_its_last_fate_and_once_per_reason_to_wait() {
         ],
     );
     let text = |pairs: &[(&str, u64)]| pairs.iter().map(|(name, n)| ((*name).to_owned(), *n)).collect::<Vec<_>>();
-    assert_eq!(counts(&findings.held), text(&[("min_gap", 1), ("quiet_hours", 2)]));
+    assert_eq!(counts(&findings.deferred), text(&[("min_gap", 1), ("quiet_hours", 2)]));
     assert_eq!(counts(&findings.dropped), text(&[("frequency_cap", 1), ("guard_false", 1), ("unreachable", 1)]));
     assert_eq!(findings.accepted["email"].len(), 1);
     let example = findings.example.unwrap();
@@ -80,7 +80,7 @@ fn events_that_baton_adds_do_not_count_as_sent() {
         event: Some(pb::Event { name: name.to_owned(), ..pb::Event::default() }),
         ..pb::TimelineEntry::default()
     });
-    let mut findings = Findings::default();
-    findings.take(&shopper, &[], &timeline, &mut Xxh3::new());
+    let mut findings = DemoFindings::default();
+    findings.add_customer(&shopper, &[], &timeline, &mut Xxh3::new());
     assert_eq!((findings.events, findings.visitors_signed_in), (1, 1));
 }

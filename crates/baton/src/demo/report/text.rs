@@ -7,9 +7,9 @@ use std::fmt::Display;
 use baton_ctl::table;
 use baton_model::plural::counted;
 
-use super::{Lateness, Report, Seconds};
-use crate::demo::results::{Comparison, JourneyResult};
-use crate::demo::stage::Addresses;
+use super::{DemoReport, ElapsedSeconds, Lateness};
+use crate::demo::cluster::DemoAddresses;
+use crate::demo::results::{ArmComparison, JourneyResult};
 
 /// The most channels or reasons that fit on a line of the summary.
 const LISTED_MAX: usize = 3;
@@ -17,9 +17,9 @@ const LISTED_MAX: usize = 3;
 /// The most endpoints that fit on a line. A client needs only one that is reachable.
 const ENDPOINTS_MAX: usize = 3;
 
-impl Report {
+impl DemoReport {
     /// The report as text. `running` has the addresses of the cluster, or is `None` if it has been deleted.
-    pub fn text(&self, verbose: bool, running: Option<&Addresses>) -> String {
+    pub fn text(&self, verbose: bool, running: Option<&DemoAddresses>) -> String {
         let mut parts = vec![self.headline(), self.results_table(), self.notes(), self.delivery()];
         if verbose {
             parts.extend(self.details());
@@ -48,7 +48,7 @@ impl Report {
         let mut findings: Vec<&str> = Vec::new();
         for JourneyResult { journey, holdout, ab_tests, .. } in &self.results.journeys {
             for test in ab_tests {
-                let Comparison { arm, control, .. } = test;
+                let ArmComparison { arm, control, .. } = test;
                 lines.push(format!("A/B test in {journey}, lift of {arm} over {control}: {}", lift(test)));
             }
             findings.extend(holdout.iter().chain(ab_tests).map(|comparison| comparison.finding.as_str()));
@@ -81,7 +81,7 @@ impl Report {
             let more = if others.is_empty() { String::new() } else { format!(", and {} more", others.len()) };
             lines.push(format!("Proposed  {first}{more}"));
         }
-        if self.is_sound() {
+        if self.all_checks_passed() {
             let passed = "passed: no event lost or applied twice, no message lost or sent without consent";
             lines.push(format!("Checks    {passed}"));
         }
@@ -92,7 +92,7 @@ impl Report {
 
     fn details(&self) -> Vec<String> {
         let Lateness { p50, p99, max } = self.timer_lateness_ms;
-        let Seconds { replay, total, .. } = self.seconds;
+        let ElapsedSeconds { replay, total, .. } = self.seconds;
         let checks = self.checks().map(|(check, passed)| {
             let result = if passed { "passed" } else { "FAILED" };
             [check.to_owned(), result.to_owned()]
@@ -138,16 +138,16 @@ fn row(result: &JourneyResult) -> [String; 6] {
 }
 
 /// A lift always appears with its margin and its finding: `+0.5 ± 10.3 points (unclear)`.
-fn lift(comparison: &Comparison) -> String {
+fn lift(comparison: &ArmComparison) -> String {
     let finding = comparison.finding.replace('_', " ");
     let Some((lift, margin)) = comparison.lift.zip(comparison.margin) else { return finding };
     format!("{:+.1} ± {:.1} points ({finding})", lift * 100.0, margin * 100.0)
 }
 
 /// The last lines: how to explore the cluster, or how to get one to explore.
-fn ending(verbose: bool, running: Option<&Addresses>) -> String {
+fn ending(verbose: bool, running: Option<&DemoAddresses>) -> String {
     let hint = if verbose { "" } else { "Add -v for all counts, the timings and one customer's timeline.\n" };
-    let Some(Addresses { console, endpoints }) = running else {
+    let Some(DemoAddresses { console, endpoints }) = running else {
         return format!(
             "{hint}The temporary cluster has been deleted. For a console link and a BATON_ENDPOINT to use, run:\n  \
              baton demo --keep"

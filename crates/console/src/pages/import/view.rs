@@ -1,7 +1,7 @@
 //! The page of an import.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use baton_files::contacts::{Column, ContactImport, Field, Outcome, Status};
+use baton_files::contacts::{ContactColumn, ContactField, ContactImport, ContactStatus, RowOutcome};
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
@@ -22,14 +22,18 @@ const ENCODINGS: [(&str, &str); 5] = [
     ("shift_jis", "Japanese (Shift JIS)"),
 ];
 const DATES: [(&str, &str); 3] = [("", "Detect"), ("dmy", "Day first"), ("mdy", "Month first")];
-const PERMISSIONS: [(Status, &str, &str); 3] = [
+const PERMISSIONS: [(ContactStatus, &str, &str); 3] = [
     (
-        Status::Subscribed,
+        ContactStatus::Subscribed,
         "The subscribers agreed to marketing email",
         "Records their consent, with its date and source.",
     ),
-    (Status::NotSubscribed, "Only add or update their details", "Subscribes no one. Opt-outs are still recorded."),
-    (Status::Unsubscribed, "All of them have unsubscribed", "For a file that has only opt-outs."),
+    (
+        ContactStatus::NotSubscribed,
+        "Only add or update their details",
+        "Subscribes no one. Opt-outs are still recorded.",
+    ),
+    (ContactStatus::Unsubscribed, "All of them have unsubscribed", "For a file that has only opt-outs."),
 ];
 
 pub(super) fn page(visitor: &Visitor, form: &Address, content: &Markup) -> Page {
@@ -73,7 +77,7 @@ pub(super) fn choices(
     documents: &[pb::Definition],
     side: &Markup,
 ) -> Markup {
-    let statuses = [("", "Choose…")].into_iter().chain(Status::ALL.map(|status| (status.name(), status.name())));
+    let statuses = [("", "Choose…")].into_iter().chain(ContactStatus::ALL.map(|status| (status.name(), status.name())));
     html! {
         input type="hidden" name="fingerprint" value=(fingerprint);
         div.with-side {
@@ -93,7 +97,7 @@ pub(super) fn choices(
                     div.row { @for (value, status) in &import.values {
                         label {
                             span { "“" bdi { (value) } "” means" }
-                            select name=(input_name("value", value)) aria-invalid=(status.is_none()) { (options(status.map_or("", Status::name), statuses.clone())) }
+                            select name=(input_name("value", value)) aria-invalid=(status.is_none()) { (options(status.map_or("", ContactStatus::name), statuses.clone())) }
                         }
                     } }
                 }
@@ -113,10 +117,10 @@ pub(super) fn results(import: &ContactImport, results: &Results, is_dry_run: boo
     html! {
         section.sheet.fields {
             h2 { (if is_dry_run { "After the import" } else { "The import is complete" }) }
-            p { b.large { (number(report.rows(Outcome::Subscribed))) } " " span.soft { "can get your newsletter" } }
+            p { b.large { (number(report.rows(RowOutcome::Subscribed))) } " " span.soft { "can get your newsletter" } }
             div {
                 p.count { span { "Rows" } b.num { (number(import.rows)) } }
-                @for (outcome, _, label) in Outcome::ALL { @if let Some(rows) = examples.get(&outcome) {
+                @for (outcome, _, label) in RowOutcome::ALL { @if let Some(rows) = examples.get(&outcome) {
                     details {
                         summary.count { span { (label) } span.num { (number(report.rows(outcome))) } }
                         ul.hint {
@@ -179,20 +183,20 @@ fn permission(form: &Address, documents: &[pb::Definition]) -> Markup {
     }
 }
 
-fn field(column: &Column, form: &Address) -> Markup {
+fn field(column: &ContactColumn, form: &Address) -> Markup {
     let name = input_name("column", &column.name);
     let suggested = column.field.to_string();
-    let own = Field::trait_for(&column.name);
+    let own = ContactField::trait_for(&column.name);
     let mut all: Vec<_> =
-        Field::NAMED.iter().map(|(_, name, label)| ((*name).to_owned(), (*label).to_owned())).collect();
-    for field in ["first_name", "last_name", "phone"].map(Field::trait_for).iter().chain([&column.field, &own]) {
-        if let Field::Trait(name) = field
+        ContactField::NAMED.iter().map(|(_, name, label)| ((*name).to_owned(), (*label).to_owned())).collect();
+    for field in ["first_name", "last_name", "phone"].map(ContactField::trait_for).iter().chain([&column.field, &own]) {
+        if let ContactField::Trait(name) = field
             && all.iter().all(|(known, _)| *known != field.to_string())
         {
             all.push((field.to_string(), format!("Trait “{name}”")));
         }
     }
-    if let Field::Trait(name) = &own {
+    if let ContactField::Trait(name) = &own {
         all.extend(
             [("number", "a number"), ("date", "a date"), ("bool", "yes or no")]
                 .map(|(reading, label)| (format!("{own}:{reading}"), format!("Trait “{name}”, as {label}"))),

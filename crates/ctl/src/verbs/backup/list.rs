@@ -1,33 +1,33 @@
 //! `baton backup list`
 
-use baton_backup::archive::Archive;
+use baton_backup::archive::ClusterArchive;
 use futures::future::try_join_all;
 use indicatif::HumanBytes;
 use serde_json::json;
 
-use crate::backup::ServerOption;
-use crate::{Answer, Failure, Surroundings, table};
-use baton_backup::series::Member;
-use baton_backup::{Address, Manifest, Place, series};
+use crate::backup::S3Args;
+use crate::{CliError, CommandOutput, ProcessEnv, table};
+use baton_backup::series::SeriesEntry;
+use baton_backup::{BackupManifest, StoreAddress, StoreDirectory, series};
 
 /// The `state` of an incomplete backup in the JSON output.
 const INCOMPLETE: &str = "did not come to its end";
 
 /// List backups, newest first.
 #[derive(Debug, clap::Args)]
-pub(crate) struct List {
+pub(crate) struct BackupListArgs {
     /// Directory or `s3://bucket/path` that contains the backups
     #[arg(value_name = "LOCATION")]
-    place: Address,
+    place: StoreAddress,
     #[command(flatten)]
-    server: ServerOption,
+    server: S3Args,
 }
 
-impl List {
-    pub(super) async fn run(&self, surroundings: &Surroundings) -> Result<Answer, Failure> {
-        let place = Place::open(&self.place, &self.server.with(surroundings)).await?;
-        let mut members = series::members(&place).await?;
-        let itself = Member { name: ".".to_owned(), manifest: place.manifest().await };
+impl BackupListArgs {
+    pub(super) async fn run(&self, process_env: &ProcessEnv) -> Result<CommandOutput, CliError> {
+        let location = StoreDirectory::open(&self.place, &self.server.to_config(process_env)).await?;
+        let mut members = series::list_entries(&location).await?;
+        let itself = SeriesEntry { name: ".".to_owned(), manifest: location.manifest().await };
         if !matches!(itself.manifest, Ok(None)) {
             members.insert(0, itself);
         }
@@ -40,7 +40,7 @@ impl List {
             .clone()
             .map(|(name, manifest, state)| {
                 let cluster = manifest.map(|found| &found.cluster);
-                let bytes = manifest.map(Manifest::bytes);
+                let bytes = manifest.map(BackupManifest::bytes);
                 let encrypted = manifest.is_some_and(|found| !found.recipients.is_empty());
                 json!({
                     "name": name, "cluster": cluster, "bytes": bytes, "state": state, "whole": manifest.is_some(),
@@ -54,22 +54,22 @@ impl List {
                 .unwrap_or_default();
             [name.clone(), cluster, bytes, label(state)]
         });
-        let archives = Archive::all_in(&place).await?;
+        let archives = ClusterArchive::all_in(&location).await?;
         let (archives, mut lines): (Vec<_>, Vec<_>) =
             try_join_all(archives.iter().map(super::archive::describe)).await?.into_iter().unzip();
         if !members.is_empty() {
             lines.push(table(["NAME", "CLUSTER", "SIZE", "STATE"], rows));
         } else if lines.is_empty() {
-            lines.push(format!("no backups in {}", place.address()));
+            lines.push(format!("no backups in {}", location.address()));
         }
-        Ok(Answer::new(
-            json!({"place": place.address().to_string(), "backups": value, "archives": archives}),
+        Ok(CommandOutput::new(
+            json!({"place": location.address().to_string(), "backups": value, "archives": archives}),
             lines.join("\n"),
         ))
     }
 }
 
-fn state(manifest: &Manifest) -> String {
+fn state(manifest: &BackupManifest) -> String {
     if manifest.recipients.is_empty() { "whole" } else { "whole, encrypted" }.to_owned()
 }
 

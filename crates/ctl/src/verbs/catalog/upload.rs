@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::PathBuf;
 
-use baton_files::{FileOptions, Import, ImportedItem, Mapping, OpenError, Options};
+use baton_files::{ColumnMapping, FileImport, FileOptions, ImportOpenError, ImportOptions, ImportedItem};
 use baton_model::plural::counted;
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
@@ -13,17 +13,18 @@ use serde_json::{Value, json};
 
 use super::{each_page, remove, send};
 
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
-/// The most bytes of a file that one call takes: an eighth of what a request may carry, since a table names its columns once.
+/// The most bytes of the file per call. It is an eighth of the request limit, because a request repeats the column
+/// names for each item.
 const BATCH_BYTES_MAX: usize = 512 * 1024;
 
-/// The most problems that are told one by one; the others are counted.
-const PROBLEMS_TOLD_MAX: usize = 20;
+/// The most problems that are listed; the others are counted.
+const PROBLEMS_LISTED_MAX: usize = 20;
 
 /// Add or update items from a file.
 #[derive(Debug, clap::Args)]
-pub struct Upload {
+pub struct CatalogUploadArgs {
     /// ID of the catalog
     catalog: String,
     /// JSON, CSV or .xlsx file, optionally compressed with gzip; `-` reads standard input
@@ -33,8 +34,8 @@ pub struct Upload {
     id: String,
     /// Mapping of a column to a field, such as `price=Unit Price:number`; other columns become string fields named
     /// after their headers
-    #[arg(long = "map", value_name = "FIELD=COLUMN", value_parser = Mapping::of_item)]
-    columns: Vec<Mapping>,
+    #[arg(long = "map", value_name = "FIELD=COLUMN", value_parser = ColumnMapping::for_item)]
+    columns: Vec<ColumnMapping>,
     /// Treat the file as the whole catalog, and remove items and fields that are not in it
     #[arg(long)]
     replace: bool,
@@ -42,41 +43,43 @@ pub struct Upload {
     file_options: FileOptions,
 }
 
-/// What an upload has come to.
+/// The results of an upload so far.
 #[derive(Default)]
-struct Tally {
-    taken: BTreeSet<String>,
-    /// By line.
+struct UploadTally {
+    accepted: BTreeSet<String>,
+    /// The line number and message of each problem.
     problems: Vec<(u64, String)>,
-    /// About the first id that is written as a float.
+    /// A warning about the first id that is written as a float.
     warning: Option<String>,
-    /// About the first id that is repeated.
+    /// A warning about the first id that is repeated.
     repetition: Option<String>,
     removed: usize,
-    /// The items of the catalog.
+    /// The number of items in the catalog.
     count: u32,
 }
 
-impl Upload {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let options = Options { columns: self.columns.clone(), constants: Vec::new(), file: self.file_options.clone() };
-        let import = Import::of_items(&self.file, &self.id, options).map_err(|error| match error {
-            OpenError::File(error) => Failure::file(&self.file, &error),
+impl CatalogUploadArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
+        let options =
+            ImportOptions { columns: self.columns.clone(), constants: Vec::new(), file: self.file_options.clone() };
+        let import = FileImport::for_items(&self.file, &self.id, options).map_err(|error| match error {
+            ImportOpenError::File(error) => CliError::file(&self.file, &error),
             error => {
                 let advice = "use --id to name the column with the item IDs, and --map for other columns";
-                Failure::new(Exit::Refused, error.to_string(), advice)
+                CliError::new(CliExit::Refused, error.to_string(), advice)
             }
         })?;
-        let mut tally = Tally::default();
+        let mut tally = UploadTally::default();
         let mut batch = Vec::new();
         let mut bytes = 0;
         let mut ids = BTreeSet::new();
         let mut repeated = Vec::new();
-        for item in import.items().map_err(|error| Failure::file(&self.file, &error))? {
+        for item in import.items().map_err(|error| CliError::file(&self.file, &error))? {
             match item {
                 Ok(mut item) => {
                     bytes += item.bytes + item.fields.keys().map(String::len).sum::<usize>();
-                    let warning = || item.float_id().map(|warning| format!("line {}: warning: {warning}", item.line));
+                    let warning =
+                        || item.float_id_warning().map(|warning| format!("line {}: warning: {warning}", item.line));
                     tally.warning = tally.warning.or_else(warning);
                     if ids.insert(item.id.clone()) {
                         batch.push(item);
@@ -97,21 +100,21 @@ impl Upload {
         }
         self.send(connection, batch, self.replace, &mut tally).await?;
         self.send(connection, repeated, false, &mut tally).await?;
-        // A file that is empty, or not understood in full, does not say what is gone.
-        let is_whole = tally.problems.is_empty() && !tally.taken.is_empty();
+        // An empty or partly invalid file is no evidence that the other items are gone.
+        let is_whole = tally.problems.is_empty() && !tally.accepted.is_empty();
         if self.replace && is_whole {
             self.remove_others(connection, &mut tally).await?;
         }
-        Ok(tally.answer(&self.catalog, self.replace && !is_whole))
+        Ok(tally.into_output(&self.catalog, self.replace && !is_whole))
     }
 
     async fn send(
         &self,
-        connection: &Connection,
+        connection: &ClusterConnection,
         batch: Vec<ImportedItem>,
         replace_fields: bool,
-        tally: &mut Tally,
-    ) -> Result<(), Failure> {
+        tally: &mut UploadTally,
+    ) -> Result<(), CliError> {
         let to_pb = |item: &ImportedItem| pb::Item {
             id: item.id.clone(),
             fields: None,
@@ -124,17 +127,17 @@ impl Upload {
         for (index, item) in (0..).zip(batch) {
             match rejected.iter().find(|rejected| rejected.index == index) {
                 Some(rejected) => tally.problems.push((item.line, rejected.message.clone())),
-                None => drop(tally.taken.insert(item.id)),
+                None => drop(tally.accepted.insert(item.id)),
             }
         }
         tally.count = item_count;
         Ok(())
     }
 
-    async fn remove_others(&self, connection: &Connection, tally: &mut Tally) -> Result<(), Failure> {
+    async fn remove_others(&self, connection: &ClusterConnection, tally: &mut UploadTally) -> Result<(), CliError> {
         let mut others = Vec::new();
         let look = |page: Vec<pb::Item>| {
-            others.extend(page.into_iter().map(|item| item.id).filter(|id| !tally.taken.contains(id)));
+            others.extend(page.into_iter().map(|item| item.id).filter(|id| !tally.accepted.contains(id)));
             true
         };
         each_page(connection, &self.catalog, look).await?;
@@ -146,19 +149,19 @@ impl Upload {
     }
 }
 
-impl Tally {
-    fn answer(mut self, catalog: &str, keeps_others: bool) -> Answer {
+impl UploadTally {
+    fn into_output(mut self, catalog: &str, keeps_others: bool) -> CommandOutput {
         self.problems.sort();
-        let taken = self.taken.len();
+        let taken = self.accepted.len();
         let rejected = self.problems.len();
         let removed = self.removed;
         let count = self.count;
-        self.problems.truncate(PROBLEMS_TOLD_MAX);
+        self.problems.truncate(PROBLEMS_LISTED_MAX);
         let items = counted(count, "item");
         let mut text =
             format!("{taken} accepted, {rejected} rejected, {removed} removed; catalog {catalog} has {items}");
         for (line, message) in &self.problems {
-            // Writing to a text cannot fail.
+            // Writing to a string cannot fail.
             let _ = write!(text, "\nline {line}: {message}");
         }
         let warnings: Vec<_> = self.warning.iter().chain(&self.repetition).collect();
@@ -172,9 +175,9 @@ impl Tally {
             "taken": taken, "rejected": rejected, "removed": removed, "item_count": count, "problems": problems,
             "warnings": warnings,
         });
-        Answer {
-            exit: if rejected > 0 || keeps_others { Exit::Refused } else { Exit::Done },
-            ..Answer::new(value, text)
+        CommandOutput {
+            exit: if rejected > 0 || keeps_others { CliExit::Refused } else { CliExit::Success },
+            ..CommandOutput::new(value, text)
         }
     }
 }

@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Advance the test clock.
 #[derive(Debug, clap::Args)]
-pub struct AdvanceClock {
+pub struct AdvanceClockArgs {
     /// Time to advance the clock to, such as `2026-03-05T10:00:00Z`; the clock never goes back
     #[arg(value_name = "TIME")]
     to: Timestamp,
@@ -19,14 +19,14 @@ pub struct AdvanceClock {
     by: String,
 }
 
-impl AdvanceClock {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl AdvanceClockArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = admin::AdvanceClockRequest { to: Some(instant::to_pb(self.to)), settle: false, by: self.by };
         connection
             .client()
             .ask_for_long(request, async |node, request| node.cluster().advance_clock(request).await)
             .await?;
         let text = format!("the clock is at or after {}; everything due by then has run", self.to);
-        Ok(Answer::new(json!({"to": self.to.to_string()}), text))
+        Ok(CommandOutput::new(json!({"to": self.to.to_string()}), text))
     }
 }

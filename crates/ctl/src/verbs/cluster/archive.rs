@@ -4,11 +4,11 @@ use baton_wire::pb::admin::v1 as admin;
 use baton_wire::{health, json};
 
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// Show how far the cluster is archived.
 #[derive(Debug, clap::Args)]
-pub struct Archive {
+pub struct ClusterArchiveArgs {
     /// Write a new base now, after which a restore needs no older file
     #[arg(long)]
     new_base: bool,
@@ -17,22 +17,22 @@ pub struct Archive {
     by: String,
 }
 
-impl Archive {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterArchiveArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let none = || {
-            Failure::new(
-                Exit::NotFound,
+            CliError::new(
+                CliExit::NotFound,
                 "the cluster has no archive",
                 "set archive.location on every node, and publish documents",
             )
         };
-        let archive = super::view(connection).await?.archive.ok_or_else(none)?;
+        let archive = super::fetch_cluster(connection).await?.archive.ok_or_else(none)?;
         let mut text = health::of_archive(&archive);
         if self.new_base {
             let request = admin::RequestBaseRequest { by: self.by };
             connection.client().ask(request, async |node, request| node.backups().request_base(request).await).await?;
             text += "\na new base is requested: `baton cluster jobs` lists `archive-base` while it is written";
         }
-        Ok(Answer::new(json::from_pb(&archive), text))
+        Ok(CommandOutput::new(json::from_pb(&archive), text))
     }
 }

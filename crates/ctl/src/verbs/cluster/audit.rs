@@ -3,19 +3,19 @@
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 
-use crate::reading::when;
-use crate::verbs::paging::{Limit, PAGE_SIZE, list};
-use crate::{Answer, Connection, Failure, table};
+use crate::display::format_time;
+use crate::verbs::paging::{LimitArgs, PAGE_SIZE, list};
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Show the audit log, newest entries first.
 #[derive(Debug, clap::Args)]
-pub struct Audit {
+pub struct ClusterAuditArgs {
     #[command(flatten)]
-    limit: Limit,
+    limit: LimitArgs,
 }
 
-impl Audit {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterAuditArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let mut request = admin::GetAuditLogRequest { page_size: PAGE_SIZE, page_token: String::new() };
         let mut entries = Vec::new();
         let is_cut = loop {
@@ -24,12 +24,12 @@ impl Audit {
             entries.extend(page.entries);
             request.page_token = page.next_page_token;
             let is_last = request.page_token.is_empty();
-            if self.limit.is_reached(&mut entries) || is_last {
+            if self.limit.truncate_if_reached(&mut entries) || is_last {
                 break !is_last;
             }
         };
         let text = text(&entries) + &self.limit.note(is_cut, "entries");
-        Ok(Answer::new(list("entries", entries.iter().map(json::from_pb), is_cut), text))
+        Ok(CommandOutput::new(list("entries", entries.iter().map(json::from_pb), is_cut), text))
     }
 }
 
@@ -37,14 +37,14 @@ fn text(entries: &[admin::AuditEntry]) -> String {
     table(["ENTRY", "TIME", "BY", "ACTION", "WHAT CHANGED"], entries.iter().flat_map(rows))
 }
 
-/// One row for each change, the first with who asked.
+/// Returns one row for each change. Only the first row names the operator.
 fn rows(entry: &admin::AuditEntry) -> Vec<[String; 5]> {
     let admin::AuditEntry { number, at, by, action, changes, refused } = entry;
     let mut changed: Vec<String> = changes.iter().map(change).collect();
     if changed.is_empty() {
         changed.push(if refused.is_empty() { "nothing".to_owned() } else { format!("refused: {refused}") });
     }
-    let asked = [number.to_string(), when(*at), by.clone(), action.clone()];
+    let asked = [number.to_string(), format_time(*at), by.clone(), action.clone()];
     let asked = std::iter::once(asked).chain(std::iter::repeat_with(Default::default));
     asked.zip(changed).map(|([number, at, by, action], changed)| [number, at, by, action, changed]).collect()
 }

@@ -1,28 +1,32 @@
-//! `baton cluster backup`, as the first release has it: the folder is the backup.
+//! `baton cluster backup`, which writes directly into the given directory, for compatibility with the first release.
 
-use crate::backup::ServerOption;
-use crate::verbs::backup::answer;
-use crate::verbs::backup::reading::Reading;
-use crate::{Answer, Connection, Failure, Surroundings};
-use baton_backup::{Address, Place};
+use crate::backup::S3Args;
+use crate::verbs::backup::backup_output;
+use crate::verbs::backup::download::DownloadArgs;
+use crate::{CliError, ClusterConnection, CommandOutput, ProcessEnv};
+use baton_backup::{StoreAddress, StoreDirectory};
 
 /// Back up the cluster directly into a directory.
 #[derive(Debug, clap::Args)]
-pub struct OneBackup {
+pub struct ClusterBackupArgs {
     /// Directory for the backup, which must be new or empty
     #[arg(value_name = "DIR")]
-    folder: Address,
+    folder: StoreAddress,
     #[command(flatten)]
-    reading: Reading,
+    reading: DownloadArgs,
     #[command(flatten)]
-    server: ServerOption,
+    server: S3Args,
 }
 
-impl OneBackup {
-    pub(super) async fn run(self, connection: &Connection, surroundings: &Surroundings) -> Result<Answer, Failure> {
+impl ClusterBackupArgs {
+    pub(super) async fn run(
+        self,
+        connection: &ClusterConnection,
+        process_env: &ProcessEnv,
+    ) -> Result<CommandOutput, CliError> {
         self.reading.cluster(connection).await?;
-        let to = Place::make(&self.folder, &self.server.with(surroundings)).await?;
+        let to = StoreDirectory::open_or_create(&self.folder, &self.server.to_config(process_env)).await?;
         let taken = self.reading.run(connection, &to, None).await?;
-        Ok(answer(&to, &taken, &[]))
+        Ok(backup_output(&to, &taken, &[]))
     }
 }

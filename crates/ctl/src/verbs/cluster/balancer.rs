@@ -5,52 +5,52 @@ use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 use jiff::SignedDuration;
 
-use crate::reading::when;
+use crate::display::format_time;
 use crate::verbs::by::by;
-use crate::verbs::length::length;
-use crate::{Answer, Connection, Failure};
+use crate::verbs::duration::parse_duration;
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Pause automatic replica moves.
 #[derive(Debug, clap::Args)]
-pub struct PauseBalancer {
+pub struct PauseBalancerArgs {
     /// Reason for the pause
     #[arg(long, value_name = "TEXT")]
     reason: String,
     /// Duration of the pause, such as `30m` or `12h`, after which the balancer resumes automatically
-    #[arg(long = "for", value_name = "DURATION", default_value = "1h", value_parser = length)]
+    #[arg(long = "for", value_name = "DURATION", default_value = "1h", value_parser = parse_duration)]
     duration: SignedDuration,
     /// Name to record in the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
-impl PauseBalancer {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl PauseBalancerArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let duration_ms = i64::try_from(self.duration.as_millis()).unwrap_or(i64::MAX);
         let request = admin::PauseBalancerRequest { by: self.by, reason: self.reason, duration_ms };
         let call = async |node: baton_client::Node, request| node.cluster().pause_balancer(request).await;
-        Ok(answer(&connection.client().ask(request, call).await?))
+        Ok(build_output(&connection.client().ask(request, call).await?))
     }
 }
 
 /// Resume automatic replica moves.
 #[derive(Debug, clap::Args)]
-pub struct ResumeBalancer {
+pub struct ResumeBalancerArgs {
     /// Name to record in the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
-impl ResumeBalancer {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ResumeBalancerArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let call = async |node: baton_client::Node, request| node.cluster().resume_balancer(request).await;
-        Ok(answer(&connection.client().ask(admin::ResumeBalancerRequest { by: self.by }, call).await?))
+        Ok(build_output(&connection.client().ask(admin::ResumeBalancerRequest { by: self.by }, call).await?))
     }
 }
 
 /// Change how fast replicas move. Omitted options keep their values.
 #[derive(Debug, clap::Args)]
-pub struct Throttle {
+pub struct ClusterThrottleArgs {
     /// Maximum number of shards whose replicas move at the same time
     #[arg(long = "max-concurrent-moves", alias = "moves-at-once", value_name = "COUNT")]
     moves_at_once: Option<u32>,
@@ -61,35 +61,35 @@ pub struct Throttle {
     #[arg(long, value_name = "MIB")]
     snapshot_mib_per_second: Option<u32>,
     /// Time for which a node may be unreachable, or the cluster unbalanced, before replicas move, such as `10m`
-    #[arg(long = "down-after", alias = "patience", value_name = "DURATION", value_parser = length)]
+    #[arg(long = "down-after", alias = "patience", value_name = "DURATION", value_parser = parse_duration)]
     patience: Option<SignedDuration>,
     /// Name to record in the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
 }
 
-impl Throttle {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterThrottleArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { moves_at_once, moves_per_node, snapshot_mib_per_second, patience, by } = self;
         let patience_ms = patience.map(|patience| u32::try_from(patience.as_millis()).unwrap_or(u32::MAX));
         let request =
             admin::SetThrottlesRequest { by, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second };
         let call = async |node: baton_client::Node, request| node.cluster().set_throttles(request).await;
-        Ok(answer(&connection.client().ask(request, call).await?))
+        Ok(build_output(&connection.client().ask(request, call).await?))
     }
 }
 
-fn answer(balancer: &admin::Balancer) -> Answer {
-    Answer::new(json::from_pb(balancer), text(balancer))
+fn build_output(balancer: &admin::Balancer) -> CommandOutput {
+    CommandOutput::new(json::from_pb(balancer), text(balancer))
 }
 
-/// How replicas move, in a sentence or two.
+/// Describes the balancer's settings in a sentence or two.
 fn text(balancer: &admin::Balancer) -> String {
     let admin::Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
     let patience = SignedDuration::from_millis(i64::from(*patience_ms));
     let begins = paused.as_ref().map_or_else(
         || format!("replicas move automatically after {patience:#} of node downtime or imbalance"),
-        paused_in_words,
+        format_pause,
     );
     let rate = match snapshot_mib_per_second {
         0 => "at each node's configured rate".to_owned(),
@@ -99,10 +99,10 @@ fn text(balancer: &admin::Balancer) -> String {
     format!("{begins}\nat most {moves} at a time, and {moves_per_node} per node; snapshots are sent {rate}")
 }
 
-/// That the balancer waits, and why.
-pub(super) fn paused_in_words(pause: &admin::BalancerPause) -> String {
+/// Describes who paused the balancer, until when and why.
+pub(super) fn format_pause(pause: &admin::BalancerPause) -> String {
     let admin::BalancerPause { by, reason, until } = pause;
-    format!("the balancer is paused by {by} until {}: {reason}", when(*until))
+    format!("the balancer is paused by {by} until {}: {reason}", format_time(*until))
 }
 
 #[cfg(test)]

@@ -5,39 +5,42 @@ use baton_wire::pb::admin::v1 as admin;
 use baton_wire::{instant, json};
 use jiff::Timestamp;
 
-use crate::reading::when;
-use crate::{Answer, Connection, Failure, table};
+use crate::display::format_time;
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Preview what a restored cluster would send if its catch-up finished now.
 #[derive(Debug, clap::Args)]
-pub struct CatchUp {
+pub struct CatchUpArgs {
     /// Cut-off time (RFC 3339); messages that were due earlier are counted as dropped
     #[arg(long, value_name = "TIME")]
     drop_before: Option<Timestamp>,
 }
 
-impl CatchUp {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl CatchUpArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let option = self.drop_before.map(|time| format!(" --drop-before {time}")).unwrap_or_default();
-        let cluster = super::view(connection).await?;
+        let cluster = super::fetch_cluster(connection).await?;
         let command = match (cluster.catch_up, cluster.restore_source) {
             (None, _) => format!("release SHARD{option}"),
             (Some(_), None) => format!("kill-switch --everything --off{option}"),
             (Some(_), Some(_)) => "release --failed-at TIME".to_owned(),
         };
         let answer = preview(connection, self.drop_before).await?;
-        Ok(Answer { text: format!("{}\nTo finish: baton cluster {command}", answer.text), ..answer })
+        Ok(CommandOutput { text: format!("{}\nTo finish: baton cluster {command}", answer.text), ..answer })
     }
 }
 
-pub(super) async fn preview(connection: &Connection, drop_before: Option<Timestamp>) -> Result<Answer, Failure> {
+pub(super) async fn preview(
+    connection: &ClusterConnection,
+    drop_before: Option<Timestamp>,
+) -> Result<CommandOutput, CliError> {
     let request = admin::PreviewCatchUpRequest { drop_before: drop_before.map(instant::to_pb) };
     let call = async |node: baton_client::Node, request| node.cluster().preview_catch_up(request).await;
     let preview = connection.client().ask_for_long(request, call).await?;
     let admin::CatchUpPreview { events, undated_events, skipped_customers, messages } = &preview;
     let rows = messages.iter().map(|of| {
         let [send, drop, defer] = [of.send, of.drop, of.defer].map(|count| count.to_string());
-        let due = when(of.first_due_time);
+        let due = format_time(of.first_due_time);
         let customers = of.customer_ids.join(" ");
         [of.journey.clone(), of.step.clone(), of.channel.clone(), send, drop, defer, due, customers]
     });
@@ -59,5 +62,5 @@ pub(super) async fn preview(connection: &Connection, drop_before: Option<Timesta
             format!("{skipped} {} parked or failing, and not counted.", are(skipped_customers))
         }),
     ];
-    Ok(Answer::new(json::from_pb(&preview), lines.into_iter().flatten().collect::<Vec<_>>().join("\n")))
+    Ok(CommandOutput::new(json::from_pb(&preview), lines.into_iter().flatten().collect::<Vec<_>>().join("\n")))
 }

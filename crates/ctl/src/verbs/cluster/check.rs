@@ -4,9 +4,9 @@ use baton_model::plural::{agreeing, counted};
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 
-use crate::{Answer, Connection, Exit, Failure, table};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput, table};
 
-pub(super) async fn run(connection: &Connection) -> Result<Answer, Failure> {
+pub(super) async fn run(connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
     let report = connection
         .client()
         .ask_for_long(admin::CheckRequest {}, async |node, request| node.cluster().check(request).await)
@@ -17,15 +17,16 @@ pub(super) async fn run(connection: &Connection) -> Result<Answer, Failure> {
     let summary = format!("checked {customers}, {enrolments} and {}{}", counted(timers, "timer"), replicas(&report));
     let value = json::from_pb(&report);
     if violations.is_empty() {
-        return Ok(Answer::new(value, format!("{summary}: no problems found")));
+        return Ok(CommandOutput::new(value, format!("{summary}: no problems found")));
     }
     let rows = violations.iter().map(|found| [found.shard.to_string(), found.customer_id.clone(), found.what.clone()]);
     let count = counted(violations.len(), "violation");
     let text = format!("{}\n\n{summary}: {count}", table(["SHARD", "CUSTOMER", "VIOLATION"], rows));
-    Ok(Answer { exit: Exit::Violations, ..Answer::new(value, text) })
+    Ok(CommandOutput { exit: CliExit::Violations, ..CommandOutput::new(value, text) })
 }
 
-/// How the replicas compare. A cluster of one node has none to compare, and an older one says nothing of them.
+/// Describes whether the replicas agree. A single node has none to compare, and an earlier release does not report
+/// them.
 fn replicas(report: &admin::CheckResponse) -> String {
     let equal = report.equal_replicas;
     let matching = format!("; {} {} the leader", counted(equal, "replica"), agreeing(equal, "matches", "match"));

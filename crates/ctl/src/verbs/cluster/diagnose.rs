@@ -1,6 +1,6 @@
 //! `baton cluster diagnose`
 //!
-//! Nodes clean what they say of themselves. What the cluster says is cleaned here.
+//! Each node redacts its own diagnostics. This module redacts the cluster-wide responses.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind, Write};
@@ -17,19 +17,20 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 use tonic::Status;
 
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
-/// What people wrote, or what names them: their notes may say anything.
-const ABOUT_PEOPLE: [&str; 6] = ["by", "reason", "customer_id", "hot_customer_id", "message", "duty"];
+/// JSON fields that identify people or contain free text, which may reveal anything.
+const PERSONAL_FIELDS: [&str; 6] = ["by", "reason", "customer_id", "hot_customer_id", "message", "duty"];
 
-/// The archive, if nobody names one, and its ending.
-const NAME: &str = "baton-diagnose";
-const ENDING: &str = "tar.gz";
+/// The default file name of the archive, without its extension.
+const DEFAULT_NAME: &str = "baton-diagnose";
+const EXTENSION: &str = "tar.gz";
 
-/// How long to wait for what only a cluster with a quorum can say. Then the archive goes without it: it is needed most when there is none.
-const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
+/// The timeout of calls that need a quorum. The archive is then written without their results, because it is needed
+/// most when there is no quorum.
+const RESPONSE_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// What whoever opens the archive reads first.
+/// The README inside the archive.
 const README: &str = "This support archive was created by `baton cluster diagnose`.
 
 cluster.json     the status of nodes and shards, as seen by one node
@@ -45,28 +46,30 @@ no customer activity. It does contain node addresses and the names of journeys, 
 
 /// Collect diagnostics in a support archive.
 #[derive(Debug, clap::Args)]
-pub struct Diagnose {
+pub struct ClusterDiagnoseArgs {
     /// Path of the archive, which must not exist yet [default: `baton-diagnose.tar.gz`, or the next free name]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
 
-/// A file of the archive.
-type Entry = (String, String);
+/// The name and content of a file in the archive.
+type ArchiveEntry = (String, String);
 
-impl Diagnose {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterDiagnoseArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let client = connection.client();
         let cluster =
             client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await);
         let cluster = cluster.await?;
-        let mut entries = vec![entry("README.txt", README), entry("cluster.json", clean(json::from_pb(&cluster)))];
+        let mut entries =
+            vec![entry("README.txt", README), entry("cluster.json", redacted_json(json::from_pb(&cluster)))];
         let call = async |node: baton_client::Node, request| node.cluster().get_settings(request).await;
-        let settings = soon(client.ask(admin::GetSettingsRequest {}, call)).await;
-        entries.push(entry("settings.json", said(settings.map(|settings| json::from_pb(&settings)))));
+        let settings = with_timeout(client.ask(admin::GetSettingsRequest {}, call)).await;
+        entries.push(entry("settings.json", redact_response(settings.map(|settings| json::from_pb(&settings)))));
         let call = async |node: baton_client::Node, request| node.cluster().list_operations(request).await;
-        let operations = soon(client.ask(admin::ListOperationsRequest {}, call)).await;
-        entries.push(entry("operations.json", said(operations.map(|operations| json::from_pb(&operations)))));
+        let operations = with_timeout(client.ask(admin::ListOperationsRequest {}, call)).await;
+        entries
+            .push(entry("operations.json", redact_response(operations.map(|operations| json::from_pb(&operations)))));
         let mut silent = Vec::new();
         for node in &cluster.nodes {
             let id = node.id;
@@ -81,7 +84,7 @@ impl Diagnose {
             }
         }
         let (path, file) = create(self.out)?;
-        pack(file, &entries).map_err(|error| Failure::file(&path, &error))?;
+        write_archive(file, &entries).map_err(|error| CliError::file(&path, &error))?;
         let missing = match silent.len() {
             0 => String::new(),
             count => format!("\nno response from {} {}", agreeing(count, "node", "nodes"), silent.join(", ")),
@@ -90,12 +93,13 @@ impl Diagnose {
             "wrote {}, which contains no secrets and identifies no customers; review it before you share it{missing}",
             path.display()
         );
-        Ok(Answer::new(json!({"file": path, "silent_nodes": silent}), text))
+        Ok(CommandOutput::new(json!({"file": path, "silent_nodes": silent}), text))
     }
 }
 
-/// What a node says of itself, or why it says nothing. One that is known to be away is not waited for.
-async fn diagnostics(connection: &Connection, node: &admin::Node) -> Result<Vec<admin::DiagnosticFile>, String> {
+/// Fetches a node's diagnostic files, or the reason why that failed. Does not wait for a node that is known to be
+/// unreachable.
+async fn diagnostics(connection: &ClusterConnection, node: &admin::Node) -> Result<Vec<admin::DiagnosticFile>, String> {
     if node.away_since_time.is_some() {
         return Err(node.obstacles.join("; "));
     }
@@ -104,39 +108,39 @@ async fn diagnostics(connection: &Connection, node: &admin::Node) -> Result<Vec<
     told.map(|told| told.files).map_err(|status| status.message().to_owned())
 }
 
-/// An answer, if it comes in time.
-async fn soon<A>(asked: impl Future<Output = Result<A, Status>>) -> Result<A, Status> {
-    let late = |_| Status::unavailable(format!("no response within {ANSWER_WAIT_MAX:?}"));
-    timeout(ANSWER_WAIT_MAX, asked).await.map_err(late)?
+/// Awaits a call for at most `RESPONSE_WAIT_MAX`.
+async fn with_timeout<A>(call: impl Future<Output = Result<A, Status>>) -> Result<A, Status> {
+    let late = |_| Status::unavailable(format!("no response within {RESPONSE_WAIT_MAX:?}"));
+    timeout(RESPONSE_WAIT_MAX, call).await.map_err(late)?
 }
 
-fn entry(name: &str, text: impl Into<String>) -> Entry {
+fn entry(name: &str, text: impl Into<String>) -> ArchiveEntry {
     (name.to_owned(), text.into())
 }
 
-/// An answer, or why there is none.
-fn said(answer: Result<Value, Status>) -> String {
-    answer.map_or_else(|status| redacted(status.message()), clean)
+/// Returns the redacted response or error message.
+fn redact_response(response: Result<Value, Status>) -> String {
+    response.map_or_else(|status| redacted(status.message()), redacted_json)
 }
 
-/// As text, without what names people.
-fn clean(mut value: Value) -> String {
-    hide(&mut value);
+/// Formats a value as JSON without personal data.
+fn redacted_json(mut value: Value) -> String {
+    redact_value(&mut value);
     format!("{value:#}")
 }
 
-fn hide(value: &mut Value) {
+fn redact_value(value: &mut Value) {
     match value {
         Value::String(text) => *text = redacted(text),
-        Value::Array(values) => values.iter_mut().for_each(hide),
+        Value::Array(values) => values.iter_mut().for_each(redact_value),
         Value::Object(fields) => {
             for (name, value) in fields {
                 match value {
-                    Value::String(text) if ABOUT_PEOPLE.contains(&name.as_str()) && !text.is_empty() => {
+                    Value::String(text) if PERSONAL_FIELDS.contains(&name.as_str()) && !text.is_empty() => {
                         HIDDEN.clone_into(text);
                     }
                     Value::String(text) if name == "answer" => *text = redact_provider_response(text),
-                    value => hide(value),
+                    value => redact_value(value),
                 }
             }
         }
@@ -144,31 +148,32 @@ fn hide(value: &mut Value) {
     }
 }
 
-/// A new file that only its owner can read. One that is there stays.
-fn create(named: Option<PathBuf>) -> Result<(PathBuf, File), Failure> {
+/// Creates a file that only its owner can read. Never overwrites an existing file.
+fn create(named: Option<PathBuf>) -> Result<(PathBuf, File), CliError> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     let open = |path: &Path| options.open(path);
     if let Some(path) = named {
-        let file = open(&path).map_err(|error| Failure::file(&path, &error))?;
+        let file = open(&path).map_err(|error| CliError::file(&path, &error))?;
         return Ok((path, file));
     }
-    let mut path = PathBuf::from(format!("{NAME}.{ENDING}"));
+    let mut path = PathBuf::from(format!("{DEFAULT_NAME}.{EXTENSION}"));
     for number in 2.. {
         match open(&path) {
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => path = format!("{NAME}-{number}.{ENDING}").into(),
-            Err(error) => return Err(Failure::file(&path, &error)),
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                path = format!("{DEFAULT_NAME}-{number}.{EXTENSION}").into()
+            }
+            Err(error) => return Err(CliError::file(&path, &error)),
             Ok(file) => return Ok((path, file)),
         }
     }
     unreachable!("there is always another number")
 }
 
-/// Writes the archive.
-fn pack(file: File, entries: &[Entry]) -> io::Result<()> {
-    // The file was made just now.
+fn write_archive(file: File, entries: &[ArchiveEntry]) -> io::Result<()> {
+    // The file was just created, so its modification time is the current time.
     let now = file.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
     let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::default()));
     for (name, text) in entries {
@@ -176,7 +181,7 @@ fn pack(file: File, entries: &[Entry]) -> io::Result<()> {
         header.set_size(text.len() as u64);
         header.set_mode(0o600);
         header.set_mtime(now.as_secs());
-        archive.append_data(&mut header, format!("{NAME}/{name}"), text.as_bytes())?;
+        archive.append_data(&mut header, format!("{DEFAULT_NAME}/{name}"), text.as_bytes())?;
     }
     archive.into_inner()?.finish()?.flush()
 }
@@ -186,14 +191,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_people_wrote_and_who_they_are_is_left_out() {
+    fn personal_fields_are_redacted() {
         let cluster = json!({
             "nodes": [{"id": "1", "address": "node-1:7400", "duty": "maintenance by ada: see bo"}],
             "kill_switches": [{"scope": "everything", "by": "ada", "reason": "zoe complained"}],
             "event_warnings": [{"customer_id": "zoe", "count": 3}],
             "failing_providers": [{"answer": "550 <zoe@example.com> no such user"}],
         });
-        let clean = clean(cluster);
+        let clean = redacted_json(cluster);
         assert!(
             ["ada", "zoe", "bo"]
                 .iter()

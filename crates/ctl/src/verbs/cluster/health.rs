@@ -10,54 +10,60 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::wait::LOOK_EVERY;
-use crate::reading::when;
-use crate::verbs::length::length;
+use super::wait::POLL_INTERVAL;
+use crate::display::format_time;
+use crate::verbs::duration::parse_duration;
 use crate::verbs::source;
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// How long the statistics may take. Health is reported without them after that.
 const STATS_WAIT_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
-pub struct Health {
+pub struct ClusterHealthArgs {
     /// Wait until the cluster is healthy, for at most ten minutes or a duration such as `--wait=30s`
-    #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = length)]
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = parse_duration)]
     wait: Option<SignedDuration>,
 }
 
-impl Health {
+impl ClusterHealthArgs {
     /// How long to wait, if at all.
     pub(crate) fn wait(&self) -> Option<Duration> {
         self.wait.map(SignedDuration::unsigned_abs)
     }
 }
 
-/// Reports once the cluster is healthy, or returns the last report when the time is up. No node needs to be running yet.
-pub(crate) async fn once_healthy(config: ClientConfig, wait: Duration, now: Timestamp) -> Result<Answer, Failure> {
+/// Reports once the cluster is healthy, or returns the last report when the time is up. No node needs to be running
+/// yet.
+pub(crate) async fn wait_until_healthy(
+    config: ClientConfig,
+    wait: Duration,
+    now: Timestamp,
+) -> Result<CommandOutput, CliError> {
     let advice = "check that a node is running at the endpoint";
-    let mut last = Err(Failure::new(Exit::Unavailable, format!("no node responded within {wait:?}"), advice));
+    let mut last = Err(CliError::new(CliExit::Unavailable, format!("no node responded within {wait:?}"), advice));
     let waiting = async {
         loop {
-            last = async { report(&Connection::with(config.clone()).await?, now).await }.await;
+            last = async { report(&ClusterConnection::with_config(config.clone()).await?, now).await }.await;
             match &last {
-                Ok(Answer { exit: Exit::Violations, .. }) | Err(Failure { exit: Exit::Unavailable, .. }) => {}
+                Ok(CommandOutput { exit: CliExit::Violations, .. })
+                | Err(CliError { exit: CliExit::Unavailable, .. }) => {}
                 _ => return,
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
     let _ = timeout(wait, waiting).await;
     last
 }
 
-pub(super) async fn report(connection: &Connection, now: Timestamp) -> Result<Answer, Failure> {
+pub(super) async fn report(connection: &ClusterConnection, now: Timestamp) -> Result<CommandOutput, CliError> {
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     let cluster = connection.client().ask(admin::GetClusterRequest {}, call).await?;
     let mut findings: Vec<_> = baton_wire::health::findings(&cluster).into_iter().map(|finding| finding.text).collect();
     let warnings = event_warnings(&cluster);
     findings.extend(source::status::findings(connection, now).await);
-    let mut delivery_warnings: Vec<_> = cluster.kill_switches.iter().map(super::kill_switch::in_words).collect();
+    let mut delivery_warnings: Vec<_> = cluster.kill_switches.iter().map(super::kill_switch::format_switch).collect();
     delivery_warnings.extend(baton_wire::health::delivery_warnings(&cluster));
     let is_whole = cluster.shards.iter().all(|shard| shard.leader != 0);
     let unknown = if is_whole { unknown_messages(connection).await } else { None };
@@ -97,27 +103,28 @@ pub(super) async fn report(connection: &Connection, now: Timestamp) -> Result<An
         lines.push("warnings about received events, for their senders to review:".to_owned());
         lines.extend(warnings);
     }
-    let exit = if is_healthy { Exit::Done } else { Exit::Violations };
-    Ok(Answer { exit, ..Answer::new(value, lines.join("\n")) })
+    let exit = if is_healthy { CliExit::Success } else { CliExit::Violations };
+    Ok(CommandOutput { exit, ..CommandOutput::new(value, lines.join("\n")) })
 }
 
-/// How many messages of today and yesterday may or may not have been sent. They do not make the cluster unhealthy, because an operator
-/// cannot fix them. `None` if the statistics are unavailable.
-async fn unknown_messages(connection: &Connection) -> Option<u64> {
+/// How many messages of today and yesterday may or may not have been sent. They do not make the cluster unhealthy,
+/// because an operator cannot fix them. `None` if the statistics are unavailable.
+async fn unknown_messages(connection: &ClusterConnection) -> Option<u64> {
     let call = async |node: baton_client::Node, request| node.journeys().stats(request).await;
     let stats = connection.client().ask(pb::StatsRequest { days: 2, ..Default::default() }, call);
     let stats = timeout(STATS_WAIT_MAX, stats).await.ok()?.ok()?;
     Some(stats.rows.iter().map(|row| row.unknown).sum())
 }
 
-/// The warnings that all nodes gave to senders of events, the most frequent first. They say nothing about the health of the cluster.
+/// The warnings that all nodes gave to senders of events, the most frequent first. They say nothing about the health of
+/// the cluster.
 fn event_warnings(cluster: &admin::Cluster) -> Vec<String> {
     let mut given: Vec<_> = cluster.nodes.iter().flat_map(|node| &node.event_warnings).collect();
     given.sort_by_key(|counted| std::cmp::Reverse(counted.count));
     let line = |counted: &&admin::CountedWarning| {
         let pb::EventWarning { field, message, .. } = counted.warning.clone().unwrap_or_default();
         let count = counted.count;
-        let last = when(counted.last_time);
+        let last = format_time(counted.last_time);
         let customer = &counted.customer_id;
         let whose = if customer.is_empty() { String::new() } else { format!(", customer {customer}") };
         format!("{count} × {field}: {message} (last {last}{whose})")

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Response};
 
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// How long the node may take to serve again after it has been initialised.
 const START_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -19,7 +19,7 @@ const PROBE_EVERY: Duration = Duration::from_millis(50);
 
 /// Initialise a cluster, with the node that is called as its first node.
 #[derive(Debug, clap::Args)]
-pub struct Init {
+pub struct ClusterInitArgs {
     /// Number of nodes that must be present before the shards are created
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     nodes: u32,
@@ -31,8 +31,8 @@ pub struct Init {
     by: String,
 }
 
-impl Init {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterInitArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { nodes, cluster_id, by } = self;
         let request = admin::InitRequest { nodes, cluster_id, by };
         // Of several endpoints, only the one that took this call will serve.
@@ -41,16 +41,17 @@ impl Init {
             response.map(|response| Response::new((node, response.into_inner())))
         };
         let (node, founded): (Node, admin::InitResponse) = connection.client().tell(request, call).await?;
-        let mut answer = answer(nodes, &founded);
+        let mut output = build_output(nodes, &founded);
         // The cluster exists either way, so a timeout must not hide its token.
         if timeout(START_WAIT_MAX, until_serving(&node)).await.is_err() {
-            answer.text.push_str("\n\nwarning: the node does not respond yet; see its log");
+            output.text.push_str("\n\nwarning: the node does not respond yet; see its log");
         }
-        Ok(answer)
+        Ok(output)
     }
 }
 
-/// Waits while the node replaces the server that only accepts `Init`, which refuses other calls and then closes.
+/// Waits while the node replaces the server that only accepts `ClusterInitArgs`, which refuses other calls and then
+/// closes.
 ///
 /// The same connection settings work afterwards: a node with a certificate is initialised through its Unix socket,
 /// which never needs TLS or an API key.
@@ -65,10 +66,10 @@ async fn until_serving(node: &Node) {
     }
 }
 
-fn answer(nodes: u32, founded: &admin::InitResponse) -> Answer {
-    let admin::InitResponse { cluster_id, join_token, seeds } = founded;
+fn build_output(nodes: u32, response: &admin::InitResponse) -> CommandOutput {
+    let admin::InitResponse { cluster_id, join_token, seeds } = response;
     let value = json!({"cluster_id": cluster_id, "join_token": join_token, "seeds": seeds});
-    // A node of an earlier release does not say where it is.
+    // A node of an earlier release does not report its address.
     let seed = seeds.first().map_or("HOST:PORT", String::as_str);
     let others = match nodes {
         1 => "No other node is needed. To add one later, put this in its configuration:".to_owned(),
@@ -81,19 +82,19 @@ fn answer(nodes: u32, founded: &admin::InitResponse) -> Answer {
          seeds = [\"{seed}\"]\n\n\
          Store the token like a password. Use `baton cluster token` to show it again or to renew it."
     );
-    Answer::new(value, text)
+    CommandOutput::new(value, text)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Format;
+    use crate::OutputFormat;
 
     #[test]
-    fn what_the_other_nodes_need_is_told() {
+    fn output_has_the_configuration_for_other_nodes() {
         let seeds = vec!["node-1:7401".to_owned()];
-        let founded = admin::InitResponse { cluster_id: "ba70".repeat(8), join_token: "s3cret".to_owned(), seeds };
-        let text = answer(3, &founded).render(Format::Table);
+        let response = admin::InitResponse { cluster_id: "ba70".repeat(8), join_token: "s3cret".to_owned(), seeds };
+        let text = build_output(3, &response).render(OutputFormat::Table);
         assert_eq!(
             text,
             "cluster ba70ba70ba70ba70ba70ba70ba70ba70 is initialised\n\n\
@@ -103,7 +104,7 @@ mod tests {
              Store the token like a password. Use `baton cluster token` to show it again or to renew it.\n"
         );
         assert_eq!(
-            answer(3, &founded).value,
+            build_output(3, &response).value,
             json!({"cluster_id": "ba70ba70ba70ba70ba70ba70ba70ba70", "join_token": "s3cret", "seeds": ["node-1:7401"]})
         );
     }

@@ -9,34 +9,34 @@ use baton_wire::pb::admin::v1 as admin;
 use indicatif::{HumanBytes, HumanDuration};
 use tokio::time::timeout;
 
-use super::wait::Wait;
+use super::wait::WaitArgs;
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Exit, Failure, table};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput, table};
 
-/// How often a watched operation is asked for.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How often the watched operations are fetched.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(super) async fn list(connection: &Connection) -> Result<Answer, Failure> {
-    let operations = ask(connection).await?;
+pub(super) async fn list(connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
+    let operations = fetch_operations(connection).await?;
     let text = if operations.operations.is_empty() { "no operations".to_owned() } else { text(&operations.operations) };
-    Ok(Answer::new(json::from_pb(&operations), text))
+    Ok(CommandOutput::new(json::from_pb(&operations), text))
 }
 
 /// Watch replica moves and splits until they finish.
 #[derive(Debug, clap::Args)]
-pub struct Watch {
+pub struct ClusterWatchArgs {
     /// Ids of the operations [default: all that are in progress]
     operations: Vec<u64>,
 }
 
-impl Watch {
-    /// On a terminal the table is drawn again and again. The last one is the answer.
-    pub(super) async fn run(mut self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterWatchArgs {
+    /// Polls until the operations finish, and returns the last table. On a terminal, redraws the table after each poll.
+    pub(super) async fn run(mut self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let mut drawn = 0;
         loop {
-            let mut seen = ask(connection).await?;
+            let mut seen = fetch_operations(connection).await?;
             if self.operations.is_empty() {
-                let open = seen.operations.iter().filter(|operation| !is_over(operation));
+                let open = seen.operations.iter().filter(|operation| !is_finished(operation));
                 self.operations = open.map(|operation| operation.id).collect();
             }
             seen.operations.retain(|operation| self.operations.contains(&operation.id));
@@ -46,26 +46,26 @@ impl Watch {
                 text(&seen.operations)
             };
             if drawn > 0 {
-                // Moves to where the last table began, and clears it. Nobody is hurt if it fails.
+                // Moves the cursor to the start of the previous table, and clears it. A failure is harmless.
                 let _ = write!(io::stderr(), "\x1b[{drawn}A\x1b[J");
             }
-            if seen.operations.iter().all(is_over) {
+            if seen.operations.iter().all(is_finished) {
                 let done = seen.operations.iter().all(|operation| operation.state == "done");
-                let exit = if done { Exit::Done } else { Exit::Incomplete };
-                return Ok(Answer { exit, ..Answer::new(json::from_pb(&seen), text) });
+                let exit = if done { CliExit::Success } else { CliExit::Incomplete };
+                return Ok(CommandOutput { exit, ..CommandOutput::new(json::from_pb(&seen), text) });
             }
             if io::stderr().is_terminal() {
                 drawn = text.lines().count();
                 let _ = writeln!(io::stderr(), "{text}");
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
 
 /// Cancel a replica move or a split.
 #[derive(Debug, clap::Args)]
-pub struct Cancel {
+pub struct ClusterCancelArgs {
     /// Id of the operation
     operation: u64,
     /// Name to record in the audit log
@@ -73,21 +73,21 @@ pub struct Cancel {
     by: String,
 }
 
-impl Cancel {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterCancelArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = admin::CancelOperationRequest { id: self.operation, by: self.by };
         let call = async |node: baton_client::Node, request| node.cluster().cancel_operation(request).await;
         let operation = connection.client().ask(request, call).await?;
-        Ok(Answer::new(json::from_pb(&operation), text(&[operation])))
+        Ok(CommandOutput::new(json::from_pb(&operation), text(&[operation])))
     }
 }
 
-/// What has begun, and how to see it through; or how it ended.
-pub(super) async fn begun(
-    connection: &Connection,
+/// Lists the operations that were started or, with `--wait`, waits for them and reports how they ended.
+pub(super) async fn report_started(
+    connection: &ClusterConnection,
     operations: &admin::Operations,
-    wait: Wait,
-) -> Result<Answer, Failure> {
+    wait: WaitArgs,
+) -> Result<CommandOutput, CliError> {
     let rows = |operations: &admin::Operations| text(&operations.operations);
     let text = match operations.operations.len() {
         0 => "no replicas need to move".to_owned(),
@@ -97,24 +97,24 @@ pub(super) async fn begun(
         }
     };
     let Some(max) = wait.max().filter(|_| !operations.operations.is_empty()) else {
-        return Ok(Answer::new(json::from_pb(operations), text));
+        return Ok(CommandOutput::new(json::from_pb(operations), text));
     };
     let ids: Vec<u64> = operations.operations.iter().map(|operation| operation.id).collect();
-    if let Ok(watched) = timeout(max, Watch { operations: ids.clone() }.run(connection)).await {
+    if let Ok(watched) = timeout(max, ClusterWatchArgs { operations: ids.clone() }.run(connection)).await {
         return watched;
     }
-    let mut seen = ask(connection).await?;
+    let mut seen = fetch_operations(connection).await?;
     seen.operations.retain(|operation| ids.contains(&operation.id));
     let text = format!("{}\n\nnot done after {max:?}; follow the progress with `baton cluster watch`", rows(&seen));
-    Ok(Answer { exit: Exit::Incomplete, ..Answer::new(json::from_pb(&seen), text) })
+    Ok(CommandOutput { exit: CliExit::Incomplete, ..CommandOutput::new(json::from_pb(&seen), text) })
 }
 
-pub(super) async fn ask(connection: &Connection) -> Result<admin::Operations, Failure> {
+pub(super) async fn fetch_operations(connection: &ClusterConnection) -> Result<admin::Operations, CliError> {
     let call = async |node: baton_client::Node, request| node.cluster().list_operations(request).await;
     Ok(connection.client().ask(admin::ListOperationsRequest {}, call).await?)
 }
 
-pub(super) fn is_over(operation: &admin::Operation) -> bool {
+pub(super) fn is_finished(operation: &admin::Operation) -> bool {
     matches!(operation.state.as_str(), "done" | "failed" | "cancelled")
 }
 

@@ -8,33 +8,33 @@ use baton_wire::pb::admin::v1 as admin;
 use indicatif::HumanDuration;
 
 use super::operations;
-use super::wait::Wait;
+use super::wait::WaitArgs;
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure, table};
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Plan the moves that would balance the cluster.
 #[derive(Debug, clap::Args)]
-pub struct Plan {
+pub struct ClusterPlanArgs {
     /// Show what would happen if this node were gone
     #[arg(long, value_name = "NODE", value_parser = clap::value_parser!(u64).range(1..))]
     without: Option<u64>,
 }
 
-impl Plan {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterPlanArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = admin::PlanRebalanceRequest { without_node: self.without.unwrap_or(0) };
         let call = async |node: baton_client::Node, request| node.cluster().plan_rebalance(request).await;
         let plan = connection.client().ask(request, call).await?;
         if self.without.is_some() && plan.version != 0 {
-            return Err(Failure::usage("the controller's release does not support --without", "upgrade all nodes"));
+            return Err(CliError::usage("the controller's release does not support --without", "upgrade all nodes"));
         }
-        Ok(Answer::new(json::from_pb(&plan), text(&plan)))
+        Ok(CommandOutput::new(json::from_pb(&plan), text(&plan)))
     }
 }
 
 /// Start the moves of a plan.
 #[derive(Debug, clap::Args)]
-pub struct ApplyPlan {
+pub struct ApplyPlanArgs {
     /// Version printed by `baton cluster plan`; the plan is rejected if the cluster has changed since
     #[arg(long)]
     version: u64,
@@ -42,14 +42,14 @@ pub struct ApplyPlan {
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
-    wait: Wait,
+    wait: WaitArgs,
 }
 
-impl ApplyPlan {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ApplyPlanArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = admin::ApplyPlanRequest { version: self.version, by: self.by };
         let call = async |node: baton_client::Node, request| node.cluster().apply_plan(request).await;
-        operations::begun(connection, &connection.client().tell(request, call).await?, self.wait).await
+        operations::report_started(connection, &connection.client().tell(request, call).await?, self.wait).await
     }
 }
 
@@ -100,7 +100,7 @@ fn text(plan: &admin::Plan) -> String {
     parts.join("\n\n")
 }
 
-/// To the nearest.
+/// Rounds to the nearest MiB.
 fn mib(bytes: u64) -> u64 {
     (bytes + (1 << 19)) >> 20
 }

@@ -1,4 +1,4 @@
-//! Whether every shard has a leader, before something is begun that needs all of them.
+//! Checks that every shard has a leader, before an operation that needs all shards.
 
 use std::time::Duration;
 
@@ -6,40 +6,42 @@ use baton_model::plural::{agreeing, counted};
 use baton_wire::pb::admin::v1 as admin;
 use tokio::time::{Instant, sleep};
 
-use super::view;
-use crate::{Connection, Exit, Failure};
+use super::fetch_cluster;
+use crate::{CliError, CliExit, ClusterConnection};
 
-/// An election takes a second or two: who has no leader for longer lacks a quorum.
+/// An election takes a second or two, so a shard that is leaderless for longer lacks a quorum.
 const ELECTION_MAX: Duration = Duration::from_secs(3);
 
-/// How often the cluster is looked at meanwhile.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How often the cluster's status is fetched while waiting.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The cluster, if each of its shards has a leader or gets one soon.
-pub(crate) async fn everywhere(connection: &Connection, advice: &str) -> Result<admin::Cluster, Failure> {
+/// Waits briefly for every shard to have a leader, and returns the cluster's status. Fails if a shard has none and a
+/// node is unreachable.
+pub(crate) async fn wait_for_leaders(connection: &ClusterConnection, advice: &str) -> Result<admin::Cluster, CliError> {
     let until = Instant::now() + ELECTION_MAX;
     loop {
-        let cluster = view(connection).await?;
+        let cluster = fetch_cluster(connection).await?;
         if cluster.shards.iter().all(|shard| shard.leader != 0) {
             return Ok(cluster);
         }
         if Instant::now() >= until {
-            // Shards that were restored without their documents decide nothing, and can be read. Whoever answers says its version.
-            let all_answer = cluster.nodes.iter().all(|node| !node.version.is_empty());
-            return if all_answer { Ok(cluster) } else { Err(missing(&cluster, advice)) };
+            // Shards that were restored without their documents are not active, but can be read. A reachable node
+            // reports its version.
+            let all_reachable = cluster.nodes.iter().all(|node| !node.version.is_empty());
+            return if all_reachable { Ok(cluster) } else { Err(no_quorum_error(&cluster, advice)) };
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-fn missing(cluster: &admin::Cluster, advice: &str) -> Failure {
+fn no_quorum_error(cluster: &admin::Cluster, advice: &str) -> CliError {
     let leaderless = cluster.shards.iter().filter(|shard| shard.leader == 0).count();
     let shards = counted(cluster.shards.len(), "shard");
     let have = agreeing(leaderless, "has", "have");
     let message = format!("{leaderless} of {shards} {have} no leader and cannot be read");
     let unready = cluster.nodes.iter().filter(|node| !node.ready);
     let details = unready.map(|node| format!("node {}: {}", node.id, node.obstacles.join("; "))).collect();
-    Failure { details, ..Failure::new(Exit::Unavailable, message, advice) }
+    CliError { details, ..CliError::new(CliExit::Unavailable, message, advice) }
 }
 
 #[cfg(test)]
@@ -47,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_is_missing_is_named() {
+    fn error_names_the_unreachable_nodes() {
         let node = |id, obstacle: &str| admin::Node {
             id,
             ready: obstacle.is_empty(),
@@ -60,7 +62,7 @@ mod tests {
             shards: vec![shard(0, 0), shard(1, 1)],
             ..Default::default()
         };
-        let said = missing(&cluster, "bring it back").to_string();
+        let said = no_quorum_error(&cluster, "bring it back").to_string();
         let expected =
             "error: 1 of 2 shards has no leader and cannot be read\n  node 2: unreachable\ntry: bring it back";
         assert_eq!(said, expected);

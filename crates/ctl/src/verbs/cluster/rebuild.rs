@@ -4,11 +4,11 @@ use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Rebuild a shard from its surviving replica.
 #[derive(Debug, clap::Args)]
-pub struct Rebuild {
+pub struct ClusterRebuildArgs {
     /// ID of the shard
     shard: u32,
     /// Confirmation that the command prints without this option
@@ -19,8 +19,8 @@ pub struct Rebuild {
     by: String,
 }
 
-impl Rebuild {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterRebuildArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { shard, confirm, by } = self;
         let request = admin::RebuildShardRequest { shard, confirmation: confirm.unwrap_or_default(), by };
         let call = async |node: baton_client::Node, request| node.cluster().rebuild_shard(request).await;
@@ -39,6 +39,6 @@ impl Rebuild {
                 rebuild.confirmation
             )
         };
-        Ok(Answer::new(json::from_pb(&rebuild), format!("{}\n{next}", rebuild.warning)))
+        Ok(CommandOutput::new(json::from_pb(&rebuild), format!("{}\n{next}", rebuild.warning)))
     }
 }

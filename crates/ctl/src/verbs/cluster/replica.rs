@@ -4,13 +4,13 @@ use baton_wire::pb::admin::v1 as admin;
 use serde_json::json;
 
 use super::operations;
-use super::wait::Wait;
+use super::wait::WaitArgs;
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Move one replica of a shard to another node.
 #[derive(Debug, clap::Args)]
-pub struct Move {
+pub struct ClusterMoveArgs {
     /// Id of the shard
     shard: u32,
     /// Node to move the replica from; if omitted, the shard gets an additional replica
@@ -23,22 +23,22 @@ pub struct Move {
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
-    wait: Wait,
+    wait: WaitArgs,
 }
 
-impl Move {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterMoveArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { shard, from, to, by, wait } = self;
         let request = admin::MoveReplicaRequest { shard, from, to, by };
         let call = async |node: baton_client::Node, request| node.cluster().move_replica(request).await;
         let operation = connection.client().tell(request, call).await?;
-        operations::begun(connection, &admin::Operations { operations: vec![operation] }, wait).await
+        operations::report_started(connection, &admin::Operations { operations: vec![operation] }, wait).await
     }
 }
 
 /// Transfer the leadership of a shard.
 #[derive(Debug, clap::Args)]
-pub struct Transfer {
+pub struct ClusterTransferArgs {
     /// Id of the shard
     shard: u32,
     /// Node that becomes the leader; it must have a replica of the shard
@@ -48,24 +48,24 @@ pub struct Transfer {
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
-    wait: Wait,
+    wait: WaitArgs,
 }
 
-impl Transfer {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterTransferArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { shard, to, by, wait } = self;
         let request = admin::TransferLeaderRequest { shard, to, by };
         let call = async |node: baton_client::Node, request| node.cluster().transfer_leader(request).await;
         connection.client().ask(request, call).await?;
         let text = format!("node {to} will take over shard {shard} within a few seconds, and lead it while it can");
-        let answer = Answer::new(json!({"shard": shard, "leader": to}), text);
-        wait.until(connection, answer, |known| known.id == shard && known.leader != to).await
+        let output = CommandOutput::new(json!({"shard": shard, "leader": to}), text);
+        wait.until(connection, output, |known| known.id == shard && known.leader != to).await
     }
 }
 
 /// Pin the leadership of a shard to a node, or unpin it.
 #[derive(Debug, clap::Args)]
-pub struct Pin {
+pub struct ClusterPinArgs {
     /// Id of the shard
     shard: u32,
     /// Node that becomes the leader; it must have a replica of the shard
@@ -78,11 +78,11 @@ pub struct Pin {
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
-    wait: Wait,
+    wait: WaitArgs,
 }
 
-impl Pin {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterPinArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { shard, to, off: _, by, wait } = self;
         let request = admin::PinLeaderRequest { shard, to: to.unwrap_or(0), by };
         let call = async |node: baton_client::Node, request| node.cluster().pin_leader(request).await;
@@ -96,7 +96,7 @@ impl Pin {
                 )
             },
         );
-        let answer = Answer::new(json!({"shard": shard, "leader": to, "pinned": to.is_some()}), text);
-        wait.until(connection, answer, |known| known.id == shard && to.is_some_and(|to| known.leader != to)).await
+        let output = CommandOutput::new(json!({"shard": shard, "leader": to, "pinned": to.is_some()}), text);
+        wait.until(connection, output, |known| known.id == shard && to.is_some_and(|to| known.leader != to)).await
     }
 }

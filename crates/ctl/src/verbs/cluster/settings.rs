@@ -4,15 +4,15 @@ use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 
 use crate::verbs::by::by;
-use crate::verbs::length::{days, hours};
-use crate::{Answer, Connection, Failure, table};
+use crate::verbs::duration::{days, hours};
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
 
 /// Show or change the cluster-wide settings.
 #[derive(Debug, clap::Args)]
-pub struct Settings {
+pub struct ClusterSettingsArgs {
     /// Time zone for customers whose time zone is unknown, such as `Europe/Berlin`
     #[arg(long = "fallback-time-zone", alias = "fallback-zone", value_name = "TIME_ZONE")]
     fallback_zone: Option<String>,
@@ -48,8 +48,8 @@ pub struct Settings {
     by: String,
 }
 
-impl Settings {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterSettingsArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self {
             fallback_zone,
             trigger_max_age_hours,
@@ -86,7 +86,7 @@ impl Settings {
             client.ask(change, async |node, request| node.cluster().set_settings(request).await).await
         };
         let settings = settings?;
-        Ok(Answer::new(json::from_pb(&settings), text(&settings)))
+        Ok(CommandOutput::new(json::from_pb(&settings), text(&settings)))
     }
 }
 

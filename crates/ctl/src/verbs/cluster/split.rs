@@ -9,13 +9,13 @@ use indicatif::HumanBytes;
 use super::operations;
 use crate::verbs::by::by;
 
-use super::wait::Wait;
+use super::wait::WaitArgs;
 use crate::table::table;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Split shards while they keep working.
 #[derive(Debug, clap::Args)]
-pub struct Split {
+pub struct ClusterSplitArgs {
     /// Id of the shard to split in two
     #[arg(required_unless_present = "to_count")]
     shard: Option<u32>,
@@ -29,11 +29,11 @@ pub struct Split {
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
     #[command(flatten)]
-    wait: Wait,
+    wait: WaitArgs,
 }
 
-impl Split {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterSplitArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { shard, to_count, dry_run, by, wait } = self;
         let request = admin::SplitShardsRequest {
             target: shard.map(Target::Shard).or(to_count.map(Target::ShardCount)),
@@ -45,9 +45,9 @@ impl Split {
         let text = match &splits.operations[..] {
             [] => "the cluster already has that many shards".to_owned(),
             planned if dry_run => preview(planned),
-            _ => return operations::begun(connection, &splits, wait).await,
+            _ => return operations::report_started(connection, &splits, wait).await,
         };
-        Ok(Answer::new(json::from_pb(&splits), text))
+        Ok(CommandOutput::new(json::from_pb(&splits), text))
     }
 }
 

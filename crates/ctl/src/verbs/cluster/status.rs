@@ -4,15 +4,15 @@ use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 use indicatif::HumanBytes;
 
-use super::balancer::paused_in_words;
-use super::kill_switch::in_words;
-use crate::reading::when;
-use crate::{Answer, Connection, Failure, table};
+use super::balancer::format_pause;
+use super::kill_switch::format_switch;
+use crate::display::format_time;
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
-pub(super) async fn run(connection: &Connection) -> Result<Answer, Failure> {
+pub(super) async fn run(connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     let cluster = connection.client().ask(admin::GetClusterRequest {}, call).await?;
-    Ok(Answer::new(json::from_pb(&cluster), text(&cluster)))
+    Ok(CommandOutput::new(json::from_pb(&cluster), text(&cluster)))
 }
 
 fn text(cluster: &admin::Cluster) -> String {
@@ -21,8 +21,8 @@ fn text(cluster: &admin::Cluster) -> String {
     let controller =
         if *controller == 0 { "no controller".to_owned() } else { format!("controller node {controller}") };
     let heading = format!("cluster {id}, {controller}, documents version {definitions_version}, data format {format}");
-    let held = cluster.kill_switches.iter().map(in_words);
-    let lines: Vec<String> = [heading].into_iter().chain(paused.map(paused_in_words)).chain(held).collect();
+    let held = cluster.kill_switches.iter().map(format_switch);
+    let lines: Vec<String> = [heading].into_iter().chain(paused.map(format_pause)).chain(held).collect();
     format!(
         "{}\n\n{}\n\n{}",
         lines.join("\n"),
@@ -37,13 +37,13 @@ fn text(cluster: &admin::Cluster) -> String {
 fn node(node: &admin::Node) -> [String; 8] {
     let state = if node.ready { "ready".to_owned() } else { node.obstacles.join("; ") };
     let state = match node.away_since_time {
-        Some(since) => format!("down since {}: {state}", when(Some(since))),
+        Some(since) => format!("down since {}: {state}", format_time(Some(since))),
         None => state,
     };
     let state = if node.duty.is_empty() { state } else { format!("{state}; {}", node.duty) };
-    // A node that does not answer, or is of an older release, says neither.
-    let is_told = !node.version.is_empty();
-    let uptime = if is_told { duration(node.uptime_seconds) } else { String::new() };
+    // An unreachable node, or one of an older release, reports neither version nor uptime.
+    let is_reported = !node.version.is_empty();
+    let uptime = if is_reported { duration(node.uptime_seconds) } else { String::new() };
     let disk = match node.disk_size_bytes {
         0 => String::new(),
         size => format!("{} of {}", HumanBytes(node.disk_free_bytes), HumanBytes(size)),

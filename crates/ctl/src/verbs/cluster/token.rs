@@ -4,15 +4,15 @@ use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
-/// A comment, so that the output of `--env` remains an environment file.
-const DISTRIBUTE: &str = "\n# The old token no longer works. Store this one for every node (join.env, .env or the secret baton-join),\n\
+/// Written as a comment, so that the output of `--env` remains an environment file.
+const RENEWAL_NOTE: &str = "\n# The old token no longer works. Store this one for every node (join.env, .env or the secret baton-join),\n\
                           # or a node that loses its disk cannot join again.";
 
 /// Show or renew the token that new nodes need to join.
 #[derive(Debug, clap::Args)]
-pub struct Token {
+pub struct ClusterTokenArgs {
     /// Replace the token with a new one
     ///
     /// Give the new token to every node: a node needs it to rejoin after losing its disk.
@@ -26,8 +26,8 @@ pub struct Token {
     by: String,
 }
 
-impl Token {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ClusterTokenArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let client = connection.client();
         let token = if self.renew {
             let call = async |node: baton_client::Node, request| node.cluster().renew_join_token(request).await;
@@ -43,9 +43,9 @@ impl Token {
             text(&token)
         };
         if self.renew {
-            text.push_str(DISTRIBUTE);
+            text.push_str(RENEWAL_NOTE);
         }
-        Ok(Answer::new(json::from_pb(&token), text))
+        Ok(CommandOutput::new(json::from_pb(&token), text))
     }
 }
 
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_shown_can_be_pasted() {
+    fn output_can_be_pasted_into_the_configuration() {
         let token = admin::JoinToken {
             cluster_id: "ba70".repeat(8),
             join_token: "s3cret".to_owned(),

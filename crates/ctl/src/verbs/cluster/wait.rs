@@ -1,4 +1,4 @@
-//! `--wait`: a command that returns once what it asked for has happened.
+//! `--wait`, which blocks a command until its change has taken effect.
 
 use std::time::Duration;
 
@@ -6,16 +6,16 @@ use baton_wire::pb::admin::v1 as admin;
 use jiff::SignedDuration;
 use tokio::time::{Instant, sleep};
 
-use super::view;
-use crate::verbs::length::length;
-use crate::{Answer, Connection, Exit, Failure};
+use super::fetch_cluster;
+use crate::verbs::duration::parse_duration;
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
-/// How often the cluster is looked at.
-pub(super) const LOOK_EVERY: Duration = Duration::from_millis(300);
+/// How often the cluster's status is fetched while waiting.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Whether to wait, and for how long.
 #[derive(Debug, Clone, Copy, clap::Args)]
-pub(super) struct Wait {
+pub(super) struct WaitArgs {
     /// Wait until the change is complete, for at most ten minutes or a duration such as `--wait=30s`
     ///
     /// Exits with code 6 on a timeout.
@@ -25,32 +25,33 @@ pub(super) struct Wait {
         num_args = 0..=1,
         require_equals = true,
         default_missing_value = "10m",
-        value_parser = length
+        value_parser = parse_duration
     )]
     wait: Option<SignedDuration>,
 }
 
-impl Wait {
-    /// For how long, if at all.
+impl WaitArgs {
+    /// Returns the longest time to wait, or `None` without `--wait`.
     pub(super) fn max(self) -> Option<Duration> {
         self.wait.map(SignedDuration::unsigned_abs)
     }
 
-    /// Gives the answer at once, or when no shard is left to change hands. If some are after that time, the answer says so.
+    /// With `--wait`, polls until no shard matches `is_pending`. On a timeout, adds the remaining shards to the output
+    /// and marks it incomplete.
     pub(super) async fn until(
         self,
-        connection: &Connection,
-        answer: Answer,
-        is_left: impl Fn(&admin::Shard) -> bool,
-    ) -> Result<Answer, Failure> {
-        let Some(max) = self.max() else { return Ok(answer) };
+        connection: &ClusterConnection,
+        output: CommandOutput,
+        is_pending: impl Fn(&admin::Shard) -> bool,
+    ) -> Result<CommandOutput, CliError> {
+        let Some(max) = self.max() else { return Ok(output) };
         let until = Instant::now() + max;
         loop {
-            let cluster = view(connection).await?;
-            let left: Vec<&admin::Shard> = cluster.shards.iter().filter(|shard| is_left(shard)).collect();
+            let cluster = fetch_cluster(connection).await?;
+            let left: Vec<&admin::Shard> = cluster.shards.iter().filter(|shard| is_pending(shard)).collect();
             if left.is_empty() {
-                let text = format!("{}\ndone", answer.text);
-                return Ok(Answer { text, ..answer });
+                let text = format!("{}\ndone", output.text);
+                return Ok(CommandOutput { text, ..output });
             }
             if Instant::now() >= until {
                 let led = |shard: &&admin::Shard| match shard.leader {
@@ -58,10 +59,10 @@ impl Wait {
                     leader => format!("node {leader} leads shard {}", shard.id),
                 };
                 let left: Vec<String> = left.iter().map(led).collect();
-                let text = format!("{}\nnot done after {max:?}: {}", answer.text, left.join(", "));
-                return Ok(Answer { exit: Exit::Incomplete, text, ..answer });
+                let text = format!("{}\nnot done after {max:?}: {}", output.text, left.join(", "));
+                return Ok(CommandOutput { exit: CliExit::Incomplete, text, ..output });
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }

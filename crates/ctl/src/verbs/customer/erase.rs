@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use baton_files::{FileOptions, Import, OpenError, Options};
+use baton_files::{FileImport, FileOptions, ImportOpenError, ImportOptions};
 use baton_model::plural::counted;
 use baton_model::text_id::CustomerId;
 use baton_wire::json;
@@ -11,23 +11,22 @@ use baton_wire::pb::v1 as pb;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
 
-use crate::reading::when;
+use crate::display::format_time;
 use crate::verbs::backup::bar;
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
-/// The customers of a file that are erased in parallel.
-const AT_ONCE: usize = 32;
+/// How many customers of a file are erased in parallel.
+const CONCURRENCY: usize = 32;
 
-/// The addresses of one lookup.
-const LOOKUPS_AT_ONCE: usize = 100;
+const ADDRESSES_PER_LOOKUP: usize = 100;
 
 /// The most invalid rows that are listed.
 const PROBLEMS_LISTED_MAX: usize = 20;
 
 /// Delete a customer permanently, or all customers in a file.
 #[derive(Debug, clap::Args)]
-pub struct Erase {
+pub struct CustomerEraseArgs {
     /// ID of the customer
     #[arg(required_unless_present = "file", conflicts_with = "file")]
     customer_id: Option<String>,
@@ -55,7 +54,7 @@ pub struct Erase {
 
 /// Allow events for an erased ID again.
 #[derive(Debug, clap::Args)]
-pub struct Allow {
+pub struct CustomerAllowArgs {
     /// ID of the erased customer
     customer_id: String,
     /// Your name, for the record of the erasure
@@ -63,8 +62,8 @@ pub struct Allow {
     by: String,
 }
 
-impl Erase {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl CustomerEraseArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         if let Some(file) = &self.file {
             return self.erase_all(connection, self.read(file)?).await;
         }
@@ -79,20 +78,21 @@ impl Erase {
                 format!("nothing is stored for {customer}; erasing would reject future events for this ID")
             }
             (false, _, erasure) => {
-                let since = when(erasure.and_then(|erasure| erasure.erase_time));
+                let since = format_time(erasure.and_then(|erasure| erasure.erase_time));
                 format!("nothing is stored for {customer}; events for this ID are rejected since {since}")
             }
         };
         let lines: Vec<_> = [text].into_iter().chain(visitor).collect();
-        Ok(Answer::new(json::from_pb(&response), lines.join("\n")))
+        Ok(CommandOutput::new(json::from_pb(&response), lines.join("\n")))
     }
 
-    /// Erases an id. If that finds nothing, it may be an anonymous id without its prefix, and the second result then says so.
+    /// Erases an id. If it is unknown but a visitor has it as their anonymous id, also returns a hint about that
+    /// visitor.
     async fn erase(
         &self,
-        connection: &Connection,
+        connection: &ClusterConnection,
         id: &str,
-    ) -> Result<(pb::EraseCustomerResponse, Option<String>), Failure> {
+    ) -> Result<(pb::EraseCustomerResponse, Option<String>), CliError> {
         let response = self.call(connection, id, self.dry_run).await?;
         let visitor = CustomerId::of_visitor(id).ok().filter(|visitor| !response.found && visitor.as_str() != id);
         let Some(visitor) = visitor else { return Ok((response, None)) };
@@ -100,12 +100,12 @@ impl Erase {
         Ok((response, exists.then(|| format!("the visitor {visitor} exists: if you meant them, erase that ID"))))
     }
 
-    /// Erasing an address as if it were an id would give a receipt while its customer remains. People share addresses, so the operator
-    /// must choose whom to erase.
-    async fn refuse_addresses(&self, connection: &Connection, ids: &[&str]) -> Result<(), Failure> {
+    /// Erasing an address as if it were an id would give a receipt while its customer remains. People share addresses,
+    /// so the operator must choose whom to erase.
+    async fn refuse_addresses(&self, connection: &ClusterConnection, ids: &[&str]) -> Result<(), CliError> {
         let candidates: Vec<(&str, pb::Address)> = ids.iter().filter_map(|id| Some((*id, as_address(id)?))).collect();
         let mut details = Vec::new();
-        for some in candidates.chunks(LOOKUPS_AT_ONCE) {
+        for some in candidates.chunks(ADDRESSES_PER_LOOKUP) {
             let request = pb::FindCustomersRequest {
                 workspace: 0,
                 include_former: false,
@@ -123,18 +123,18 @@ impl Erase {
             return Ok(());
         }
         let message = "expected customer IDs, but found addresses of customers; nothing was erased";
-        Err(Failure {
+        Err(CliError {
             details,
-            ..Failure::new(Exit::Refused, message, "check these customers, and erase them by their IDs")
+            ..CliError::new(CliExit::Refused, message, "check these customers, and erase them by their IDs")
         })
     }
 
     async fn call(
         &self,
-        connection: &Connection,
+        connection: &ClusterConnection,
         customer: &str,
         dry_run: bool,
-    ) -> Result<pb::EraseCustomerResponse, Failure> {
+    ) -> Result<pb::EraseCustomerResponse, CliError> {
         let request = pb::EraseCustomerRequest {
             workspace: 0,
             customer_id: customer.to_owned(),
@@ -147,10 +147,15 @@ impl Erase {
         Ok(connection.client().ask_about(customer, request, call).await?)
     }
 
-    async fn erase_all(&self, connection: &Connection, ids: BTreeSet<CustomerId>) -> Result<Answer, Failure> {
+    async fn erase_all(
+        &self,
+        connection: &ClusterConnection,
+        ids: BTreeSet<CustomerId>,
+    ) -> Result<CommandOutput, CliError> {
         self.refuse_addresses(connection, &ids.iter().map(CustomerId::as_str).collect::<Vec<_>>()).await?;
         let bar = bar(ids.len() as u64, "{bar:30} {pos}/{len} customers {eta}");
-        let mut responses = stream::iter(&ids).map(|id| self.erase(connection, id.as_str())).buffer_unordered(AT_ONCE);
+        let mut responses =
+            stream::iter(&ids).map(|id| self.erase(connection, id.as_str())).buffer_unordered(CONCURRENCY);
         let mut sum = pb::EraseCustomerResponse::default();
         let mut found = 0;
         let mut visitors = BTreeSet::new();
@@ -175,22 +180,24 @@ impl Erase {
             "found": found, "not_found": absent, "events": sum.events, "enrolments": sum.enrolments,
             "pending_messages": sum.pending_messages,
         });
-        Ok(Answer::new(value, lines.join("\n")))
+        Ok(CommandOutput::new(value, lines.join("\n")))
     }
 
     /// An erasure cannot be undone, so one invalid row refuses the whole file.
-    fn read(&self, path: &Path) -> Result<BTreeSet<CustomerId>, Failure> {
-        let options = Options { columns: Vec::new(), constants: Vec::new(), file: self.file_options.clone() };
-        let file = Import::of_items(path, &self.column, options).map_err(|error| match error {
-            OpenError::File(error) => Failure::file(path, &error),
-            error => {
-                Failure::new(Exit::Refused, error.to_string(), "use --column to name the column with the customer IDs")
-            }
+    fn read(&self, path: &Path) -> Result<BTreeSet<CustomerId>, CliError> {
+        let options = ImportOptions { columns: Vec::new(), constants: Vec::new(), file: self.file_options.clone() };
+        let file = FileImport::for_items(path, &self.column, options).map_err(|error| match error {
+            ImportOpenError::File(error) => CliError::file(path, &error),
+            error => CliError::new(
+                CliExit::Refused,
+                error.to_string(),
+                "use --column to name the column with the customer IDs",
+            ),
         })?;
         let mut ids = BTreeSet::new();
         let mut problems = Vec::new();
-        for item in file.items().map_err(|error| Failure::file(path, &error))? {
-            let id = item.map_err(|error| (error.line, error.message)).and_then(|item| match item.float_id() {
+        for item in file.items().map_err(|error| CliError::file(path, &error))? {
+            let id = item.map_err(|error| (error.line, error.message)).and_then(|item| match item.float_id_warning() {
                 Some(message) => Err((item.line, message)),
                 None => CustomerId::new(item.id.trim()).map_err(|error| (item.line, error.to_string())),
             });
@@ -204,15 +211,15 @@ impl Erase {
         }
         let message = format!("{} has {}; nothing was erased", path.display(), counted(problems.len(), "invalid row"));
         problems.truncate(PROBLEMS_LISTED_MAX);
-        Err(Failure {
+        Err(CliError {
             details: problems,
-            ..Failure::new(Exit::Refused, message, "fix the file and run the command again")
+            ..CliError::new(CliExit::Refused, message, "fix the file and run the command again")
         })
     }
 }
 
-impl Allow {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl CustomerAllowArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, by } = self;
         let request = pb::AllowCustomerRequest { workspace: 0, customer_id: customer_id.clone(), by };
         let call = async |node: baton_client::Node, request| node.customers().allow(request).await;
@@ -220,7 +227,7 @@ impl Allow {
         let suppressed =
             "\nthe erasure also suppressed their addresses; `baton suppression lift` allows messages to them";
         let note = if erasure.suppress_time.is_some() { suppressed } else { "" };
-        Ok(Answer::new(json::from_pb(&erasure), format!("events for {customer_id} are accepted again{note}")))
+        Ok(CommandOutput::new(json::from_pb(&erasure), format!("events for {customer_id} are accepted again{note}")))
     }
 }
 
@@ -231,7 +238,7 @@ fn contents(response: &pb::EraseCustomerResponse) -> String {
     format!("{events}, {enrolments}, {}", counted(pending_messages, "pending message"))
 }
 
-/// The address that an id may be.
+/// Parses an id as an address, if it looks like one.
 fn as_address(id: &str) -> Option<pb::Address> {
     let is_phone = id.chars().all(|sign| sign.is_ascii_digit() || "+ -()./".contains(sign))
         && id.bytes().filter(u8::is_ascii_digit).count() >= 7;

@@ -6,16 +6,16 @@ use baton_wire::pb::v1::explain_request::Subject;
 
 use jiff::Timestamp;
 
-use super::staleness::{self, MayBeStale};
-use crate::{Answer, Connection, Failure, reading};
+use super::staleness::{self, StaleArgs};
+use crate::{CliError, ClusterConnection, CommandOutput, display};
 
 /// Explain a decision about a message, a segment or a journey.
 #[derive(Debug, clap::Args)]
-pub struct Explain {
+pub struct CustomerExplainArgs {
     /// ID of the customer
     customer_id: String,
     #[command(flatten)]
-    about: About,
+    about: ExplainSubject,
     /// Point in time to explain (RFC 3339), reconstructed from the stored events
     #[arg(long, value_name = "TIME", conflicts_with = "stale")]
     as_of: Option<Timestamp>,
@@ -23,13 +23,13 @@ pub struct Explain {
     #[arg(short, long)]
     verbose: bool,
     #[command(flatten)]
-    staleness: MayBeStale,
+    staleness: StaleArgs,
 }
 
 /// Exactly one of these.
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
-struct About {
+struct ExplainSubject {
     /// ID of the message to explain (32 hexadecimal digits)
     #[arg(long, value_name = "ID")]
     message: Option<String>,
@@ -41,9 +41,9 @@ struct About {
     journey: Option<String>,
 }
 
-impl Explain {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let About { message, segment, journey } = self.about;
+impl CustomerExplainArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
+        let ExplainSubject { message, segment, journey } = self.about;
         let subject = message.map(Subject::Message).or(segment.map(Subject::Segment)).or(journey.map(Subject::Journey));
         let request = pb::ExplainRequest {
             workspace: 0,
@@ -58,15 +58,15 @@ impl Explain {
                 node.customers().explain(request).await
             })
             .await?;
-        let text = match reading::explanation(&explained, self.verbose) {
+        let text = match display::explanation(&explained, self.verbose) {
             text if text.is_empty() => "no decisions were found".to_owned(),
             text => text,
         };
         let note = if explained.begins_late {
-            reading::BEGINS_LATE.to_owned()
+            display::TRUNCATED_HISTORY_NOTE.to_owned()
         } else {
             staleness::note(explained.staleness.as_ref())
         };
-        Ok(Answer::new(json::from_pb(&explained), text + &note))
+        Ok(CommandOutput::new(json::from_pb(&explained), text + &note))
     }
 }

@@ -7,11 +7,11 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::{export, json};
 use serde_json::json;
 
-use crate::{Answer, Connection, Failure, private_file};
+use crate::{CliError, ClusterConnection, CommandOutput, private_file};
 
 /// Write everything that is stored about a customer to a file.
 #[derive(Debug, clap::Args)]
-pub struct Export {
+pub struct CustomerExportArgs {
     /// ID of the customer
     customer_id: String,
     /// JSON file to write; it is readable only by you, and appears only when it is complete
@@ -23,8 +23,8 @@ pub struct Export {
     events: bool,
 }
 
-impl Export {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl CustomerExportArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, file, events: only_events } = self;
         let mut whole = pb::ExportCustomerResponse::default();
         loop {
@@ -50,8 +50,8 @@ impl Export {
             let what = format!("the profile, {} and {}", counted(count, "event"), counted(messages, "message"));
             (format!("{:#}\n", export::to_json(whole)), what)
         };
-        private_file::write(&file, &contents, private_file::SECRET)?;
+        private_file::write(&file, &contents, private_file::SECRET_MODE)?;
         let value = json!({"customer_id": customer_id, "events": count, "messages": messages});
-        Ok(Answer::new(value, format!("wrote {what} of {customer_id} to {}{missing}", file.display())))
+        Ok(CommandOutput::new(value, format!("wrote {what} of {customer_id} to {}{missing}", file.display())))
     }
 }

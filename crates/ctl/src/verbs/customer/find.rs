@@ -4,17 +4,17 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::address::Address;
 use serde_json::json;
 
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// Find customers by address.
 #[derive(Debug, clap::Args)]
-pub struct Find {
+pub struct CustomerFindArgs {
     /// Email address, or phone number with its country code
     address: String,
 }
 
-impl Find {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl CustomerFindArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let address = if self.address.contains('@') { Address::Email } else { Address::Phone }(self.address.clone());
         let request = pb::FindCustomersRequest {
             workspace: 0,
@@ -26,8 +26,8 @@ impl Find {
         if found.is_empty() {
             let advice = "use the complete address; it must match a customer's whole `email` or `phone` trait";
             let message = format!("no customer has the address `{}`", self.address);
-            return Err(Failure::new(Exit::NotFound, message, advice));
+            return Err(CliError::new(CliExit::NotFound, message, advice));
         }
-        Ok(Answer::new(json!({"customer_ids": found}), found.join("\n")))
+        Ok(CommandOutput::new(json!({"customer_ids": found}), found.join("\n")))
     }
 }

@@ -6,21 +6,21 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 
-use super::staleness::{self, MayBeStale};
-use crate::reading::{refused_by, when};
-use crate::{Answer, Connection, Failure, table};
+use super::staleness::{self, StaleArgs};
+use crate::display::{format_time, refused_by};
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Show a customer.
 #[derive(Debug, clap::Args)]
-pub struct GetCustomer {
+pub struct GetCustomerArgs {
     /// ID of the customer
     customer_id: String,
     #[command(flatten)]
-    staleness: MayBeStale,
+    staleness: StaleArgs,
 }
 
-impl GetCustomer {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl GetCustomerArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = pb::GetCustomerRequest {
             workspace: 0,
             customer_id: self.customer_id,
@@ -33,11 +33,11 @@ impl GetCustomer {
             .await?;
         let shown = json::from_pb(&customer);
         let text = text(&customer, &shown["traits"]) + &staleness::note(customer.staleness.as_ref());
-        Ok(Answer::new(shown, text))
+        Ok(CommandOutput::new(shown, text))
     }
 }
 
-/// The zone that counts and where it was stated, after those that nobody can read.
+/// Returns rows for the unrecognised time zones that were skipped, and then for the zone in effect with its source.
 fn time_zones(customer: &pb::Customer) -> Vec<[String; 3]> {
     let known = customer.time_zones.iter().position(|stated| !stated.zone.is_empty());
     let unknown = &customer.time_zones[..known.unwrap_or(customer.time_zones.len())];
@@ -59,7 +59,7 @@ fn ids(customer: &pb::Customer) -> Vec<[String; 3]> {
     let aliases = customer.aliases.iter().map(|pb::Alias { customer_id, time, by, reason, in_progress }| {
         let state = if *in_progress { "being merged since" } else { "merged at" };
         let cause = if by.is_empty() { "an event".to_owned() } else { format!("{by}: {reason}") };
-        ["alias".to_owned(), customer_id.clone(), format!("{state} {} by {cause}", when(*time))]
+        ["alias".to_owned(), customer_id.clone(), format!("{state} {} by {cause}", format_time(*time))]
     });
     let own = ["id".to_owned(), customer.customer_id.clone(), String::new()];
     (!customer.aliases.is_empty()).then_some(own).into_iter().chain(aliases).collect()
@@ -72,27 +72,29 @@ pub(super) fn text(customer: &pb::Customer, traits: &Value) -> String {
     }
     facts.extend(time_zones(customer));
     for pb::Device { token, r#type, seen_time } in &customer.devices {
-        facts.push(["device".to_owned(), r#type.clone(), format!("{token} last seen {}", when(*seen_time))]);
+        facts.push(["device".to_owned(), r#type.clone(), format!("{token} last seen {}", format_time(*seen_time))]);
     }
     let statements =
         [("consent", &customer.consents), ("topic", &customer.subscriptions), ("suppressed", &customer.suppressed)];
     for (kind, statements) in statements {
         for fact in statements {
-            let value = format!("{} since {} by {}", fact.value, when(fact.time), fact.source);
+            let value = format!("{} since {} by {}", fact.value, format_time(fact.time), fact.source);
             facts.push([kind.to_owned(), fact.subject.clone(), value]);
         }
     }
     for ticket in &customer.tickets {
-        let value = format!("{} since {}", ticket.severity, when(ticket.open_time));
+        let value = format!("{} since {}", ticket.severity, format_time(ticket.open_time));
         facts.push(["open ticket".to_owned(), ticket.ticket_id.clone(), value]);
     }
     for segment in &customer.segments {
-        facts.push(["segment".to_owned(), segment.segment.clone(), format!("since {}", when(segment.since))]);
+        facts.push(["segment".to_owned(), segment.segment.clone(), format!("since {}", format_time(segment.since))]);
     }
     for enrolment in &customer.enrolments {
-        let next =
-            enrolment.deadline.map(|deadline| format!(", continues at {}", when(Some(deadline)))).unwrap_or_default();
-        let value = format!("at {} since {}{next}", enrolment.step, when(enrolment.step_time));
+        let next = enrolment
+            .deadline
+            .map(|deadline| format!(", continues at {}", format_time(Some(deadline))))
+            .unwrap_or_default();
+        let value = format!("at {} since {}{next}", enrolment.step, format_time(enrolment.step_time));
         facts.push(["journey".to_owned(), enrolment.journey.clone(), value]);
     }
     for message in &customer.pending_messages {
@@ -113,11 +115,12 @@ pub(super) fn text(customer: &pb::Customer, traits: &Value) -> String {
         let pb::Parking { since, definitions_version, stored_events, .. } = parking;
         let waiting =
             if *stored_events > 0 { format!("; {} waiting", counted(stored_events, "event")) } else { String::new() };
-        let why = format!("since {}: processing failed under version {definitions_version}{waiting}", when(*since));
+        let why =
+            format!("since {}: processing failed under version {definitions_version}{waiting}", format_time(*since));
         facts.push(["parked".to_owned(), parking.dead_letter.clone(), why]);
     }
     if customer.next_deadline.is_some() {
-        facts.push(["next timer".to_owned(), when(customer.next_deadline), String::new()]);
+        facts.push(["next timer".to_owned(), format_time(customer.next_deadline), String::new()]);
     }
     facts.push([
         "pseudonym".to_owned(),

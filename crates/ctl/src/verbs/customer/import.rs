@@ -3,24 +3,27 @@
 use std::fs::File;
 use std::path::PathBuf;
 
-use baton_files::contacts::{ContactImport, Field, Limits, Outcome, Report, Settings, SkippedRows, SourceRow, Status};
-use baton_files::{FileOptions, Mapping, OpenError, StoredFile};
+use baton_files::contacts::{
+    ContactField, ContactImport, ContactImportReport, ContactSettings, ContactStatus, ImportLimits, RowOutcome,
+    SkippedRows, SourceRow,
+};
+use baton_files::{ColumnMapping, FileOptions, ImportOpenError, InputFile};
 use baton_model::plural::counted;
 use baton_model::printable::one_line;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
-use crate::progress_bar::Watch;
+use crate::progress_bar::ImportProgressBar;
 use crate::table::table;
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// The most skipped rows that are listed. `--skipped` writes all of them.
 const PROBLEMS_MAX: usize = 20;
 
 /// Import contacts from files.
 #[derive(Debug, clap::Args)]
-pub struct ImportContacts {
+pub struct ImportContactsArgs {
     /// CSV, JSON or .xlsx files, or ZIP archives of CSV files; `-` reads standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
@@ -28,15 +31,15 @@ pub struct ImportContacts {
     #[arg(long)]
     dry_run: bool,
     /// Field for a column, such as `customer_id=No`, `traits.points=Points:number` or `ignore=Notes`
-    #[arg(long = "map", value_name = "FIELD=COLUMN", value_parser = Mapping::of_item)]
-    columns: Vec<Mapping>,
-    /// Status of all rows: `subscribed`, `not-subscribed`, `unsubscribed`, `complained` or `bounced`; a stricter status in
-    /// the file wins
+    #[arg(long = "map", value_name = "FIELD=COLUMN", value_parser = ColumnMapping::for_item)]
+    columns: Vec<ColumnMapping>,
+    /// Status of all rows: `subscribed`, `not-subscribed`, `unsubscribed`, `complained` or `bounced`; a stricter status
+    /// in the file wins
     #[arg(long)]
-    status: Option<Status>,
+    status: Option<ContactStatus>,
     /// Meaning of a value in a status column, such as `left=unsubscribed`
     #[arg(long = "meaning", value_name = "VALUE=STATUS", value_parser = meaning)]
-    meanings: Vec<(String, Status)>,
+    meanings: Vec<(String, ContactStatus)>,
     /// Purpose that the subscribers have consented to [default: the only purpose]
     #[arg(long = "purpose", value_name = "ID")]
     purposes: Vec<String>,
@@ -59,25 +62,25 @@ pub struct ImportContacts {
 /// A skipped row: the index of its file, its line and its problem.
 type Problem = (usize, u64, String);
 
-impl ImportContacts {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ImportContactsArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let target = self.skipped.as_ref().and_then(|path| path.canonicalize().ok());
         if target.is_some() && self.files.iter().any(|path| path.canonicalize().ok() == target) {
-            return Err(Failure::usage(
+            return Err(CliError::usage(
                 "--skipped would overwrite a file that is being imported",
                 "choose another name",
             ));
         }
         let import = self.open()?;
-        let unwritable = |error| Failure::file(&self.skipped.clone().unwrap_or_default(), &error);
+        let unwritable = |error| CliError::file(&self.skipped.clone().unwrap_or_default(), &error);
         let skipped = self.skipped.as_ref().map(|path| SkippedRows::new(&import, File::create(path)?));
         let mut skipped = skipped.transpose().map_err(unwritable)?;
         let mut written = Ok(());
         let mut problems = Vec::new();
-        let mut watch = Watch::of_rows(import.rows);
+        let mut watch = ImportProgressBar::for_rows(import.rows);
         let observe = |row: &SourceRow, outcome, problem: &str| {
             watch.advance();
-            if outcome != Outcome::Skipped {
+            if outcome != RowOutcome::Skipped {
                 return;
             }
             problems.push((row.file, row.cells.line, one_line(problem, 300)));
@@ -99,8 +102,8 @@ impl ImportContacts {
             let response =
                 connection.client().ask(request, async |node, request| node.contacts().import(request).await).await;
             response.map_err(|status| match status.code() {
-                tonic::Code::InvalidArgument => Failure::new(
-                    Exit::Refused,
+                tonic::Code::InvalidArgument => CliError::new(
+                    CliExit::Refused,
                     status.message(),
                     "use --purpose and --topic, or `--status not-subscribed` to import no consent",
                 ),
@@ -108,27 +111,27 @@ impl ImportContacts {
             })
         };
         let report = import.run(&request, send, observe).await;
-        watch.end();
+        watch.finish();
         written.map_err(unwritable)?;
         let report = report?;
-        let answer = Answer::new(self.json(&import, &report, &problems), self.text(&import, &report, &problems));
-        Ok(Answer { exit: if problems.is_empty() { Exit::Done } else { Exit::Incomplete }, ..answer })
+        let answer = CommandOutput::new(self.json(&import, &report, &problems), self.text(&import, &report, &problems));
+        Ok(CommandOutput { exit: if problems.is_empty() { CliExit::Success } else { CliExit::Incomplete }, ..answer })
     }
 
-    fn open(&self) -> Result<ContactImport, Failure> {
-        let files = self.files.iter().map(|path| StoredFile::open(path).map_err(|error| Failure::file(path, &error)));
-        let settings = Settings {
+    fn open(&self) -> Result<ContactImport, CliError> {
+        let files = self.files.iter().map(|path| InputFile::open(path).map_err(|error| CliError::file(path, &error)));
+        let settings = ContactSettings {
             columns: self.columns.clone(),
             meanings: self.meanings.clone(),
             status: self.status,
             day_order: None,
             file: self.file_options.clone(),
         };
-        let import = ContactImport::open(&files.collect::<Result<Vec<_>, _>>()?, &settings, Limits::NONE)?;
+        let import = ContactImport::open(&files.collect::<Result<Vec<_>, _>>()?, &settings, ImportLimits::NONE)?;
         let refuse = |message: String, advice| {
-            Err(Failure::new(Exit::Refused, format!("{message}\n\n{}\n", columns(&import)), advice))
+            Err(CliError::new(CliExit::Refused, format!("{message}\n\n{}\n", columns(&import)), advice))
         };
-        if !import.has(&Field::Email) {
+        if !import.has(&ContactField::Email) {
             return refuse("no column has email addresses".to_owned(), "name it with --map email=COLUMN");
         }
         if let Some(file) = import.files.iter().find(|file| !file.has_status()) {
@@ -147,8 +150,8 @@ impl ImportContacts {
         Ok(import)
     }
 
-    fn text(&self, import: &ContactImport, report: &Report, problems: &[Problem]) -> String {
-        let Report { created, updated, unchanged, suppressed, lifts_kept, purposes, topics, .. } = report;
+    fn text(&self, import: &ContactImport, report: &ContactImportReport, problems: &[Problem]) -> String {
+        let ContactImportReport { created, updated, unchanged, suppressed, lifts_kept, purposes, topics, .. } = report;
         let mut lines: Vec<_> = import
             .files
             .iter()
@@ -160,7 +163,7 @@ impl ImportContacts {
         );
         lines.extend(import.notes().iter().map(|note| format!("note: {note}")));
         lines.push(format!("\n{:>9}  Rows", import.rows));
-        let outcomes = Outcome::ALL.iter().filter(|(outcome, ..)| report.rows(*outcome) > 0);
+        let outcomes = RowOutcome::ALL.iter().filter(|(outcome, ..)| report.rows(*outcome) > 0);
         lines.extend(outcomes.map(|(outcome, _, label)| format!("{:>9}  {label}", report.rows(*outcome))));
         lines.push(format!("\ncustomers: {created} new, {updated} updated, {unchanged} unchanged"));
         lines.extend((!purposes.is_empty()).then(|| format!("consent to: {}", purposes.join(", "))));
@@ -184,14 +187,15 @@ impl ImportContacts {
         lines.join("\n")
     }
 
-    fn json(&self, import: &ContactImport, report: &Report, problems: &[Problem]) -> Value {
+    fn json(&self, import: &ContactImport, report: &ContactImportReport, problems: &[Problem]) -> Value {
         let files: Value = import
             .files
             .iter()
             .map(|file| json!({"name": file.name, "vendor": file.vendor().map(|it| it.0)}))
             .collect();
         let columns: Value = import.columns().iter().map(|column| (&column.name, column.field.to_string())).collect();
-        let outcomes: Value = Outcome::ALL.into_iter().map(|(outcome, name, _)| (name, report.rows(outcome))).collect();
+        let outcomes: Value =
+            RowOutcome::ALL.into_iter().map(|(outcome, name, _)| (name, report.rows(outcome))).collect();
         let problems: Value = problems
             .iter()
             .map(|(file, line, message)| json!({"file": import.files[*file].name, "line": line, "message": message}))
@@ -206,9 +210,9 @@ impl ImportContacts {
     }
 }
 
-impl From<OpenError> for Failure {
-    fn from(error: OpenError) -> Self {
-        Self::new(Exit::Refused, error.to_string(), "")
+impl From<ImportOpenError> for CliError {
+    fn from(error: ImportOpenError) -> Self {
+        Self::new(CliExit::Refused, error.to_string(), "")
     }
 }
 
@@ -223,7 +227,7 @@ fn columns(import: &ContactImport) -> String {
     table(["COLUMN", "FIELD", "EXAMPLES"], rows)
 }
 
-fn meaning(text: &str) -> Result<(String, Status), String> {
+fn meaning(text: &str) -> Result<(String, ContactStatus), String> {
     let (value, status) = text.rsplit_once('=').ok_or("expected VALUE=STATUS, such as `left=unsubscribed`")?;
     Ok((value.to_owned(), status.parse()?))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use baton_files::{FileOptions, Import, OpenError, Options};
+use baton_files::{FileImport, FileOptions, ImportOpenError, ImportOptions};
 use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
@@ -14,18 +14,18 @@ use tonic::{Code, Status};
 use super::get;
 use crate::verbs::backup::bar;
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
-/// The pairs of a file that are merged in parallel.
-const AT_ONCE: usize = 32;
+/// How many pairs of a file are merged in parallel.
+const CONCURRENCY: usize = 32;
 
 /// The columns of a file.
-const FROM: &str = "from_customer_id";
-const INTO: &str = "customer_id";
+const FROM_COLUMN: &str = "from_customer_id";
+const INTO_COLUMN: &str = "customer_id";
 
 /// Merge one customer into another, or all pairs in a file.
 #[derive(Debug, clap::Args)]
-pub struct Merge {
+pub struct CustomerMergeArgs {
     /// ID of the customer who is absorbed
     #[arg(required_unless_present = "file", conflicts_with = "file")]
     from: Option<String>,
@@ -49,14 +49,14 @@ pub struct Merge {
 }
 
 /// A row of a file.
-struct Pair {
+struct MergePair {
     line: u64,
     from: String,
     into: String,
 }
 
-impl Merge {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl CustomerMergeArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         if let Some(file) = &self.file {
             return self.merge_all(connection, self.read(file)?).await;
         }
@@ -67,24 +67,24 @@ impl Merge {
         let customer = response.customer.unwrap_or_default();
         let into = &customer.customer_id;
         let (exit, text) = match response.state.as_str() {
-            "refused" => (Exit::Refused, format!("refused ({}): {}", response.reason, response.message)),
+            "refused" => (CliExit::Refused, format!("refused ({}): {}", response.reason, response.message)),
             "in_progress" => {
-                (Exit::Done, format!("the merge of {from} into {into} has begun, and completes by itself"))
+                (CliExit::Success, format!("the merge of {from} into {into} has begun, and completes by itself"))
             }
             "preview" => {
                 let mut lines = vec![format!("would merge {from} into {into}, with this result:")];
                 lines.push(get::text(&customer, &shown["customer"]["traits"]));
                 lines.extend(response.decisions.into_iter().map(|decision| decision.summary));
-                (Exit::Done, lines.join("\n"))
+                (CliExit::Success, lines.join("\n"))
             }
-            _ => (Exit::Done, format!("{from} is merged into {into}")),
+            _ => (CliExit::Success, format!("{from} is merged into {into}")),
         };
-        Ok(Answer { exit, ..Answer::new(shown, text) })
+        Ok(CommandOutput { exit, ..CommandOutput::new(shown, text) })
     }
 
     async fn merge(
         &self,
-        connection: &Connection,
+        connection: &ClusterConnection,
         from: &str,
         into: &str,
     ) -> Result<pb::MergeCustomersResponse, Status> {
@@ -101,12 +101,16 @@ impl Merge {
     }
 
     /// A pair that is refused does not stop the others.
-    async fn merge_all(&self, connection: &Connection, pairs: Vec<Pair>) -> Result<Answer, Failure> {
+    async fn merge_all(
+        &self,
+        connection: &ClusterConnection,
+        pairs: Vec<MergePair>,
+    ) -> Result<CommandOutput, CliError> {
         let bar = bar(pairs.len() as u64, "{bar:30} {pos}/{len} customers {eta}");
         // A customer cannot be merged while they absorb another, so the later links of a chain go last, one at a time.
         let primaries: BTreeSet<_> = pairs.iter().map(|pair| &pair.into).collect();
         let (chained, others): (Vec<_>, Vec<_>) = pairs.iter().partition(|pair| primaries.contains(&pair.from));
-        let [others, chained] = [(others, AT_ONCE), (chained, 1)].map(|(pairs, at_once)| {
+        let [others, chained] = [(others, CONCURRENCY), (chained, 1)].map(|(pairs, at_once)| {
             let merges = stream::iter(pairs);
             merges
                 .map(move |pair| async move { (pair, self.merge(connection, &pair.from, &pair.into).await) })
@@ -114,7 +118,7 @@ impl Merge {
         });
         let mut merges = others.chain(chained);
         let mut problems = Vec::new();
-        while let Some((Pair { line, from, .. }, response)) = merges.next().await {
+        while let Some((MergePair { line, from, .. }, response)) = merges.next().await {
             match response {
                 Ok(response) if response.reason.is_empty() => {}
                 Ok(refused) => problems.push(format!("line {line}: {from}: {} ({})", refused.message, refused.reason)),
@@ -129,28 +133,30 @@ impl Merge {
         let verb = if self.dry_run { "would merge" } else { "merged" };
         let merged = pairs.len() - problems.len();
         let value = json!({"merged": merged, "problems": problems});
-        let exit = if problems.is_empty() { Exit::Done } else { Exit::Incomplete };
+        let exit = if problems.is_empty() { CliExit::Success } else { CliExit::Incomplete };
         problems.push(format!("{verb} {merged} of {}", counted(pairs.len(), "customer")));
-        Ok(Answer { exit, ..Answer::new(value, problems.join("\n")) })
+        Ok(CommandOutput { exit, ..CommandOutput::new(value, problems.join("\n")) })
     }
 
     /// A merge cannot be undone, so one invalid row refuses the whole file.
-    fn read(&self, path: &Path) -> Result<Vec<Pair>, Failure> {
-        let refused = |message| Failure::new(Exit::Refused, message, format!("each row needs `{FROM}` and `{INTO}`"));
-        let options = Options { columns: Vec::new(), constants: Vec::new(), file: self.file_options.clone() };
-        let file = Import::of_items(path, FROM, options).map_err(|error| match error {
-            OpenError::File(error) => Failure::file(path, &error),
+    fn read(&self, path: &Path) -> Result<Vec<MergePair>, CliError> {
+        let refused = |message| {
+            CliError::new(CliExit::Refused, message, format!("each row needs `{FROM_COLUMN}` and `{INTO_COLUMN}`"))
+        };
+        let options = ImportOptions { columns: Vec::new(), constants: Vec::new(), file: self.file_options.clone() };
+        let file = FileImport::for_items(path, FROM_COLUMN, options).map_err(|error| match error {
+            ImportOpenError::File(error) => CliError::file(path, &error),
             error => refused(error.to_string()),
         })?;
         let invalid = |line, message: String| refused(format!("line {line}: {message}; nothing was merged"));
-        let pairs = file.items().map_err(|error| Failure::file(path, &error))?.map(|item| {
+        let pairs = file.items().map_err(|error| CliError::file(path, &error))?.map(|item| {
             let item = item.map_err(|error| invalid(error.line, error.message))?;
-            let into = match item.fields.get(INTO) {
+            let into = match item.fields.get(INTO_COLUMN) {
                 Some(Value::String(id)) if !id.trim().is_empty() => id.trim().to_owned(),
                 Some(Value::Number(id)) => id.to_string(),
-                _ => return Err(invalid(item.line, format!("`{INTO}` is missing"))),
+                _ => return Err(invalid(item.line, format!("`{INTO_COLUMN}` is missing"))),
             };
-            Ok(Pair { line: item.line, from: item.id, into })
+            Ok(MergePair { line: item.line, from: item.id, into })
         });
         pairs.collect()
     }

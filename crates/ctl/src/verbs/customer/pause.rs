@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Pause a customer's messages and journey steps.
 #[derive(Debug, clap::Args)]
-pub struct Pause {
+pub struct CustomerPauseArgs {
     /// ID of the customer
     customer_id: String,
     /// Your name, for the customer's timeline
@@ -24,8 +24,8 @@ pub struct Pause {
     until: Option<Timestamp>,
 }
 
-impl Pause {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl CustomerPauseArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, by, reason, until } = self;
         let text = match until {
             Some(until) => format!("{customer_id} is paused until {until}"),
@@ -40,6 +40,6 @@ impl Pause {
                 node.customers().pause(request).await
             })
             .await?;
-        Ok(Answer::new(value, text))
+        Ok(CommandOutput::new(value, text))
     }
 }

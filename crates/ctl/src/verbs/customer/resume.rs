@@ -4,11 +4,11 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Resume a paused customer.
 #[derive(Debug, clap::Args)]
-pub struct Resume {
+pub struct CustomerResumeArgs {
     /// ID of the customer
     customer_id: String,
     /// Your name, for the customer's timeline
@@ -16,11 +16,13 @@ pub struct Resume {
     by: String,
 }
 
-impl Resume {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl CustomerResumeArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, by } = self;
-        let answer =
-            Answer::new(json!({"customer_id": customer_id, "held": false}), format!("{customer_id} was resumed"));
+        let answer = CommandOutput::new(
+            json!({"customer_id": customer_id, "held": false}),
+            format!("{customer_id} was resumed"),
+        );
         let request = pb::ResumeCustomerRequest { workspace: 0, customer_id, by };
         connection
             .client()

@@ -3,26 +3,26 @@
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
-use super::staleness::{self, MayBeStale};
-use crate::verbs::paging::{Limit, PAGE_SIZE, list};
-use crate::{Answer, Connection, Failure, reading};
+use super::staleness::{self, StaleArgs};
+use crate::verbs::paging::{LimitArgs, PAGE_SIZE, list};
+use crate::{CliError, ClusterConnection, CommandOutput, display};
 
 /// Show a customer's timeline.
 #[derive(Debug, clap::Args)]
-pub struct Timeline {
+pub struct CustomerTimelineArgs {
     /// ID of the customer
     customer_id: String,
     /// For an ID that was merged into another customer, show its own timeline from before the merge
     #[arg(long)]
     before_merge: bool,
     #[command(flatten)]
-    limit: Limit,
+    limit: LimitArgs,
     #[command(flatten)]
-    staleness: MayBeStale,
+    staleness: StaleArgs,
 }
 
-impl Timeline {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl CustomerTimelineArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let mut request = pb::TimelineRequest {
             customer_id: self.customer_id,
             page_size: PAGE_SIZE,
@@ -43,15 +43,15 @@ impl Timeline {
             age = staleness::older(age, page.staleness);
             request.page_token = page.next_page_token;
             let is_last = request.page_token.is_empty();
-            if self.limit.is_reached(&mut entries) || is_last {
+            if self.limit.truncate_if_reached(&mut entries) || is_last {
                 break !is_last;
             }
         };
-        let text = reading::timeline(&entries) + &self.limit.note(is_cut, "entries (newest first)");
+        let text = display::timeline(&entries) + &self.limit.note(is_cut, "entries (newest first)");
         let mut value = list("entries", entries.iter().map(json::from_pb), is_cut);
         if let Some(age) = &age {
             value["staleness"] = json::from_pb(age);
         }
-        Ok(Answer::new(value, text + &staleness::note(age.as_ref())))
+        Ok(CommandOutput::new(value, text + &staleness::note(age.as_ref())))
     }
 }

@@ -5,29 +5,32 @@ mod sending;
 
 use std::path::{Path, PathBuf};
 
-use crate::progress_bar::Watch;
-use crate::{Answer, Connection, Exit, Failure};
-use baton_files::{Counts, Events, FileOptions, Import, Mapping, OpenError, Options, Progress, ProgressError};
-use sending::{Batch, Tally};
+use crate::progress_bar::ImportProgressBar;
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
+use baton_files::{
+    ColumnMapping, EventReader, FileImport, FileOptions, ImportCounts, ImportOpenError, ImportOptions, ProgressFile,
+    ProgressFileError,
+};
+use sending::{EventBatch, EventImportTally};
 
-/// The most bytes of a file that one batch takes: a quarter of what one request may carry, since encoding may add.
+/// The most bytes of the file per batch: a quarter of the request limit, because encoding can add to the size.
 const BATCH_BYTES_MAX: usize = 1024 * 1024;
 
-/// The most problems that are told one by one; the others are counted.
-const PROBLEMS_TOLD_MAX: usize = 20;
+/// The most problems that are listed; the others are counted.
+const PROBLEMS_LISTED_MAX: usize = 20;
 
 /// Import events from a file.
 #[derive(Debug, clap::Args)]
-pub struct ImportEvents {
+pub struct ImportEventsArgs {
     /// JSON, CSV or .xlsx file, optionally compressed with gzip; `-` reads standard input
     file: PathBuf,
     /// Mapping of a column to an event field, such as `customer_id=id` or `properties.total=amount:number`; for JSON,
     /// the column is a path
     #[arg(long = "map", value_name = "FIELD=COLUMN")]
-    columns: Vec<Mapping>,
+    columns: Vec<ColumnMapping>,
     /// Field to set to the same value in every event, such as `name=Order Completed`
     #[arg(long = "set", value_name = "FIELD=VALUE")]
-    constants: Vec<Mapping>,
+    constants: Vec<ColumnMapping>,
     /// Show how the file would be interpreted, without sending anything
     #[arg(long)]
     preview: bool,
@@ -44,113 +47,120 @@ pub struct ImportEvents {
     historical: bool,
 }
 
-impl ImportEvents {
-    /// Whether a node is needed.
+impl ImportEventsArgs {
+    /// Whether this is only a preview, which needs no node.
     pub(in crate::verbs) fn is_preview(&self) -> bool {
         self.preview
     }
 
-    /// Says what an import would do.
-    pub(in crate::verbs) fn preview(&self) -> Result<Answer, Failure> {
-        preview::answer(&self.file, self.options())
+    /// Shows what an import would do.
+    pub(in crate::verbs) fn preview(&self) -> Result<CommandOutput, CliError> {
+        preview::build_output(&self.file, self.options())
     }
 
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let source = self.file.display().to_string();
-        let mut note = self.resume.as_deref().map(|path| Progress::open(path, &source)).transpose()?;
-        let import = Import::open(&self.file, self.options()).map_err(|error| Failure::import(&self.file, error))?;
-        let mut watch = Watch::new(&self.file);
-        let (mut events, is_other) = self.begin(&import, note.as_mut(), &watch)?;
-        let done = note.as_ref().map(Progress::place).unwrap_or_default();
-        let counts = note.as_ref().map_or_else(Counts::default, Progress::counts);
-        let mut tally = Tally::new(counts, done.line, is_other);
-        // A note without rows knows only the line.
+        let mut progress = self.resume.as_deref().map(|path| ProgressFile::open(path, &source)).transpose()?;
+        let import =
+            FileImport::open(&self.file, self.options()).map_err(|error| CliError::import(&self.file, error))?;
+        let mut bar = ImportProgressBar::new(&self.file);
+        let (mut events, is_restarted) = self.resume_events(&import, progress.as_mut(), &bar)?;
+        let done = progress.as_ref().map(ProgressFile::position).unwrap_or_default();
+        let counts = progress.as_ref().map_or_else(ImportCounts::default, ProgressFile::counts);
+        let mut tally = EventImportTally::new(counts, done.line, is_restarted);
+        // A progress file without a row count is resumed by its line number.
         let done = if done.rows == 0 { done.line } else { 0 };
-        let mut batch = Batch::default();
+        let mut batch = EventBatch::default();
         let mut warned = 0;
         loop {
             let event = events.next();
             let is_end = event.is_none();
             match event {
                 Some(Ok(event)) if event.line <= done => {}
-                Some(Ok(event)) => batch.push(event, events.place(), self.historical),
+                Some(Ok(event)) => batch.push(event, events.position(), self.historical),
                 Some(Err(error)) if error.line > done || error.ends_file => {
-                    batch.skip(events.place());
-                    tally.unreadable(&error);
+                    batch.skip(events.position());
+                    tally.count_unreadable(&error);
                 }
                 Some(Err(_)) | None => {}
             }
-            watch.tell(events.place().rows);
+            bar.log_progress(events.position().rows);
             if !is_end && batch.len() < self.batch.into() && batch.bytes < BATCH_BYTES_MAX {
                 continue;
             }
             for warning in events.float_ids().skip(warned) {
-                watch.warn(warning);
+                bar.warn(warning);
                 warned += 1;
             }
-            if !tally.send(connection, std::mem::take(&mut batch), note.as_mut()).await? || is_end {
+            if !tally.send(connection, std::mem::take(&mut batch), progress.as_mut()).await? || is_end {
                 break;
             }
         }
-        watch.end();
-        tally.doubt(events.doubts());
-        Ok(tally.answer(self.resume.is_some()))
+        bar.finish();
+        tally.add_warnings(events.warnings());
+        Ok(tally.into_output(self.resume.is_some()))
     }
 
-    /// The events after those that the note tells of, and whether it tells of others.
-    fn begin<'a>(
+    /// Returns the events after those that the progress file records. The flag is `true` if that file is about other
+    /// rows, so the import restarts.
+    fn resume_events<'a>(
         &self,
-        import: &'a Import,
-        note: Option<&mut Progress>,
-        watch: &Watch,
-    ) -> Result<(Events<'a>, bool), Failure> {
-        let begin = || import.events(|bytes| watch.read(bytes)).map_err(|error| Failure::file(&self.file, &error));
+        import: &'a FileImport,
+        progress: Option<&mut ProgressFile>,
+        bar: &ImportProgressBar,
+    ) -> Result<(EventReader<'a>, bool), CliError> {
+        let begin =
+            || import.events(|bytes| bar.wrap_reader(bytes)).map_err(|error| CliError::file(&self.file, &error));
         let mut events = begin()?;
-        let Some((note, done)) = note
-            .map(|note| {
-                let done = note.place();
-                (note, done)
+        let Some((progress, done)) = progress
+            .map(|progress| {
+                let done = progress.position();
+                (progress, done)
             })
             .filter(|(_, done)| done.rows > 0)
         else {
             return Ok((events, false));
         };
-        while events.place().rows < done.rows && events.next().is_some() {}
-        if events.place().is_after_same_rows(&done) {
+        while events.position().rows < done.rows && events.next().is_some() {}
+        if events.position().is_after_same_rows(&done) {
             return Ok((events, false));
         }
         if import.is_stream() {
             let message = "the progress file was written for different rows than this input contains";
             let advice = "pass a different file to --resume, or delete the progress file";
-            return Err(Failure::new(Exit::Refused, message, advice));
+            return Err(CliError::new(CliExit::Refused, message, advice));
         }
-        note.begin_anew();
-        watch.begin_anew();
+        progress.reset();
+        bar.reset();
         Ok((begin()?, true))
     }
 
-    fn options(&self) -> Options {
-        Options { columns: self.columns.clone(), constants: self.constants.clone(), file: self.file_options.clone() }
+    fn options(&self) -> ImportOptions {
+        ImportOptions {
+            columns: self.columns.clone(),
+            constants: self.constants.clone(),
+            file: self.file_options.clone(),
+        }
     }
 }
 
-impl Failure {
-    /// A file of events cannot be imported.
-    pub(in crate::verbs) fn import(path: &Path, error: OpenError) -> Self {
+impl CliError {
+    /// Creates the error for a file that cannot be imported.
+    pub(in crate::verbs) fn import(path: &Path, error: ImportOpenError) -> Self {
         let advice =
             "map columns to fields: --map customer_id=COLUMN --map timestamp=COLUMN --set name=\"Order Completed\"";
         match error {
-            OpenError::File(error) => Self::file(path, &error),
-            OpenError::NoCustomer => Self::new(Exit::Usage, error.to_string(), advice),
-            OpenError::Refused(message) => {
-                Self::new(Exit::Refused, message, "add --preview to see how the file is interpreted")
+            ImportOpenError::File(error) => Self::file(path, &error),
+            ImportOpenError::NoCustomer => Self::new(CliExit::Usage, error.to_string(), advice),
+            ImportOpenError::Refused(message) => {
+                Self::new(CliExit::Refused, message, "add --preview to see how the file is interpreted")
             }
         }
     }
 }
 
-impl From<ProgressError> for Failure {
-    fn from(error: ProgressError) -> Self {
-        Self::new(Exit::Failed, error.to_string(), "")
+impl From<ProgressFileError> for CliError {
+    fn from(error: ProgressFileError) -> Self {
+        Self::new(CliExit::Failed, error.to_string(), "")
     }
 }

@@ -6,11 +6,11 @@ use baton_wire::pb::google::Struct;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Map, Value, json};
 
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// Send one event.
 #[derive(Debug, clap::Args)]
-pub struct SendEvent {
+pub struct SendEventArgs {
     /// ID of the customer
     customer_id: String,
     /// Event name, such as `Order Completed`; omit it to send an identify event
@@ -42,12 +42,12 @@ pub struct SendEvent {
     historical: bool,
 }
 
-impl SendEvent {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl SendEventArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let event = self.event();
         let message_id = event.message_id.clone();
         let outcome = connection.client().ingest(vec![event]).await.pop();
-        answer(&message_id, outcome.unwrap_or_else(|| Outcome::Unanswered("no response".to_owned())))
+        build_output(&message_id, outcome.unwrap_or_else(|| Outcome::Unanswered("no response".to_owned())))
     }
 
     fn event(self) -> pb::Event {
@@ -76,7 +76,8 @@ impl SendEvent {
     }
 }
 
-/// The fields as an object of an event, if there are any.
+/// Encodes fields as a protobuf struct, with the JSON string that preserves exact numbers. Both are empty without
+/// fields.
 pub(in crate::verbs) fn object(fields: impl IntoIterator<Item = (String, Value)>) -> (Option<Struct>, String) {
     let fields: Map<String, Value> = fields.into_iter().collect();
     if fields.is_empty() {
@@ -86,7 +87,7 @@ pub(in crate::verbs) fn object(fields: impl IntoIterator<Item = (String, Value)>
     (Some(fields), text)
 }
 
-/// `NAME=VALUE`, where the value is JSON if it can be read so.
+/// Parses `NAME=VALUE`. A value that is not valid JSON becomes a string.
 pub(in crate::verbs) fn pair(text: &str) -> Result<(String, Value), String> {
     let (name, value) = text.split_once('=').ok_or_else(|| format!("missing `=` in `{text}`: expected NAME=VALUE"))?;
     let value = serde_json::from_str(value).unwrap_or_else(|_| Value::from(value));
@@ -97,7 +98,7 @@ fn json_object(text: &str) -> Result<Map<String, Value>, String> {
     serde_json::from_str(text).map_err(|error| format!("expected a JSON object: {error}"))
 }
 
-fn answer(message_id: &str, outcome: Outcome) -> Result<Answer, Failure> {
+fn build_output(message_id: &str, outcome: Outcome) -> Result<CommandOutput, CliError> {
     let answer = match outcome {
         Outcome::Accepted(accepted) => {
             let position = accepted.position.unwrap_or_default();
@@ -107,17 +108,20 @@ fn answer(message_id: &str, outcome: Outcome) -> Result<Answer, Failure> {
             let told = format!("accepted as {message_id} (shard {shard}, epoch {epoch}, batch {seq})");
             let warned =
                 accepted.warnings.iter().map(|warning| format!("warning: {}: {}", warning.field, warning.message));
-            Answer::new(value, [told].into_iter().chain(warned).collect::<Vec<_>>().join("\n"))
+            CommandOutput::new(value, [told].into_iter().chain(warned).collect::<Vec<_>>().join("\n"))
         }
         Outcome::Duplicate => {
             let value = json!({"message_id": message_id, "result": "duplicate"});
-            Answer::new(value, format!("duplicate: {message_id} was already accepted and was not processed again"))
+            CommandOutput::new(
+                value,
+                format!("duplicate: {message_id} was already accepted and was not processed again"),
+            )
         }
         Outcome::Rejected(rejected) => {
             let pb::Rejected { reason, field, message } = rejected;
             let text = format!("rejected ({reason}): {field}: {message}");
             let value = json!({"message_id": message_id, "result": "rejected", "reason": reason, "field": field, "message": message});
-            Answer { exit: Exit::Refused, ..Answer::new(value, text) }
+            CommandOutput { exit: CliExit::Refused, ..CommandOutput::new(value, text) }
         }
         Outcome::Unanswered(reason) => {
             let value = json!({"message_id": message_id, "result": "unanswered", "reason": reason});
@@ -125,9 +129,9 @@ fn answer(message_id: &str, outcome: Outcome) -> Result<Answer, Failure> {
                 "unanswered ({reason}): send the event again with --message-id {message_id}; it will not be \
                  processed twice"
             );
-            Answer { exit: Exit::Unavailable, ..Answer::new(value, text) }
+            CommandOutput { exit: CliExit::Unavailable, ..CommandOutput::new(value, text) }
         }
-        Outcome::Refused(status) => return Err(Failure::from(*status)),
+        Outcome::Refused(status) => return Err(CliError::from(*status)),
     };
     Ok(answer)
 }
@@ -149,12 +153,12 @@ mod tests {
 
     #[test]
     fn every_outcome_has_its_exit() {
-        let check = |outcome, exit| assert_eq!(answer("m", outcome).unwrap().exit, exit);
-        check(Outcome::Accepted(pb::Accepted::default()), Exit::Done);
-        check(Outcome::Duplicate, Exit::Done);
-        check(Outcome::Rejected(pb::Rejected::default()), Exit::Refused);
-        check(Outcome::Unanswered("no_leader".to_owned()), Exit::Unavailable);
+        let check = |outcome, exit| assert_eq!(build_output("m", outcome).unwrap().exit, exit);
+        check(Outcome::Accepted(pb::Accepted::default()), CliExit::Success);
+        check(Outcome::Duplicate, CliExit::Success);
+        check(Outcome::Rejected(pb::Rejected::default()), CliExit::Refused);
+        check(Outcome::Unanswered("no_leader".to_owned()), CliExit::Unavailable);
         let refused = Outcome::Refused(Box::new(tonic::Status::unauthenticated("no key")));
-        assert_eq!(answer("m", refused).unwrap_err().exit, Exit::Refused);
+        assert_eq!(build_output("m", refused).unwrap_err().exit, CliExit::Refused);
     }
 }

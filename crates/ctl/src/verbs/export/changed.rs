@@ -1,6 +1,8 @@
-//! Learns from the change feed which customers a pass must read. The positions of the others are only copied.
+//! Learns from the change feed which customers an export pass must read. The history positions of the others are only
+//! copied.
 //!
-//! The positions alone decide which rows are exported. So if the feed cannot help, a pass reads everybody, and nothing is lost.
+//! The positions alone decide which rows are exported. So if the feed cannot help, a pass reads all customers, and
+//! nothing is lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -11,27 +13,29 @@ use baton_wire::pb::v1 as pb;
 use tonic::Code;
 
 use super::checkpoint::FeedProgress;
-use crate::{Connection, Failure};
+use crate::{CliError, ClusterConnection};
 
-/// With more changed customers and addresses than this, a pass reads everybody instead of holding them in memory.
+/// With more changed customers and addresses than this, a pass reads all customers instead of keeping the set in
+/// memory.
 const CHANGED_MAX: usize = 1_000_000;
 
-/// Who has changed since the previous pass began.
+/// The customers who have changed since the previous pass began.
 #[derive(Default)]
-pub(super) struct Changed {
-    /// By shard and id.
+pub(super) struct ChangedCustomers {
+    /// The shard and id of each customer.
     customers: BTreeSet<(u32, String)>,
     erased_slots: BTreeSet<u32>,
     address_tags: BTreeSet<u32>,
 }
 
-/// Reads the feed to its end. Returns that position unless the cluster has no feed, and who has changed unless anybody may have.
+/// Reads the feed to its end. Returns that position (`None` without a feed), and the changed customers (`None` if all
+/// must be read).
 pub(super) async fn read(
-    connection: &Connection,
+    connection: &ClusterConnection,
     before: Option<&FeedProgress>,
     shard_count: u32,
-) -> Result<(Option<FeedProgress>, Option<Changed>), Failure> {
-    let mut changed = Changed::default();
+) -> Result<(Option<FeedProgress>, Option<ChangedCustomers>), CliError> {
+    let mut changed = ChangedCustomers::default();
     let mut request =
         pb::ListChangedRequest { workspace: 0, cursor: before.map(|before| before.cursor.clone()).unwrap_or_default() };
     loop {
@@ -69,13 +73,13 @@ pub(super) async fn read(
     }
 }
 
-impl Changed {
+impl ChangedCustomers {
     pub(super) fn is_empty(&self) -> bool {
         self.customers.is_empty() && self.erased_slots.is_empty() && self.address_tags.is_empty()
     }
 
-    /// Divides the customers of a page. The request keeps those who have changed, and gains the new ones. Returns the positions of the
-    /// others, and where the next page starts.
+    /// Divides the customers of a page. The request keeps those who have changed, and gains the new ones. Returns the
+    /// positions of the others, and where the next page starts.
     pub(super) fn narrow(
         &self,
         request: &mut pb::ReadHistoriesRequest,

@@ -1,4 +1,5 @@
-//! The progress of an export at the end of one part. It is stored as compressed JSON, whose checksum reveals damage.
+//! The progress of an export at the end of one *part*, a set of files that is committed together. A *pass* over all
+//! customers consists of parts. A checkpoint is stored as compressed JSON, whose checksum reveals damage.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, BufWriter};
@@ -16,20 +17,20 @@ const LAYOUT: u32 = 2;
 const DAY_SECONDS: i64 = 24 * 60 * 60;
 
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Checkpoint {
+pub(super) struct ExportCheckpoint {
     layout: u32,
     /// By shard, the cluster and restore for which its positions are valid.
     pub(super) origins: BTreeMap<u32, String>,
     /// The number of the part, from 1.
     pub(super) part: u64,
-    /// Tells the staged files of this part from those of other attempts to write it.
+    /// Distinguishes the staged files of this part from those of other attempts to write it.
     pub(super) attempt: String,
     /// The parts of the previous pass.
     pub(super) previous_pass: Range<u64>,
-    /// Those of the current pass. If it is [large](Self::is_large), a run ends with a part that belongs to no pass.
+    /// The parts of the current pass. If it is [large](Self::is_large), a run ends with a part that belongs to no pass.
     #[serde(default)]
     pub(super) current_pass: Range<u64>,
-    /// The number of its positions.
+    /// The number of customer positions in the current pass.
     #[serde(default)]
     position_count: usize,
     /// Where the change feed was when the current pass began.
@@ -44,13 +45,13 @@ pub(super) struct Checkpoint {
     /// The shard with which the pass continues; `None` if it is complete.
     pub(super) shard: Option<u32>,
     /// Where it continues in that shard.
-    pub(super) start: Option<Position>,
-    pub(super) gaps: Gaps,
+    pub(super) start: Option<CustomerPosition>,
+    pub(super) gaps: ExportGaps,
     /// The customers that this part has finished.
-    pub(super) positions: Vec<Position>,
+    pub(super) positions: Vec<CustomerPosition>,
 }
 
-/// Some fields of a [`pb::ListChangedResponse`].
+/// A position in the change feed, taken from a [`pb::ListChangedResponse`].
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct FeedProgress {
     pub(super) cursor: String,
@@ -60,7 +61,7 @@ pub(super) struct FeedProgress {
 
 /// What could not be exported. It is stored so that the run that completes an interrupted pass reports it.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Gaps {
+pub(super) struct ExportGaps {
     /// Timeline entries and decision records that the first pass found removed.
     pub(super) before_first_run: u64,
     /// Those that a later pass found removed.
@@ -74,9 +75,9 @@ pub(super) struct Gaps {
 
 /// A shard and the fields of a [`pb::HistoryPosition`]. There is one for each customer, so it is stored without names.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Position(u32, String, u64, i64, u64, #[serde(default)] (u64, u64, u64, Vec<u32>));
+pub(super) struct CustomerPosition(u32, String, u64, i64, u64, #[serde(default)] (u64, u64, u64, Vec<u32>));
 
-impl Position {
+impl CustomerPosition {
     pub(super) fn order(&self) -> (u32, &str) {
         (self.0, &self.1)
     }
@@ -96,7 +97,7 @@ impl Position {
     }
 }
 
-impl Checkpoint {
+impl ExportCheckpoint {
     /// The state before the first run: a complete pass without parts.
     pub(super) fn new() -> Self {
         Self { layout: LAYOUT, ..Self::default() }
@@ -132,7 +133,7 @@ impl Checkpoint {
     /// Moves past a page of that shard.
     pub(super) fn advance(&mut self, shard: u32, page: pb::ReadHistoriesResponse) {
         let position = |it: pb::HistoryPosition| {
-            Position(
+            CustomerPosition(
                 shard,
                 it.customer_id,
                 it.input,

@@ -4,75 +4,79 @@
 //! commits them, and succeeds for only one writer. They are then renamed into their datasets, by the next run if this
 //! one is killed. A visible file therefore never changes, and no row is in two files.
 //!
-//! A staged file is read back before the commit. The checkpoint lists the files with their sizes, which are checked after the renaming.
+//! A staged file is read back before the commit. The checkpoint lists the files with their sizes, which are checked
+//! after the renaming.
 
 use std::collections::BTreeMap;
 
-use super::checkpoint::{Checkpoint, Gaps, gzip};
-use crate::{Exit, Failure};
-use baton_backup::{Address, Place};
+use super::checkpoint::{ExportCheckpoint, ExportGaps, gzip};
+use crate::{CliError, CliExit};
+use baton_backup::{StoreAddress, StoreDirectory};
 
-/// Each is a directory.
+/// The datasets of an export, each in its own directory.
 pub(super) const DATASETS: [&str; 8] =
     ["events", "merged_events", "decisions", "outcomes", "changes", "profiles", "permissions", "messages"];
 
 /// The directory of checkpoints and staged files. Each name begins with the number of its part and a dot.
-const STATE: &str = "_state";
+const STATE_DIR: &str = "_state";
 
 /// Each dataset has this empty file, because a pattern that matches no file is an error in `DuckDB`.
-const EMPTY: &str = "0000000000.jsonl.gz";
+const EMPTY_FILE: &str = "0000000000.jsonl.gz";
 
-const VIEWS: &str = "duckdb.sql";
+const VIEWS_FILE: &str = "duckdb.sql";
 
 const START_AGAIN: &str = "export to a new, empty location";
 
-pub(super) struct Destination {
-    root: Place,
-    state: Place,
+pub(super) struct ExportDestination {
+    root: StoreDirectory,
+    state: StoreDirectory,
 }
 
-impl Destination {
-    pub(super) fn new(root: Place) -> Self {
-        Self { state: root.within(STATE), root }
+impl ExportDestination {
+    pub(super) fn new(root: StoreDirectory) -> Self {
+        Self { state: root.subdirectory(STATE_DIR), root }
     }
 
     /// Returns the newest checkpoint, after publishing its part in case that was interrupted.
-    pub(super) async fn resume(&self) -> Result<Checkpoint, Failure> {
+    pub(super) async fn resume(&self) -> Result<ExportCheckpoint, CliError> {
         // Listed before the state, because a competing run writes its checkpoint before its data.
         let mut with_data = None;
         for dataset in DATASETS {
-            if with_data.is_none() && self.root.within(dataset).files().await?.iter().any(|it| !it.starts_with(EMPTY)) {
+            if with_data.is_none()
+                && self.root.subdirectory(dataset).files().await?.iter().any(|it| !it.starts_with(EMPTY_FILE))
+            {
                 with_data = Some(dataset);
             }
         }
         let files = self.state.files().await?;
-        let mut checkpoint = Checkpoint::new();
+        let mut checkpoint = ExportCheckpoint::new();
         if let Some(part) = newest_part(&files) {
             checkpoint = self.checkpoint(part).await?;
-            // A run that was interrupted has not checked its files or reported its gaps. After any other, they may have been deleted.
+            // An interrupted run has not checked its files or reported its gaps. After a complete run, the user may
+            // have deleted the files.
             if self.publish(&checkpoint).await? || checkpoint.shard.is_some() {
                 for dataset in self.unpublished(&checkpoint).await? {
                     checkpoint.gaps.lost_files.push(published_name(checkpoint.part, &dataset));
                 }
             } else {
-                checkpoint.gaps = Gaps::default();
+                checkpoint.gaps = ExportGaps::default();
             }
         } else if let Some(dataset) = with_data {
-            let message = format!("{} has `{dataset}`, but no progress in `{STATE}`", self.root.address());
-            return Err(Failure::new(Exit::Refused, message, START_AGAIN));
+            let message = format!("{} has `{dataset}`, but no progress in `{STATE_DIR}`", self.root.address());
+            return Err(CliError::new(CliExit::Refused, message, START_AGAIN));
         }
         for dataset in DATASETS {
-            self.root.within(dataset).create(EMPTY, gzip().finish().expect("it writes to memory")).await?;
+            self.root.subdirectory(dataset).create(EMPTY_FILE, gzip().finish().expect("it writes to memory")).await?;
         }
         self.write_views().await?;
         Ok(checkpoint)
     }
 
     /// The newest checkpoint of an export that is only read.
-    pub(super) async fn newest(&self) -> Result<Checkpoint, Failure> {
+    pub(super) async fn newest(&self) -> Result<ExportCheckpoint, CliError> {
         let part = newest_part(&self.state.files().await?).ok_or_else(|| {
-            Failure::new(
-                Exit::NotFound,
+            CliError::new(
+                CliExit::NotFound,
                 format!("{} has no export", self.root.address()),
                 "name the location that was used before the restore",
             )
@@ -81,40 +85,45 @@ impl Destination {
     }
 
     /// Records the origin of a shard's first page, and refuses a later page that has another.
-    pub(super) fn check_origin(&self, checkpoint: &mut Checkpoint, shard: u32, origin: &str) -> Result<(), Failure> {
+    pub(super) fn check_origin(
+        &self,
+        checkpoint: &mut ExportCheckpoint,
+        shard: u32,
+        origin: &str,
+    ) -> Result<(), CliError> {
         if checkpoint.origins.entry(shard).or_insert_with(|| origin.to_owned()) == origin {
             return Ok(());
         }
         Err(self.other_cluster())
     }
 
-    pub(super) fn other_cluster(&self) -> Failure {
+    pub(super) fn other_cluster(&self) -> CliError {
         let address = self.root.address();
         let message = format!("{address} is an export of another cluster, or from before a restore");
-        Failure::new(
-            Exit::Refused,
+        CliError::new(
+            CliExit::Refused,
             message,
             format!("check `--endpoint`; after a restore, {START_AGAIN}, with `--previous {address}`"),
         )
     }
 
-    pub(super) async fn checkpoint(&self, part: u64) -> Result<Checkpoint, Failure> {
+    pub(super) async fn checkpoint(&self, part: u64) -> Result<ExportCheckpoint, CliError> {
         let name = checkpoint_name(part);
         let read = match self.state.get(&name).await? {
-            Some(bytes) => Checkpoint::decode(&bytes),
+            Some(bytes) => ExportCheckpoint::decode(&bytes),
             None => Err("it is missing".to_owned()),
         };
         read.map_err(|why| {
             let message = format!("cannot read {}/{name}: {why}", self.state.address());
-            Failure::new(Exit::Refused, message, format!("run the command again; if that fails too, {START_AGAIN}"))
+            CliError::new(CliExit::Refused, message, format!("run the command again; if that fails too, {START_AGAIN}"))
         })
     }
 
     pub(super) async fn commit(
         &self,
-        checkpoint: &mut Checkpoint,
+        checkpoint: &mut ExportCheckpoint,
         files: BTreeMap<&str, Vec<u8>>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CliError> {
         checkpoint.files = files.iter().map(|(dataset, bytes)| ((*dataset).to_owned(), bytes.len() as u64)).collect();
         let created = async {
             for (dataset, bytes) in &files {
@@ -138,12 +147,12 @@ impl Destination {
         };
         if !has_won {
             let message = format!("another export is writing to {}", self.root.address());
-            return Err(Failure::new(Exit::Unavailable, message, "let it finish; no row is lost or written twice"));
+            return Err(CliError::new(CliExit::Unavailable, message, "let it finish; no row is lost or written twice"));
         }
         self.publish(checkpoint).await?;
         for dataset in self.unpublished(checkpoint).await? {
             let name = file_name(checkpoint.part);
-            let directory = self.root.within(&dataset);
+            let directory = self.root.subdirectory(&dataset);
             directory.remove(&name).await?;
             write_verified(&directory, &name, &files[dataset.as_str()]).await?;
         }
@@ -151,7 +160,7 @@ impl Destination {
     }
 
     /// The datasets whose file of this part is missing, or has another size.
-    async fn unpublished(&self, checkpoint: &Checkpoint) -> Result<Vec<String>, Failure> {
+    async fn unpublished(&self, checkpoint: &ExportCheckpoint) -> Result<Vec<String>, CliError> {
         let mut datasets = Vec::new();
         for (dataset, size) in &checkpoint.files {
             if self.root.size(&published_name(checkpoint.part, dataset)).await? != Some(*size) {
@@ -163,13 +172,13 @@ impl Destination {
 
     /// Moves the files of a committed part into their datasets, and deletes the state that it makes obsolete. Returns
     /// whether any of that was left to do.
-    async fn publish(&self, checkpoint: &Checkpoint) -> Result<bool, Failure> {
+    async fn publish(&self, checkpoint: &ExportCheckpoint) -> Result<bool, CliError> {
         // Listed again, because a listing that overlaps a commit may show the checkpoint without its staged files.
         let files = self.state.files().await?;
         for dataset in DATASETS {
             let name = staged_name(checkpoint, dataset);
             if files.contains(&name) {
-                self.root.rename(&format!("{STATE}/{name}"), &published_name(checkpoint.part, dataset)).await?;
+                self.root.rename(&format!("{STATE_DIR}/{name}"), &published_name(checkpoint.part, dataset)).await?;
             }
         }
         let mut was_left = false;
@@ -182,36 +191,39 @@ impl Destination {
         Ok(was_left)
     }
 
-    /// Writes SQL that defines a typed view of each dataset. The file of an earlier release keeps its text, and gets the newer views.
-    async fn write_views(&self) -> Result<(), Failure> {
+    /// Writes SQL that defines a typed view of each dataset. The file of an earlier release keeps its text, and gets
+    /// the newer views.
+    async fn write_views(&self) -> Result<(), CliError> {
         let location = match self.root.address() {
-            Address::Folder(path) => path.canonicalize().map_err(|it| Failure::file(path, &it))?.display().to_string(),
-            bucket @ Address::Bucket { .. } => bucket.to_string(),
+            StoreAddress::Directory(path) => {
+                path.canonicalize().map_err(|it| CliError::file(path, &it))?.display().to_string()
+            }
+            bucket @ StoreAddress::Bucket { .. } => bucket.to_string(),
         };
         let located = |sql: &str| sql.replace("LOCATION", &location.replace('\'', "''"));
-        let known = self.root.get(VIEWS).await?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+        let known = self.root.get(VIEWS_FILE).await?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
         if known.as_ref().is_some_and(|sql| sql.contains("VIEW permissions")) {
             return Ok(());
         }
         if known.is_some() {
-            self.root.remove(VIEWS).await?;
+            self.root.remove(VIEWS_FILE).await?;
         }
         let sql = known.unwrap_or_else(|| located(include_str!("duckdb.sql")))
             + "\n"
             + &located(include_str!("duckdb_state.sql"));
-        Ok(self.root.create(VIEWS, sql.into()).await.map(drop)?)
+        Ok(self.root.create(VIEWS_FILE, sql.into()).await.map(drop)?)
     }
 }
 
-async fn write_verified(place: &Place, name: &str, bytes: &[u8]) -> Result<(), Failure> {
+async fn write_verified(location: &StoreDirectory, name: &str, bytes: &[u8]) -> Result<(), CliError> {
     // If it exists, this very request was retried.
-    place.create(name, bytes.to_vec()).await?;
-    if place.get(name).await?.is_some_and(|stored| stored == bytes) {
+    location.create(name, bytes.to_vec()).await?;
+    if location.get(name).await?.is_some_and(|stored| stored == bytes) {
         return Ok(());
     }
-    Err(Failure::new(
-        Exit::Failed,
-        format!("{}/{name} was not stored as it was written", place.address()),
+    Err(CliError::new(
+        CliExit::Failed,
+        format!("{}/{name} was not stored as it was written", location.address()),
         "check the storage, and run the command again",
     ))
 }
@@ -228,7 +240,7 @@ fn checkpoint_name(part: u64) -> String {
     format!("{part:010}.checkpoint")
 }
 
-fn staged_name(checkpoint: &Checkpoint, dataset: &str) -> String {
+fn staged_name(checkpoint: &ExportCheckpoint, dataset: &str) -> String {
     format!("{:010}.{}.{dataset}", checkpoint.part, checkpoint.attempt)
 }
 

@@ -7,15 +7,15 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use tonic::Status;
 
-use crate::verbs::documents::Sources;
-use crate::{Answer, Connection, Failure, table};
+use crate::verbs::documents::DocumentSources;
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Enough to find a value that one in a few hundred customers lacks.
 const SAMPLE_SIZE: u64 = 1_000;
 
 /// Show who would receive a message.
 #[derive(Debug, clap::Args)]
-pub struct Audience {
+pub struct JourneyAudienceArgs {
     /// ID of the journey
     journey: String,
     /// ID of a message step in the journey [default: the first that each customer reaches]
@@ -28,10 +28,10 @@ pub struct Audience {
     sample: bool,
 }
 
-impl Audience {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl JourneyAudienceArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { journey, step, files, sample } = self;
-        let files = if files.is_empty() { Vec::new() } else { Sources { files }.read()? };
+        let files = if files.is_empty() { Vec::new() } else { DocumentSources { files }.read()? };
         let request = pb::GetAudienceRequest {
             journey,
             step: step.unwrap_or_default(),
@@ -40,13 +40,13 @@ impl Audience {
             ..Default::default()
         };
         let audience = count(connection, request, sample).await?;
-        Ok(Answer::new(json::from_pb(&audience), text(&audience)))
+        Ok(CommandOutput::new(json::from_pb(&audience), text(&audience)))
     }
 }
 
-/// Reads the pages of a count, up to its end or that of a sample.
+/// Counts an audience page by page, to the end or until the sample is large enough.
 pub(in crate::verbs) async fn count(
-    connection: &Connection,
+    connection: &ClusterConnection,
     mut request: pb::GetAudienceRequest,
     is_sample: bool,
 ) -> Result<pb::Audience, Status> {
@@ -92,7 +92,7 @@ pub(in crate::verbs) fn text(audience: &pb::Audience) -> String {
         ));
     }
     lines.extend(
-        audience.warnings.iter().map(|warning| format!("warning: {}", crate::reading::document_error(warning))),
+        audience.warnings.iter().map(|warning| format!("warning: {}", crate::display::document_error(warning))),
     );
     lines.join("\n")
 }

@@ -4,11 +4,11 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// End a journey for one customer.
 #[derive(Debug, clap::Args)]
-pub struct End {
+pub struct JourneyEndArgs {
     /// ID of the customer
     customer_id: String,
     /// ID of the journey
@@ -24,8 +24,8 @@ pub struct End {
     by: String,
 }
 
-impl End {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl JourneyEndArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, journey, key, reason, by } = self;
         let what = if key.is_empty() { journey.clone() } else { format!("{journey} with correlation key {key}") };
         let about = customer_id.clone();
@@ -37,6 +37,6 @@ impl End {
             1 => format!("{what} has ended for {about}"),
             several => format!("{what} has ended for {about} ({several} enrolments)"),
         };
-        Ok(Answer::new(json!({"customer_id": about, "ended": ended}), text))
+        Ok(CommandOutput::new(json!({"customer_id": about, "ended": ended}), text))
     }
 }

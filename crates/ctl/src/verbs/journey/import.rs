@@ -3,51 +3,51 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use baton_importer::SourceFile;
+use baton_importer::VendorFile;
 use serde_json::json;
 
-use crate::{Answer, Failure};
+use crate::{CliError, CommandOutput};
 
 /// Convert Dittofeed journeys and PostHog workflows to Baton documents.
 #[derive(Debug, clap::Args)]
-pub struct Import {
+pub struct JourneyImportArgs {
     /// JSON or YAML exports of the journeys and of the segments that they use; `-` reads standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
 }
 
-impl Import {
-    /// Needs no node: what it prints is read, mended and published by somebody.
-    pub(in crate::verbs) fn run(&self) -> Result<Answer, Failure> {
+impl JourneyImportArgs {
+    /// Converts the files without a node. The user reviews, fixes and publishes the output.
+    pub(in crate::verbs) fn run(&self) -> Result<CommandOutput, CliError> {
         let files = self.files.iter().map(|path| read(path)).collect::<Result<Vec<_>, _>>()?;
         let imported = baton_importer::import(&files)
-            .map_err(|error| Failure::usage(error.to_string(), "export the journey as JSON, and pass that file"))?;
-        Ok(Answer::new(json!(imported), imported.to_yaml()))
+            .map_err(|error| CliError::usage(error.to_string(), "export the journey as JSON, and pass that file"))?;
+        Ok(CommandOutput::new(json!(imported), imported.to_yaml()))
     }
 }
 
-fn read(path: &Path) -> Result<SourceFile, Failure> {
+fn read(path: &Path) -> Result<VendorFile, CliError> {
     let text = if path.as_os_str() == "-" { io::read_to_string(io::stdin()) } else { fs::read_to_string(path) };
-    let text = text.map_err(|error| Failure::file(path, &error))?;
-    Ok(SourceFile { name: path.display().to_string(), text })
+    let text = text.map_err(|error| CliError::file(path, &error))?;
+    Ok(VendorFile { name: path.display().to_string(), text })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::verbs::{Verb, journey::JourneyVerb};
-    use crate::{Endpoints, Exit, Surroundings};
+    use crate::{CliExit, Endpoints, ProcessEnv};
 
     #[tokio::test]
-    async fn it_needs_no_node() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("flow.json");
+    async fn import_needs_no_node() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("flow.json");
         let run = async || {
-            let verb = Verb::Journey(JourneyVerb::Import(Import { files: vec![path.clone()] }));
+            let verb = Verb::Journey(JourneyVerb::Import(JourneyImportArgs { files: vec![path.clone()] }));
             verb.run(
                 &Endpoints { urls: vec!["http://127.0.0.1:1".to_owned()] },
-                &crate::Credentials::default(),
-                &Surroundings::default(),
+                &crate::CredentialArgs::default(),
+                &ProcessEnv::default(),
             )
             .await
         };
@@ -57,6 +57,6 @@ mod tests {
         assert!(answer.text.contains("kind: Journey\nid: flow\n"), "{}", answer.text);
         assert_eq!(answer.value["documents"][0]["steps"][0]["exit"], "completed");
         fs::write(&path, "kind: Journey").unwrap();
-        assert_eq!(run().await.unwrap_err().exit, Exit::Usage);
+        assert_eq!(run().await.unwrap_err().exit, CliExit::Usage);
     }
 }

@@ -5,17 +5,17 @@ use baton_wire::pb::v1 as pb;
 
 use super::conflicts::forecast;
 use crate::verbs::documents::DocumentPaths;
-use crate::{Answer, Connection, Failure, table};
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Show how publishing documents would affect enrolments.
 #[derive(Debug, clap::Args)]
-pub struct Preview {
+pub struct JourneyPreviewArgs {
     #[command(flatten)]
     sources: DocumentPaths,
 }
 
-impl Preview {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl JourneyPreviewArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let files = self.sources.read()?;
         let call = async |node: baton_client::Node, request| node.journeys().preview(request).await;
         let preview =
@@ -28,10 +28,10 @@ impl Preview {
                 value["conflicts"] = json::from_pb(&conflicts);
                 text = format!("{text}\n\n{}", forecast(&conflicts));
             }
-            // Such as a cluster of an earlier release. The preview is still of use.
+            // A cluster of an earlier release has no forecast, for example. The preview is still useful.
             Err(status) => text = format!("{text}\n\nno forecast of conflicts: {}", status.message()),
         }
-        Ok(Answer::new(value, text))
+        Ok(CommandOutput::new(value, text))
     }
 }
 

@@ -5,12 +5,12 @@ use baton_wire::pb::v1 as pb;
 
 use crate::verbs::apply;
 use crate::verbs::by::by;
-use crate::verbs::delete::{Running, failure};
-use crate::{Answer, Connection, Failure};
+use crate::verbs::delete::{EnrolmentAction, failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Roll out the winner of an A/B test.
 #[derive(Debug, clap::Args)]
-pub struct RollOut {
+pub struct RollOutArgs {
     /// ID of the journey
     journey: String,
     /// Name of the experiment, or ID of its split step
@@ -28,19 +28,19 @@ pub struct RollOut {
     by: String,
 }
 
-impl RollOut {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl RollOutArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { journey, experiment, variant, keep_control, dry_run, by } = self;
         let request = pb::RollOutRequest { workspace: 0, journey, experiment, variant, keep_control, dry_run, by };
         let call = async |node: baton_client::Node, request| node.definitions().roll_out(request).await;
         let response = connection.client().ask(request, call).await.map_err(failure)?;
-        let mut text = apply::text(&response.applied.clone().unwrap_or_default(), dry_run, Running::Finish);
+        let mut text = apply::text(&response.applied.clone().unwrap_or_default(), dry_run, EnrolmentAction::Finish);
         if !response.patch.is_empty() {
             text = format!(
                 "{text}\n\nMake the same change in your files, or the next `baton apply` will undo it:\n\n{}",
                 response.patch
             );
         }
-        Ok(Answer::new(json::from_pb(&response), text))
+        Ok(CommandOutput::new(json::from_pb(&response), text))
     }
 }

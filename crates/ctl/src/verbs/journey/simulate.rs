@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use baton_files::{Import, Imported, Options, RowError};
+use baton_files::{FileImport, ImportOptions, ImportRowError, ImportedEvent};
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::json;
 
-use crate::reading::{BEGINS_LATE, when};
-use crate::verbs::documents::Sources;
+use crate::display::{TRUNCATED_HISTORY_NOTE, format_time};
+use crate::verbs::documents::DocumentSources;
 use crate::verbs::paging::PAGE_SIZE;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Replay a customer's history against draft documents.
 #[derive(Debug, clap::Args)]
-pub struct Simulate {
+pub struct JourneySimulateArgs {
     /// ID of the customer
     customer_id: String,
     /// Draft documents to use instead of the published ones: a file, or a directory of `.yaml`, `.yml` and `.json`
@@ -29,36 +29,36 @@ pub struct Simulate {
     events: Option<PathBuf>,
     /// Version to compare with, or `then` for the decisions that were actually made; only differences are shown
     #[arg(long, value_name = "VERSION")]
-    against: Option<Against>,
+    against: Option<Baseline>,
     /// Time at which the simulation ends (RFC 3339) [default: now]
     #[arg(long, value_name = "TIME")]
     until: Option<Timestamp>,
 }
 
-/// What to compare with.
+/// The decisions with which a simulation is compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Against {
+enum Baseline {
     /// The decisions that were made.
-    Then,
-    /// Those under a published version.
+    Recorded,
+    /// The decisions under a published version.
     Version(u64),
 }
 
-impl FromStr for Against {
+impl FromStr for Baseline {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         match text {
-            "then" => Ok(Self::Then),
+            "then" => Ok(Self::Recorded),
             number => number.parse().map(Self::Version).map_err(|_| "expected a version number or `then`".to_owned()),
         }
     }
 }
 
-impl Simulate {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl JourneySimulateArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, files, events, against, until } = self;
-        let files = if files.is_empty() { Vec::new() } else { Sources { files }.read()? };
+        let files = if files.is_empty() { Vec::new() } else { DocumentSources { files }.read()? };
         let events = events.map(|path| read_events(&path)).transpose()?.unwrap_or_default();
         let until = until.map(baton_wire::instant::to_pb);
         let request = pb::SimulateRequest { customer_id, events, until, ..pb::SimulateRequest::default() };
@@ -66,24 +66,24 @@ impl Simulate {
         let Some(against) = against else {
             let lines: Vec<String> = new.decisions.iter().map(line).collect();
             let value = json!({"decisions": new.decisions.iter().map(json::from_pb).collect::<Vec<_>>()});
-            return Ok(Answer::new(value, told(&lines, "no decisions", new.begins_late)));
+            return Ok(CommandOutput::new(value, format_lines(&lines, "no decisions", new.begins_late)));
         };
         let other = match against {
-            Against::Then => pb::SimulateRequest { as_decided: true, ..request },
-            Against::Version(version) => pb::SimulateRequest { version, ..request },
+            Baseline::Recorded => pb::SimulateRequest { as_decided: true, ..request },
+            Baseline::Version(version) => pb::SimulateRequest { version, ..request },
         };
         let old = decisions(connection, other).await?;
-        let gone = only(&old.decisions, &new.decisions);
-        let come = only(&new.decisions, &old.decisions);
-        let lines = differences(&gone, &come);
+        let removed = subtract_decisions(&old.decisions, &new.decisions);
+        let added = subtract_decisions(&new.decisions, &old.decisions);
+        let lines = differences(&removed, &added);
         let list = |records: &[pb::DecisionRecord]| records.iter().map(json::from_pb).collect::<Vec<_>>();
-        let value = json!({"only_before": list(&gone), "only_now": list(&come)});
-        Ok(Answer::new(value, told(&lines, "every decision is the same", new.begins_late)))
+        let value = json!({"only_before": list(&removed), "only_now": list(&added)});
+        Ok(CommandOutput::new(value, format_lines(&lines, "every decision is the same", new.begins_late)))
     }
 }
 
-/// Those of `these` decisions that `those` do not have, or have less often.
-fn only(these: &[pb::DecisionRecord], those: &[pb::DecisionRecord]) -> Vec<pb::DecisionRecord> {
+/// Returns `these` minus `those`, as multisets.
+fn subtract_decisions(these: &[pb::DecisionRecord], those: &[pb::DecisionRecord]) -> Vec<pb::DecisionRecord> {
     let mut known: BTreeMap<String, usize> = BTreeMap::new();
     for record in those {
         *known.entry(line(record)).or_default() += 1;
@@ -99,26 +99,29 @@ fn only(these: &[pb::DecisionRecord], those: &[pb::DecisionRecord]) -> Vec<pb::D
     only.into_iter().cloned().collect()
 }
 
-/// What is not decided any more and what is decided instead, by time. Within one instant each stays in the order in which it was decided:
-/// what follows from something comes behind it.
-fn differences(gone: &[pb::DecisionRecord], come: &[pb::DecisionRecord]) -> Vec<String> {
-    let marked = gone.iter().map(|record| ('-', record)).chain(come.iter().map(|record| ('+', record)));
+/// Lists the removed and the added decisions by time. Decisions of one instant keep their order, so that causes precede
+/// effects.
+fn differences(removed: &[pb::DecisionRecord], added: &[pb::DecisionRecord]) -> Vec<String> {
+    let marked = removed.iter().map(|record| ('-', record)).chain(added.iter().map(|record| ('+', record)));
     let mut marked: Vec<_> = marked.collect();
     marked.sort_by_key(|(_, record)| record.at.map(|at| (at.seconds, at.nanos)));
     marked.into_iter().map(|(mark, record)| format!("{mark} {}", line(record))).collect()
 }
 
 fn line(record: &pb::DecisionRecord) -> String {
-    format!("{}  {}", when(record.at), record.summary)
+    format!("{}  {}", format_time(record.at), record.summary)
 }
 
-fn told(lines: &[String], nothing: &str, begins_late: bool) -> String {
-    let text = if lines.is_empty() { nothing.to_owned() } else { lines.join("\n") };
-    text + if begins_late { BEGINS_LATE } else { "" }
+fn format_lines(lines: &[String], if_empty: &str, begins_late: bool) -> String {
+    let text = if lines.is_empty() { if_empty.to_owned() } else { lines.join("\n") };
+    text + if begins_late { TRUNCATED_HISTORY_NOTE } else { "" }
 }
 
-/// Every decision, page by page.
-async fn decisions(connection: &Connection, request: pb::SimulateRequest) -> Result<pb::SimulateResponse, Failure> {
+/// Fetches all pages of a simulation's decisions.
+async fn decisions(
+    connection: &ClusterConnection,
+    request: pb::SimulateRequest,
+) -> Result<pb::SimulateResponse, CliError> {
     let mut request = pb::SimulateRequest { page_size: PAGE_SIZE, ..request };
     let mut all = pb::SimulateResponse::default();
     loop {
@@ -133,19 +136,19 @@ async fn decisions(connection: &Connection, request: pb::SimulateRequest) -> Res
     }
 }
 
-fn read_events(path: &Path) -> Result<Vec<pb::Event>, Failure> {
-    let import = Import::open(path, Options::default()).map_err(|error| Failure::import(path, error))?;
-    let events = import.events(|bytes| bytes).map_err(|error| Failure::file(path, &error))?;
-    let event = |event: Result<Imported, RowError>| match event {
-        Ok(Imported { event, .. }) => Ok(event),
-        Err(error) => Err(Failure::usage(format!("{}: {error}", path.display()), "fix that line")),
+fn read_events(path: &Path) -> Result<Vec<pb::Event>, CliError> {
+    let import = FileImport::open(path, ImportOptions::default()).map_err(|error| CliError::import(path, error))?;
+    let events = import.events(|bytes| bytes).map_err(|error| CliError::file(path, &error))?;
+    let event = |event: Result<ImportedEvent, ImportRowError>| match event {
+        Ok(ImportedEvent { event, .. }) => Ok(event),
+        Err(error) => Err(CliError::usage(format!("{}: {error}", path.display()), "fix that line")),
     };
     events.map(event).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    //! Decisions as `second summary`.
+    //! The tests write a decision as its time in seconds, a space and its summary.
 
     use baton_wire::pb::google;
 
@@ -161,11 +164,11 @@ mod tests {
     }
 
     #[test]
-    fn what_differs_is_told_with_causes_before_effects() {
+    fn differences_list_causes_before_effects() {
         let check = |old: &[&str], new: &[&str], expected: &[&str]| {
             let old = decisions(old);
             let new = decisions(new);
-            let lines = differences(&only(&old, &new), &only(&new, &old));
+            let lines = differences(&subtract_decisions(&old, &new), &subtract_decisions(&new, &old));
             let lines: Vec<String> = lines.iter().map(|line| line.replace("1970-01-01T00:00:0", "")).collect();
             assert_eq!(lines, expected);
         };

@@ -1,8 +1,8 @@
 //! `baton journey stats`
 
 pub(in crate::verbs) mod experiments;
-mod figures;
 mod order;
+mod tables;
 
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
@@ -11,22 +11,22 @@ use serde_json::Value;
 use tonic::Code;
 
 use self::order::StepOrder;
-use crate::table::filled;
-use crate::verbs::length::positive_days;
+use crate::table::non_empty_table;
+use crate::verbs::duration::positive_days;
 use crate::verbs::outline::unknown_journey;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
-const NOTHING: &str = "no statistics were recorded";
+const NO_STATS: &str = "no statistics were recorded";
 
 /// Show journey statistics.
 #[derive(Debug, clap::Args)]
-pub struct Stats {
+pub struct JourneyStatsArgs {
     /// ID of one journey to show, with its experiments [default: all journeys]
     #[arg(default_value = "", hide_default_value = true)]
     journey: String,
     /// Dimensions to group by, separated by commas
     #[arg(long, value_name = "DIMENSION", value_delimiter = ',')]
-    by: Vec<By>,
+    by: Vec<GroupBy>,
     /// Number of days to include, in the cluster's time zone
     #[arg(long, value_name = "COUNT", value_parser = positive_days)]
     days: Option<u32>,
@@ -57,7 +57,7 @@ enum CsvTable {
 }
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
-enum By {
+enum GroupBy {
     Version,
     Step,
     Variant,
@@ -67,12 +67,13 @@ enum By {
     Hour,
 }
 
-impl Stats {
-    /// Without an option it begins with the sums since each journey's first enrolment, which every release has.
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl JourneyStatsArgs {
+    /// Shows the statistics. Without options, it starts with each journey's all-time totals, which every release
+    /// provides.
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let mut request = self.request();
         let journey = self.journey;
-        let mut order = StepOrder::at(request.version);
+        let mut order = StepOrder::for_version(request.version);
         let ask = async |request| {
             let call = async |node: baton_client::Node, request| node.journeys().stats(request).await;
             connection.client().ask(request, call).await
@@ -83,13 +84,13 @@ impl Stats {
                 CsvTable::Statistics => csv(&stats.rows),
                 CsvTable::Experiments => experiments::as_csv(&stats.experiments),
             };
-            return Ok(Answer::new(json::from_pb(&stats), text));
+            return Ok(CommandOutput::new(json::from_pb(&stats), text));
         }
         if request != (pb::StatsRequest { journey: journey.clone(), ..Default::default() }) {
             let mut stats: pb::StatsResponse = ask(request).await?;
             let value = json::from_pb(&stats);
             order.sort_details(connection, &mut stats.rows).await;
-            return Ok(Answer::new(value, figures::text(&stats).unwrap_or_else(|| NOTHING.to_owned())));
+            return Ok(CommandOutput::new(value, tables::text(&stats).unwrap_or_else(|| NO_STATS.to_owned())));
         }
         let call = async |node: baton_client::Node, request| node.journeys().get_stats(request).await;
         let mut sums =
@@ -105,27 +106,27 @@ impl Stats {
                 }
                 order.sort_details(connection, &mut stats.rows).await;
 
-                parts.extend(figures::text(&stats).map(|details| format!("detailed statistics:\n\n{details}")));
+                parts.extend(tables::text(&stats).map(|details| format!("detailed statistics:\n\n{details}")));
             }
             Err(status) if matches!(status.code(), Code::Unimplemented | Code::FailedPrecondition | Code::NotFound) => {
             }
             Err(status) => return Err(status.into()),
         }
         if parts.is_empty() {
-            parts.push(unknown_journey(connection, &journey).await.unwrap_or_else(|| NOTHING.to_owned()));
+            parts.push(unknown_journey(connection, &journey).await.unwrap_or_else(|| NO_STATS.to_owned()));
         }
-        Ok(Answer::new(value, parts.join("\n\n")))
+        Ok(CommandOutput::new(value, parts.join("\n\n")))
     }
 
     fn request(&self) -> pb::StatsRequest {
-        let dimension = |by: &By| match by {
-            By::Version => pb::Dimension::Version,
-            By::Step => pb::Dimension::Step,
-            By::Variant => pb::Dimension::Variant,
-            By::Channel => pb::Dimension::Channel,
-            By::Segment => pb::Dimension::Segment,
-            By::Day => pb::Dimension::Day,
-            By::Hour => pb::Dimension::Hour,
+        let dimension = |by: &GroupBy| match by {
+            GroupBy::Version => pb::Dimension::Version,
+            GroupBy::Step => pb::Dimension::Step,
+            GroupBy::Variant => pb::Dimension::Variant,
+            GroupBy::Channel => pb::Dimension::Channel,
+            GroupBy::Segment => pb::Dimension::Segment,
+            GroupBy::Day => pb::Dimension::Day,
+            GroupBy::Hour => pb::Dimension::Hour,
         };
         let [split, variant] = [0, 1].map(|place| self.variant.get(place).cloned().unwrap_or_default());
         pb::StatsRequest {
@@ -143,18 +144,18 @@ impl Stats {
     }
 }
 
-/// The tables that have rows.
+/// Formats the all-time totals, and omits empty tables.
 fn sums_tables(stats: &pb::GetStatsResponse) -> Vec<String> {
     let row = |step: &pb::StepStats| {
         [step.journey.clone(), step.version.to_string(), step.step.clone(), step.live.to_string()]
     };
-    let steps = filled(["JOURNEY", "VERSION", "STEP", "ENROLMENTS"], stats.steps.iter().map(row));
+    let steps = non_empty_table(["JOURNEY", "VERSION", "STEP", "ENROLMENTS"], stats.steps.iter().map(row));
     let row = |version: &pb::VersionStats| {
         let pb::VersionStats { journey, version, entered, sent, exited, .. } = version;
         let numbers = [version, entered, sent, exited].map(u64::to_string);
         let [version, entered, sent, exited] = numbers;
         [journey.clone(), version, entered, sent, exited]
     };
-    let versions = filled(["JOURNEY", "VERSION", "ENTERED", "SENT", "EXITED"], stats.versions.iter().map(row));
+    let versions = non_empty_table(["JOURNEY", "VERSION", "ENTERED", "SENT", "EXITED"], stats.versions.iter().map(row));
     versions.into_iter().chain(steps).collect()
 }

@@ -4,11 +4,11 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// A message whose retries are exhausted.
 #[derive(Debug, clap::Args)]
-pub struct DeadMessage {
+pub struct DropMessageArgs {
     /// ID of the customer
     customer_id: String,
     /// ID of the message (32 hexadecimal digits), as shown by `baton message list --state dead`
@@ -18,14 +18,14 @@ pub struct DeadMessage {
     by: String,
 }
 
-impl DeadMessage {
-    pub(super) async fn drop(self, connection: &Connection) -> Result<Answer, Failure> {
+impl DropMessageArgs {
+    pub(super) async fn drop(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, message_id, by } = self;
         let value = json!({"message_id": message_id, "dropped": true});
         let about = customer_id.clone();
         let request = pb::DropMessageRequest { workspace: 0, customer_id, message_id, by };
         let call = async |node: baton_client::Node, request| node.messages().drop(request).await;
         connection.client().ask_about(&about, request, call).await?;
-        Ok(Answer::new(value, "message dropped; its journey continues"))
+        Ok(CommandOutput::new(value, "message dropped; its journey continues"))
     }
 }

@@ -6,27 +6,27 @@ use baton_wire::{instant, json};
 use clap::builder::{StringValueParser, TypedValueParser};
 use jiff::Timestamp;
 
-use crate::reading::{refused_by, said, when};
+use crate::display::{format_time, provider_response, refused_by};
 use crate::verbs::outline::unknown_journey;
-use crate::verbs::paging::{Limit, PAGE_SIZE, list};
-use crate::{Answer, Connection, Failure, table};
+use crate::verbs::paging::{LimitArgs, PAGE_SIZE, list};
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
-/// The most characters of an answer that are shown in a row: enough for a code and what it means.
-const ANSWER_CHARS_MAX: usize = 80;
+/// The most characters of a provider's response in a row: enough for a code and its meaning.
+const RESPONSE_CHARS_MAX: usize = 80;
 
-/// The most characters of what a template lacked: enough to say of whom.
-const LACK_CHARS_MAX: usize = 300;
+/// The most characters of a render error: enough to identify the missing value.
+const RENDER_ERROR_CHARS_MAX: usize = 300;
 
 /// The most attempts of one message that are shown; `baton customer explain` shows more.
 const ATTEMPTS_SHOWN_MAX: usize = 10;
 
 /// List messages.
 #[derive(Debug, clap::Args)]
-pub struct ListMessages {
+pub struct ListMessagesArgs {
     #[command(flatten)]
     filter: Filter,
     #[command(flatten)]
-    limit: Limit,
+    limit: LimitArgs,
 }
 
 /// Selects messages.
@@ -60,12 +60,13 @@ impl Filter {
         [&self.customer, &self.journey, &self.channel, &self.state].into_iter().flatten().any(String::is_empty)
     }
 
-    /// Reads pages until `is_enough` accepts the number of matching messages. Returns them, and whether there are no more.
+    /// Reads pages until `is_enough` accepts the number of matching messages. Returns them, and whether there are no
+    /// more.
     pub(super) async fn read(
         self,
-        connection: &Connection,
+        connection: &ClusterConnection,
         is_enough: impl Fn(usize) -> bool,
-    ) -> Result<(Vec<pb::Message>, bool), Failure> {
+    ) -> Result<(Vec<pb::Message>, bool), CliError> {
         let mut request = pb::ListMessagesRequest {
             workspace: 0,
             customer_id: self.customer.unwrap_or_default(),
@@ -92,12 +93,12 @@ impl Filter {
     }
 
     /// Explains why nothing matched, if the journey does not exist.
-    pub(super) async fn unknown_journey(&self, connection: &Connection) -> Option<String> {
+    pub(super) async fn unknown_journey(&self, connection: &ClusterConnection) -> Option<String> {
         unknown_journey(connection, self.journey.as_deref()?).await
     }
 
     /// All messages to one customer.
-    pub(super) fn to(customer: String) -> Self {
+    pub(super) fn for_customer(customer: String) -> Self {
         Self { customer: Some(customer), journey: None, channel: None, state: None, since: None }
     }
 
@@ -107,25 +108,25 @@ impl Filter {
     }
 }
 
-impl ListMessages {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ListMessagesArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let is_of_all = self.filter.customer.as_ref().is_none_or(String::is_empty);
         let is_enough = |found: usize| self.limit.is_reached_by(found);
-        let (mut messages, is_whole) = self.filter.clone().read(connection, is_enough).await?;
+        let (mut messages, is_complete) = self.filter.clone().read(connection, is_enough).await?;
         let unknown = if messages.is_empty() { self.filter.unknown_journey(connection).await } else { None };
-        // Those of all customers come by shard and customer: of a part nobody knows whether it has the newest.
-        if is_whole {
+        // Messages arrive by shard and customer, so a partial list may lack the newest ones and is left unsorted.
+        if is_complete {
             newest_first(&mut messages);
         }
         let found = messages.len();
-        self.limit.is_reached(&mut messages);
+        self.limit.truncate_if_reached(&mut messages);
         newest_first(&mut messages);
-        let is_cut = !is_whole || messages.len() < found;
+        let is_cut = !is_complete || messages.len() < found;
         let heading =
             ["ID", "CUSTOMER", "JOURNEY", "STEP", "CHANNEL", "STATE", "SINCE", "DECIDED", "REPORTED", "REASON"];
-        let what = if is_of_all && !is_whole { "messages (by shard and customer)" } else { "messages" };
+        let what = if is_of_all && !is_complete { "messages (by shard and customer)" } else { "messages" };
         let text = unknown.unwrap_or_else(|| table(heading, messages.iter().map(row)) + &self.limit.note(is_cut, what));
-        Ok(Answer::new(list("messages", messages.iter().map(json::from_pb), is_cut), text))
+        Ok(CommandOutput::new(list("messages", messages.iter().map(json::from_pb), is_cut), text))
     }
 }
 
@@ -136,13 +137,24 @@ fn newest_first(messages: &mut [pb::Message]) {
 
 fn row(message: &pb::Message) -> [String; 10] {
     let pb::Message { id, customer_id, journey, step, channel, state, .. } = message.clone();
-    let since = when(message.state_time);
-    let decided = when(message.decide_time);
-    [id, customer_id, journey, step, channel, state, since, decided, reported(message).to_owned(), why(message)]
+    let since = format_time(message.state_time);
+    let decided = format_time(message.decide_time);
+    [
+        id,
+        customer_id,
+        journey,
+        step,
+        channel,
+        state,
+        since,
+        decided,
+        main_report(message).to_owned(),
+        format_reason(message),
+    ]
 }
 
 /// The most significant report about the message, if it has any.
-fn reported(message: &pb::Message) -> &'static str {
+fn main_report(message: &pb::Message) -> &'static str {
     let reports = [
         (message.complaint_time, "complained"),
         (message.bounce_time, "bounced"),
@@ -156,21 +168,25 @@ fn reported(message: &pb::Message) -> &'static str {
     reports.into_iter().find_map(|(at, word)| at.map(|_| word)).unwrap_or_default()
 }
 
-/// Why the message is as it is: a check, or what was answered at the last attempt. Below that the attempts before, the newest first.
-fn why(message: &pb::Message) -> String {
+/// Explains a message's state by a check or the last provider response, followed by the earlier attempts, newest first.
+fn format_reason(message: &pb::Message) -> String {
     let pb::Message { state, state_time, detail, attempts, .. } = message;
     let is_by_attempt = ["accepted", "failed", "unknown", "dead", "render_error"].contains(&state.as_str());
-    let chars_max = if state == "render_error" { LACK_CHARS_MAX } else { ANSWER_CHARS_MAX };
+    let chars_max = if state == "render_error" { RENDER_ERROR_CHARS_MAX } else { RESPONSE_CHARS_MAX };
     let mut lines = Vec::new();
     if !is_by_attempt {
-        // A word says why a message waits.
+        // Show the reason why the message waits.
         lines.push(refused_by(message).to_owned());
     } else if attempts.is_empty() {
         lines.push(one_line(detail, chars_max));
     }
     lines.extend(attempts.iter().rev().take(ATTEMPTS_SHOWN_MAX).map(|attempt| {
-        let said = said(attempt, chars_max);
-        if is_by_attempt && attempt.time == *state_time { said } else { format!("{} {said}", when(attempt.time)) }
+        let said = provider_response(attempt, chars_max);
+        if is_by_attempt && attempt.time == *state_time {
+            said
+        } else {
+            format!("{} {said}", format_time(attempt.time))
+        }
     }));
     if let Some(more @ 1..) = attempts.len().checked_sub(ATTEMPTS_SHOWN_MAX) {
         lines.push(format!("and {more} earlier: see `baton customer explain`"));
@@ -184,7 +200,7 @@ fn why(message: &pb::Message) -> String {
 
 #[cfg(test)]
 mod tests {
-    //! One row.
+    //! Tests how a message is shown as a table row.
 
     use baton_wire::pb::google;
 
@@ -194,7 +210,7 @@ mod tests {
         google::Timestamp { seconds, nanos: 0 }
     }
 
-    fn relay(seconds: i64, outcome: &str, answer: &str) -> pb::Attempt {
+    fn relay_attempt(seconds: i64, outcome: &str, answer: &str) -> pb::Attempt {
         let provider = "relay".to_owned();
         let outcome = outcome.to_owned();
         let answer = answer.to_owned();
@@ -209,11 +225,11 @@ mod tests {
             refused_by: "require_before".to_owned(),
             ..Default::default()
         };
-        assert_eq!(why(&message), "require_before");
+        assert_eq!(format_reason(&message), "require_before");
     }
 
     #[test]
-    fn the_reason_is_what_refused_or_what_was_answered_last_and_before() {
+    fn reason_shows_the_refusing_check_or_the_provider_responses() {
         let check = |state: &str, attempts: Vec<pb::Attempt>, expected: &str| {
             let message = pb::Message {
                 state: state.to_owned(),
@@ -227,12 +243,12 @@ mod tests {
         };
         check("render_error", vec![], "`customer.name` has no value for customer `ana`");
         check("deferred", vec![], "render");
-        check("failed", vec![relay(9, "failed", "550 5.1.1 no such user")], "relay: 550 5.1.1 no such user");
-        check("dead", vec![relay(9, "exhausted", &"x".repeat(500))], &format!("relay: {}…", "x".repeat(72)));
-        let greylisted = || relay(0, "retry", "451 4.7.1 \u{1b}[2Jlater\n");
+        check("failed", vec![relay_attempt(9, "failed", "550 5.1.1 no such user")], "relay: 550 5.1.1 no such user");
+        check("dead", vec![relay_attempt(9, "exhausted", &"x".repeat(500))], &format!("relay: {}…", "x".repeat(72)));
+        let greylisted = || relay_attempt(0, "retry", "451 4.7.1 \u{1b}[2Jlater\n");
         check(
             "accepted",
-            vec![greylisted(), relay(9, "accepted", "250 2.0.0 queued as 4F1")],
+            vec![greylisted(), relay_attempt(9, "accepted", "250 2.0.0 queued as 4F1")],
             "relay: 250 2.0.0 queued as 4F1\n1970-01-01T00:00:00Z relay: 451 4.7.1 [2Jlater",
         );
         check("attempting", vec![greylisted()], "render\n1970-01-01T00:00:00Z relay: 451 4.7.1 [2Jlater");

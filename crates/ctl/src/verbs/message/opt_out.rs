@@ -3,13 +3,13 @@
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
-use crate::reading::when;
+use crate::display::format_time;
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Show or change whether a phone number has opted out.
 #[derive(Debug, clap::Args)]
-pub struct OptOut {
+pub struct OptOutArgs {
     /// Phone number with its country code
     phone: String,
     /// Channel type
@@ -26,8 +26,8 @@ pub struct OptOut {
     by: String,
 }
 
-impl OptOut {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl OptOutArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { phone, channel_type, stop, start, by } = self;
         let said = if stop || start {
             let opt_out = Some(pb::OptOut { stopped: stop, time: None, by });
@@ -50,10 +50,10 @@ impl OptOut {
             time => format!(
                 "{} since {}, by {}",
                 if said.stopped { "opted out" } else { "opted back in" },
-                when(time),
+                format_time(time),
                 said.by
             ),
         };
-        Ok(Answer::new(json::from_pb(&said), text))
+        Ok(CommandOutput::new(json::from_pb(&said), text))
     }
 }

@@ -5,11 +5,11 @@ use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::json;
 
-use crate::{Answer, Connection, Failure};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// What can become of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-enum Fate {
+enum ReportedOutcome {
     Accepted,
     Delivered,
     Undelivered,
@@ -23,14 +23,14 @@ enum Fate {
 
 /// Report the outcome of a sent message.
 #[derive(Debug, clap::Args)]
-pub struct ReportMessage {
+pub struct ReportMessageArgs {
     /// ID of the customer
     customer_id: String,
     /// ID of the message (32 hexadecimal digits)
     message_id: String,
     /// Outcome to report
     #[arg(value_enum, ignore_case = true)]
-    outcome: Fate,
+    outcome: ReportedOutcome,
     /// Time of the outcome (RFC 3339) [default: now]
     #[arg(long)]
     time: Option<Timestamp>,
@@ -45,20 +45,20 @@ pub struct ReportMessage {
     machine: bool,
 }
 
-impl ReportMessage {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ReportMessageArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let outcome = match self.outcome {
-            Fate::Delivered => pb::MessageOutcome::Delivered,
-            Fate::Accepted => pb::MessageOutcome::Accepted,
-            Fate::Undelivered => pb::MessageOutcome::Undelivered,
-            Fate::Unsubscribed => pb::MessageOutcome::Unsubscribed,
-            Fate::Opened => pb::MessageOutcome::Opened,
-            Fate::Clicked => pb::MessageOutcome::Clicked,
-            Fate::Replied => pb::MessageOutcome::Replied,
-            Fate::Bounced => pb::MessageOutcome::Bounced,
-            Fate::Complained => pb::MessageOutcome::Complained,
+            ReportedOutcome::Delivered => pb::MessageOutcome::Delivered,
+            ReportedOutcome::Accepted => pb::MessageOutcome::Accepted,
+            ReportedOutcome::Undelivered => pb::MessageOutcome::Undelivered,
+            ReportedOutcome::Unsubscribed => pb::MessageOutcome::Unsubscribed,
+            ReportedOutcome::Opened => pb::MessageOutcome::Opened,
+            ReportedOutcome::Clicked => pb::MessageOutcome::Clicked,
+            ReportedOutcome::Replied => pb::MessageOutcome::Replied,
+            ReportedOutcome::Bounced => pb::MessageOutcome::Bounced,
+            ReportedOutcome::Complained => pb::MessageOutcome::Complained,
         };
-        let answer = Answer::new(json!({"message_id": self.message_id, "reported": true}), "report accepted");
+        let answer = CommandOutput::new(json!({"message_id": self.message_id, "reported": true}), "report accepted");
         let request = pb::ReportOutcomeRequest {
             customer_id: self.customer_id,
             message_id: self.message_id,

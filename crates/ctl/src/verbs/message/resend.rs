@@ -7,13 +7,13 @@ use serde_json::json;
 
 use super::list::Filter;
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
-const RESENT_AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 
 /// Send an accepted message again as a new message.
 #[derive(Debug, clap::Args)]
-pub struct ResendMessage {
+pub struct ResendMessageArgs {
     /// ID of the customer
     #[arg(required_unless_present = "state", requires = "message_id", conflicts_with = "Filter")]
     customer_id: Option<String>,
@@ -32,27 +32,27 @@ pub struct ResendMessage {
     request_id: Option<String>,
 }
 
-impl ResendMessage {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ResendMessageArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Some((customer, message)) = self.customer_id.clone().zip(self.message_id.clone()) else {
             return self.resend_unknown(connection).await;
         };
         let request_id = self.request_id.clone().unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
         let message = self.resend(connection, customer, message, request_id).await?;
-        Ok(Answer::new(json!({"message": json::from_pb(&message)}), told(&message)))
+        Ok(CommandOutput::new(json!({"message": json::from_pb(&message)}), format_state(&message)))
     }
 
     /// Each message is resent once, however often the command is run.
-    async fn resend_unknown(&self, connection: &Connection) -> Result<Answer, Failure> {
+    async fn resend_unknown(&self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         if self.filter.state.as_deref() != Some("unknown") || self.filter.has_empty_value() {
-            return Err(Failure::usage(
+            return Err(CliError::usage(
                 "several messages can be resent only with --state unknown",
                 "give every filter a value, or name one message",
             ));
         }
         let (messages, _) = self.filter.clone().read(connection, |_| false).await?;
         let resent = stream::iter(messages).map(async |pb::Message { customer_id, id, .. }| {
-            let (others, _) = Filter::to(customer_id.clone()).read(connection, |_| false).await?;
+            let (others, _) = Filter::for_customer(customer_id.clone()).read(connection, |_| false).await?;
             if let Some(copy) = others.iter().find(|other| other.resend_of == id) {
                 return Ok((
                     json!({"id": id, "message": json::from_pb(copy)}),
@@ -60,29 +60,33 @@ impl ResendMessage {
                 ));
             }
             match self.resend(connection, customer_id, id.clone(), format!("unknown {id}")).await {
-                Ok(message) => {
-                    Ok((json!({"id": id, "message": json::from_pb(&message)}), format!("{id}: {}", told(&message))))
-                }
-                Err(Failure { exit: Exit::Refused | Exit::NotFound, message, .. }) => {
+                Ok(message) => Ok((
+                    json!({"id": id, "message": json::from_pb(&message)}),
+                    format!("{id}: {}", format_state(&message)),
+                )),
+                Err(CliError { exit: CliExit::Refused | CliExit::NotFound, message, .. }) => {
                     Ok((json!({"id": id, "error": message}), format!("{id}: {message}")))
                 }
                 Err(failure) => Err(failure),
             }
         });
-        let (results, lines): (Vec<_>, Vec<_>) = resent.buffered(RESENT_AT_ONCE).try_collect().await?;
-        let exit =
-            if results.iter().any(|result| result.get("error").is_some()) { Exit::Incomplete } else { Exit::Done };
+        let (results, lines): (Vec<_>, Vec<_>) = resent.buffered(CONCURRENCY).try_collect().await?;
+        let exit = if results.iter().any(|result| result.get("error").is_some()) {
+            CliExit::Incomplete
+        } else {
+            CliExit::Success
+        };
         let text = if lines.is_empty() { "no message matches".to_owned() } else { lines.join("\n") };
-        Ok(Answer { exit, ..Answer::new(json!({"results": results}), text) })
+        Ok(CommandOutput { exit, ..CommandOutput::new(json!({"results": results}), text) })
     }
 
     async fn resend(
         &self,
-        connection: &Connection,
+        connection: &ClusterConnection,
         customer: String,
         message_id: String,
         request_id: String,
-    ) -> Result<pb::Message, Failure> {
+    ) -> Result<pb::Message, CliError> {
         let request = pb::ResendMessageRequest {
             workspace: 0,
             customer_id: customer.clone(),
@@ -96,8 +100,8 @@ impl ResendMessage {
     }
 }
 
-/// Where the new message stands.
-pub(super) fn told(message: &pb::Message) -> String {
+/// Describes the state of the new message.
+pub(super) fn format_state(message: &pb::Message) -> String {
     let pb::Message { id, state, reason, detail, .. } = message;
     let why = match detail.as_str() {
         "" => reason.clone(),
@@ -115,14 +119,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_asks_hears_whether_it_goes_out() {
+    fn output_shows_whether_the_message_will_be_sent() {
         for (state, reason, detail, expected) in [
             ("accepted", "", "", "sending again as 7"),
             ("deferred", "quiet_hours", "`night`", "deferred (quiet_hours: `night`); will be sent as 7"),
             ("cancelled", "suppression_list", "", "not sent again: 7 is cancelled (suppression_list)"),
         ] {
             let [id, state, reason, detail] = ["7", state, reason, detail].map(ToOwned::to_owned);
-            assert_eq!(told(&pb::Message { id, state, reason, detail, ..Default::default() }), expected);
+            assert_eq!(format_state(&pb::Message { id, state, reason, detail, ..Default::default() }), expected);
         }
     }
 }

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use tonic::{Code, Status};
 
 use super::list::Filter;
-use super::resend::told;
+use super::resend::format_state;
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Exit, Failure, table};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput, table};
 
 /// The states in which a message can be retried.
 const STATES: [&str; 3] = ["dead", "failed", "render_error"];
@@ -21,7 +21,7 @@ const CALLS_MAX: usize = 8;
 
 /// Retry one message, or all that match a filter.
 #[derive(Debug, clap::Args)]
-pub struct RetryMessages {
+pub struct RetryMessagesArgs {
     /// ID of the customer, to retry a single message
     #[arg(requires = "message_id", required_unless_present = "Filter", conflicts_with = "Filter")]
     customer_id: Option<String>,
@@ -34,11 +34,11 @@ pub struct RetryMessages {
     by: String,
 }
 
-impl RetryMessages {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl RetryMessagesArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         if let Some((customer, id)) = self.customer_id.as_ref().zip(self.message_id.as_ref()) {
             let (value, text) = describe(id, &self.retry(connection, customer, id).await?);
-            return Ok(Answer::new(value, text));
+            return Ok(CommandOutput::new(value, text));
         }
         let messages = self.matching(connection).await?;
         let calls = messages.iter().map(|message| self.retry(connection, &message.customer_id, &message.id));
@@ -61,7 +61,7 @@ impl RetryMessages {
                     describe(id, &response)
                 }
                 // No other call would succeed either.
-                Err(status) if rows.is_empty() && is_about_all(&status) => return Err(status.into()),
+                Err(status) if rows.is_empty() && is_auth_error(&status) => return Err(status.into()),
                 Err(status) => {
                     refused += 1;
                     let error = status.message();
@@ -82,13 +82,16 @@ impl RetryMessages {
             text = format!("{unknown}\n{text}");
         }
         let value = json!({"messages": values, "retried": retried, "already_retried": already, "not_retried": refused});
-        Ok(Answer { exit: if refused == 0 { Exit::Done } else { Exit::Incomplete }, ..Answer::new(value, text) })
+        Ok(CommandOutput {
+            exit: if refused == 0 { CliExit::Success } else { CliExit::Incomplete },
+            ..CommandOutput::new(value, text)
+        })
     }
 
     /// Lists everything before the first retry, so that a retry that fails at once is not retried by the same run.
-    async fn matching(&self, connection: &Connection) -> Result<Vec<pb::Message>, Failure> {
+    async fn matching(&self, connection: &ClusterConnection) -> Result<Vec<pb::Message>, CliError> {
         if self.filter.has_empty_value() {
-            return Err(Failure::usage(
+            return Err(CliError::usage(
                 "a filter has an empty value and would match every message",
                 "give the filter a value, or omit it",
             ));
@@ -96,13 +99,14 @@ impl RetryMessages {
         let wanted = self.filter.state.as_deref();
         if let Some(state) = wanted.filter(|state| !STATES.contains(state)) {
             let advice = format!("set --state to one of {}, or omit it", STATES.join(", "));
-            return Err(Failure::usage(format!("`{state}` messages cannot be retried"), advice));
+            return Err(CliError::usage(format!("`{state}` messages cannot be retried"), advice));
         }
         let mut messages = Vec::new();
         for state in STATES.into_iter().filter(|state| wanted.is_none_or(|wanted| wanted == *state)) {
             messages.extend(self.filter.in_state(state).read(connection, |_| false).await?.0);
         }
-        // What was written while its recipient had opted out must not follow a START or a lift.
+        // A message created while its recipient had opted out must not be sent after they reply START or the
+        // suppression is lifted.
         messages.retain(|one| {
             one.reason != "unsubscribed"
                 && !(one.reason == "suppression_list" && one.attempts.iter().all(|it| it.provider.is_empty()))
@@ -115,7 +119,7 @@ impl RetryMessages {
 
     async fn retry(
         &self,
-        connection: &Connection,
+        connection: &ClusterConnection,
         customer: &str,
         id: &str,
     ) -> Result<pb::RetryMessageResponse, Status> {
@@ -133,11 +137,11 @@ fn is_stopped(response: &pb::RetryMessageResponse) -> bool {
     response.message.as_ref().is_some_and(|retry| ["cancelled", "dropped"].contains(&retry.state.as_str()))
 }
 
-fn is_about_all(status: &Status) -> bool {
+fn is_auth_error(status: &Status) -> bool {
     matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated)
 }
 
-/// What a call did, for programs and for people.
+/// Describes the result of a retry, as JSON and as text.
 fn describe(id: &str, response: &pb::RetryMessageResponse) -> (Value, String) {
     let mut value = json!({"message_id": id, "retried": !response.already_retried && !is_stopped(response)});
     let Some(retry) = &response.message else {
@@ -145,5 +149,5 @@ fn describe(id: &str, response: &pb::RetryMessageResponse) -> (Value, String) {
     };
     value["message"] = json::from_pb(retry);
     let already = || format!("already retried as {}, which is {}", retry.id, retry.state);
-    (value, if response.already_retried { already() } else { told(retry) })
+    (value, if response.already_retried { already() } else { format_state(retry) })
 }

@@ -5,14 +5,14 @@ use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 
 use crate::verbs::event::{object, pair};
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// The states in which a message has been sent, or still will be.
 const SUCCESSFUL: [&str; 5] = ["pending", "deferred", "released", "attempting", "accepted"];
 
 /// Send a transactional message.
 #[derive(Debug, clap::Args)]
-pub struct SendMessage {
+pub struct SendMessageArgs {
     /// ID of the customer
     customer_id: String,
     /// ID of the template
@@ -28,8 +28,8 @@ pub struct SendMessage {
     traits: Vec<(String, Value)>,
 }
 
-impl SendMessage {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl SendMessageArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, template, idempotency_key, properties, traits } = self;
         let (properties, properties_json) = object(properties);
         let (traits, traits_json) = object(traits);
@@ -49,7 +49,7 @@ impl SendMessage {
         let message = if message_id.is_empty() { "the message".to_owned() } else { format!("message {message_id}") };
         let why = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
         let text = format!("{}{message} is in state {state}{why}", if *duplicate { "duplicate: " } else { "" });
-        let exit = if SUCCESSFUL.contains(&state.as_str()) { Exit::Done } else { Exit::Refused };
-        Ok(Answer { exit, ..Answer::new(json::from_pb(&sent), text) })
+        let exit = if SUCCESSFUL.contains(&state.as_str()) { CliExit::Success } else { CliExit::Refused };
+        Ok(CommandOutput { exit, ..CommandOutput::new(json::from_pb(&sent), text) })
     }
 }

@@ -4,15 +4,15 @@ use baton_model::printable::one_line;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
-use crate::reading::{held_template, when};
-use crate::{Answer, Connection, Failure};
+use crate::display::{format_provider_template, format_time};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
-/// The most characters of a line above the text; nobody writes a longer subject on purpose.
+/// The most characters of a header line. No intentional subject is longer.
 const LINE_CHARS_MAX: usize = 1_000;
 
 /// Show the content of a message.
 #[derive(Debug, clap::Args)]
-pub struct ShowMessage {
+pub struct ShowMessageArgs {
     /// ID of the customer
     customer_id: String,
     /// ID of the message (32 hexadecimal digits), as shown by `baton message list --customer ID`
@@ -22,8 +22,8 @@ pub struct ShowMessage {
     html: bool,
 }
 
-impl ShowMessage {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ShowMessageArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, message_id, html } = self;
         let about = customer_id.clone();
         let request = pb::GetMessageContentRequest { workspace: 0, customer_id, message_id };
@@ -31,13 +31,13 @@ impl ShowMessage {
         let content = connection.client().ask_about(&about, request, call).await?;
         let value = json::from_pb(&content);
         let data = value.get("data").map(ToString::to_string).unwrap_or_default();
-        Ok(Answer::new(value, text(&content, &data, html)))
+        Ok(CommandOutput::new(value, text(&content, &data, html)))
     }
 }
 
-/// The lines above the text that have something to say, and the text.
+/// Formats the non-empty header lines, followed by the body.
 fn text(content: &pb::MessageContent, data: &str, wants_html: bool) -> String {
-    let sent = match when(content.attempt_time) {
+    let sent = match format_time(content.attempt_time) {
         at if at.is_empty() => "not yet (this is a preview)".to_owned(),
         at => at,
     };
@@ -47,7 +47,7 @@ fn text(content: &pb::MessageContent, data: &str, wants_html: bool) -> String {
         ("to", &content.to),
         ("sent", &sent),
         ("subject", &content.subject),
-        ("provider template", &content.held.as_ref().map(held_template).unwrap_or_default()),
+        ("provider template", &content.held.as_ref().map(format_provider_template).unwrap_or_default()),
         ("data", &data.to_owned()),
     ];
     let extras = baton_wire::message::extra_lines(content.extras.as_ref());
@@ -63,7 +63,7 @@ fn text(content: &pb::MessageContent, data: &str, wants_html: bool) -> String {
         (true, ..) => &content.html,
         (false, ..) => &content.text,
     };
-    // Whoever reads it has a terminal, and the text may have been written by anybody.
+    // The body is untrusted and is printed to a terminal.
     let below: String = below.chars().filter(|c| !c.is_control() || matches!(c, '\n' | '\t')).collect();
     format!("{above}\n{below}")
 }
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mail_reads_like_a_mail() {
+    fn email_shows_headers_and_body() {
         let content = pb::MessageContent {
             from: "Shop <hello@shop.example>".to_owned(),
             to: "ada@example.org".to_owned(),

@@ -2,19 +2,19 @@
 
 use std::path::PathBuf;
 
-use baton_files::{FileOptions, Import, OpenError};
+use baton_files::{FileImport, FileOptions, ImportOpenError};
 use baton_wire::limits::REQUEST_BYTES_MAX;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 
-use crate::{Exit, Failure};
+use crate::{CliError, CliExit};
 
 /// The most bytes that an example takes in a request beside its text and labels.
 const OVERHEAD_BYTES: usize = 10;
 
 /// The arguments of an upload.
 #[derive(Debug, clap::Args)]
-pub struct Upload {
+pub struct ModelUploadArgs {
     /// ID of the classifier
     id: String,
     /// JSON, CSV or .xlsx file, optionally compressed with gzip; `-` reads standard input
@@ -29,28 +29,29 @@ pub struct Upload {
     file_options: FileOptions,
 }
 
-impl Upload {
+impl ModelUploadArgs {
     /// The request with all examples of the file.
-    pub(super) fn request(self) -> Result<pb::TrainRequest, Failure> {
+    pub(super) fn request(self) -> Result<pb::TrainRequest, CliError> {
         let advice = "use --text and --label to name the columns";
-        let refused = |message: String| Failure::new(Exit::Refused, message, advice);
-        let import = Import::of_examples(&self.file, [&self.text, &self.label], self.file_options).map_err(
-            |error| match error {
-                OpenError::File(error) => Failure::file(&self.file, &error),
-                error => refused(error.to_string()),
-            },
-        )?;
+        let refused = |message: String| CliError::new(CliExit::Refused, message, advice);
+        let import =
+            FileImport::for_examples(&self.file, [&self.text, &self.label], self.file_options).map_err(|error| {
+                match error {
+                    ImportOpenError::File(error) => CliError::file(&self.file, &error),
+                    error => refused(error.to_string()),
+                }
+            })?;
         let mut examples = Vec::new();
         let mut bytes = self.id.len() + OVERHEAD_BYTES;
-        for row in import.examples().map_err(|error| Failure::file(&self.file, &error))? {
+        for row in import.examples().map_err(|error| CliError::file(&self.file, &error))? {
             let (line, cells) =
-                row.map_err(|error| Failure::new(Exit::Refused, error.to_string(), "correct that line"))?;
+                row.map_err(|error| CliError::new(CliExit::Refused, error.to_string(), "correct that line"))?;
             let text = cells.first().and_then(Value::as_str).unwrap_or_default().to_owned();
             let labels = cells.get(1).map(labels).unwrap_or_default();
             bytes += OVERHEAD_BYTES + text.len() + labels.iter().map(|label| label.len() + 2).sum::<usize>();
             if bytes > REQUEST_BYTES_MAX {
                 let message = format!("line {line}: the examples exceed {} MiB", REQUEST_BYTES_MAX >> 20);
-                return Err(Failure::new(Exit::Refused, message, "upload a random sample of them"));
+                return Err(CliError::new(CliExit::Refused, message, "upload a random sample of them"));
             }
             examples.push(pb::Example { text, labels, line: line.try_into().unwrap_or(u32::MAX) });
         }

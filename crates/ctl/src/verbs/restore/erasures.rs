@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use baton_backup::archive::Contents;
+use baton_backup::archive::ArchiveContents;
 use baton_model::erasure::ErasureId;
 use baton_model::format::DataFormat;
 use baton_model::plural::counted;
@@ -15,13 +15,13 @@ use futures::future::try_join_all;
 use serde::Deserialize;
 use tokio::time::{sleep, timeout};
 
-use super::pieces::Sender;
-use super::{DECIDE_WAIT_MAX, LOOK_EVERY};
-use crate::backup::IdentityOption;
+use super::pieces::PieceSender;
+use super::{ACTIVE_WAIT_MAX, POLL_INTERVAL};
+use crate::backup::IdentityArgs;
 use crate::verbs::erasure;
-use crate::{Answer, Connection, Exit, Failure};
-use baton_backup::series::{self, Member};
-use baton_backup::{Address, Manifest, Place, Server, Whole};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
+use baton_backup::series::{self, SeriesEntry};
+use baton_backup::{BackupManifest, CompleteBackup, S3Config, StoreAddress, StoreDirectory};
 
 /// The most bytes of records in one request.
 const REQUEST_BYTES_MAX: usize = 2 << 20;
@@ -33,7 +33,7 @@ pub(super) struct ErasureOptions {
     ///
     /// The erasures in the same cluster's newest backup next to the restored one are always repeated.
     #[arg(long = "erasures", value_name = "FILE")]
-    further: Vec<Address>,
+    further: Vec<StoreAddress>,
     /// Continue if the erasures of a backup cannot be read; the customers that only it names then come back
     #[arg(long)]
     skip_unreadable_erasures: bool,
@@ -41,7 +41,7 @@ pub(super) struct ErasureOptions {
 
 /// One line of an export.
 #[derive(Deserialize)]
-struct Line {
+struct ErasureLine {
     id: String,
     erase_time: jiff::Timestamp,
     /// `None` if it is from the restored archive itself.
@@ -51,31 +51,31 @@ struct Line {
 
 /// The erasures to repeat.
 #[derive(Default)]
-pub(super) struct Erasures {
-    /// Each with its position in `sources`.
-    all: Vec<(ErasureId, Line, usize)>,
+pub(super) struct ErasuresToRepeat {
+    /// Each erasure, with the index of its origin in `sources`.
+    all: Vec<(ErasureId, ErasureLine, usize)>,
     /// The files and backups that were read.
     sources: Vec<String>,
-    /// The restored customers that they erase.
+    /// The number of restored customers that are erased again.
     customers: u64,
     warnings: Vec<String>,
 }
 
 impl ErasureOptions {
-    /// Reads what the operator named, and the newest erasures of the backup's cluster. Those of other clusters in the same location may be
-    /// from a copy that was restored for testing, so they are only mentioned.
+    /// Reads what the operator named, and the newest erasures of the backup's cluster. Those of other clusters in the
+    /// same location may be from a copy that was restored for testing, so they are only mentioned.
     pub(super) async fn read(
         &self,
-        restored: &Whole,
-        identity: &IdentityOption,
-        server: &Server,
-    ) -> Result<Erasures, Failure> {
-        let mut erasures = Erasures::default();
+        restored: &CompleteBackup,
+        identity: &IdentityArgs,
+        server: &S3Config,
+    ) -> Result<ErasuresToRepeat, CliError> {
+        let mut erasures = ErasuresToRepeat::default();
         for address in &self.further {
             match address {
-                Address::Folder(file) if !file.is_dir() => erasures.add_file(file)?,
+                StoreAddress::Directory(file) if !file.is_dir() => erasures.add_file(file)?,
                 _ => {
-                    let backup = series::newest(Place::open(address, server).await?).await?;
+                    let backup = series::newest(StoreDirectory::open(address, server).await?).await?;
                     erasures.add_backup(&backup, identity).await?;
                 }
             }
@@ -86,8 +86,8 @@ impl ErasureOptions {
             match backup {
                 Ok(backup) if backup.manifest.erasures.is_none() && matches!(backup.supplement().await, Ok(None)) => {}
                 Ok(backup) if backup.manifest.cluster == restored.manifest.cluster => newer.push(backup),
-                Ok(Whole { place, manifest }) => {
-                    let address = place.address().to_string();
+                Ok(CompleteBackup { location, manifest }) => {
+                    let address = location.address().to_string();
                     if others.insert(manifest.cluster) && !erasures.sources.contains(&address) {
                         erasures.warnings.push(format!(
                             "did not repeat the erasures in {address}, which is a backup of another cluster"
@@ -104,7 +104,7 @@ impl ErasureOptions {
             if !self.skip_unreadable_erasures {
                 let message = format!("cannot read the erasures that are newer than the backup: {}", failure.message);
                 let advice = "add --skip-unreadable-erasures, and repeat those erasures after the restore";
-                return Err(Failure::new(failure.exit, message, advice));
+                return Err(CliError::new(failure.exit, message, advice));
             }
             erasures.warnings.push(format!("skipped the erasures of a backup: {}", failure.message));
         }
@@ -113,61 +113,69 @@ impl ErasureOptions {
 }
 
 /// The backups next to this one that were taken after it, newest first.
-async fn newer_backups(than: &Whole, server: &Server) -> Result<Vec<Result<Whole, Failure>>, Failure> {
-    let Some(parent) = series::parent(than.place.address()) else { return Ok(Vec::new()) };
-    let place = Place::open(&parent, server).await?;
-    let whole = |Member { name, manifest }| {
-        manifest.map(|it| Some(Whole { place: place.within(&name), manifest: it? })).map_err(Failure::from).transpose()
+async fn newer_backups(
+    than: &CompleteBackup,
+    server: &S3Config,
+) -> Result<Vec<Result<CompleteBackup, CliError>>, CliError> {
+    let Some(parent) = series::parent(than.location.address()) else { return Ok(Vec::new()) };
+    let location = StoreDirectory::open(&parent, server).await?;
+    let whole = |SeriesEntry { name, manifest }| {
+        manifest
+            .map(|it| Some(CompleteBackup { location: location.subdirectory(&name), manifest: it? }))
+            .map_err(CliError::from)
+            .transpose()
     };
-    let is_newer =
-        |backup: &Result<Whole, Failure>| !backup.as_ref().is_ok_and(|backup| backup.manifest.id == than.manifest.id);
-    Ok(series::members(&place).await?.into_iter().filter_map(whole).take_while(is_newer).collect())
+    let is_newer = |backup: &Result<CompleteBackup, CliError>| {
+        !backup.as_ref().is_ok_and(|backup| backup.manifest.id == than.manifest.id)
+    };
+    Ok(series::list_entries(&location).await?.into_iter().filter_map(whole).take_while(is_newer).collect())
 }
 
-impl Erasures {
+impl ErasuresToRepeat {
     pub(super) fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
-    pub(super) async fn add_archive(&mut self, contents: &Contents, address: String) -> Result<(), Failure> {
+    pub(super) async fn add_archive(&mut self, contents: &ArchiveContents, address: String) -> Result<(), CliError> {
         for (tombstone, record) in contents.erasures().await? {
-            let line = Line { id: tombstone.id.to_string(), erase_time: tombstone.erased_at, secret_id: None, record };
+            let line =
+                ErasureLine { id: tombstone.id.to_string(), erase_time: tombstone.erased_at, secret_id: None, record };
             self.all.push((tombstone.id, line, self.sources.len()));
         }
         self.sources.push(address);
         Ok(())
     }
 
-    /// Refuses a cluster that cannot repeat them.
-    pub(super) fn check_format(&self, cluster: &admin::Cluster) -> Result<(), Failure> {
+    /// Refuses a cluster whose data format does not support erasures.
+    pub(super) fn check_format(&self, cluster: &admin::Cluster) -> Result<(), CliError> {
         if self.is_empty() || cluster.format >= DataFormat::ERASURES.0 {
             return Ok(());
         }
         let message =
             format!("customers were erased since the backup, which data format {} cannot repeat", cluster.format);
-        Err(Failure::new(Exit::Refused, message, "upgrade every node and remove `cluster.format_max`"))
+        Err(CliError::new(CliExit::Refused, message, "upgrade every node and remove `cluster.format_max`"))
     }
 
-    /// Sends them to their shards. They must have been made with the secret of the backup.
+    /// Sends the erasures to their shards. Their ids must have been hashed with the backup's secret.
     pub(super) async fn restore(
         &mut self,
-        connection: &Connection,
-        manifest: &Manifest,
+        connection: &ClusterConnection,
+        manifest: &BackupManifest,
         shard_count: u32,
         secret_id: &str,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CliError> {
         if let Some((.., source)) =
             self.all.iter().find(|(_, line, _)| line.secret_id.as_ref().is_some_and(|id| id != secret_id))
         {
             let message = format!("{} has the erasures of an unrelated cluster", self.sources[*source]);
             let advice = "run the command again without it, or with the backup in a location of its own";
-            return Err(Failure::new(Exit::Refused, message, advice));
+            return Err(CliError::new(CliExit::Refused, message, advice));
         }
         // A request that has a newer erasure makes its shard search all customers, so those are kept together.
         self.all.sort_by_key(|(_, line, _)| line.erase_time);
-        let as_of = Some(Sender::as_of(manifest.parts.iter()));
+        let as_of = Some(PieceSender::as_of(manifest.parts.iter()));
         let mut requests = BTreeMap::<u32, Vec<(usize, Vec<String>)>>::new();
-        for (id, Line { record, .. }, _) in &self.all {
+        for (id, ErasureLine { record, .. }, _) in &self.all {
             let of_shard = requests.entry(id.slot.initial_shard(shard_count).0).or_default();
             match of_shard
                 .last_mut()
@@ -195,30 +203,30 @@ impl Erasures {
                 };
                 customers += send(connection, request).await?;
             }
-            Ok::<_, Failure>(customers)
+            Ok::<_, CliError>(customers)
         };
         self.customers = try_join_all(requests.into_iter().map(restore_shard)).await?.into_iter().sum();
         Ok(())
     }
 
-    /// Waits until the shards have deleted the customers, and adds that to the answer of the restore.
-    pub(super) async fn finish(self, connection: &Connection, mut answer: Answer) -> Answer {
-        let mut lines = vec![answer.text];
+    /// Waits until the shards have deleted the customers, and adds the result to the restore's output.
+    pub(super) async fn finish(self, connection: &ClusterConnection, mut output: CommandOutput) -> CommandOutput {
+        let mut lines = vec![output.text];
         if self.customers > 0 {
             let request = pb::ListErasuresRequest { in_progress: true, ..Default::default() };
             let done = async {
-                while !erasure::all(connection, request.clone()).await.is_ok_and(|pending| pending.is_empty()) {
-                    sleep(LOOK_EVERY).await;
+                while !erasure::fetch_all(connection, request.clone()).await.is_ok_and(|pending| pending.is_empty()) {
+                    sleep(POLL_INTERVAL).await;
                 }
             };
-            let rest = timeout(DECIDE_WAIT_MAX, done)
+            let rest = timeout(ACTIVE_WAIT_MAX, done)
                 .await
                 .map_or("; see `baton erasure list --in-progress` for the last ones", |()| "");
             lines.push(format!(
                 "repeated the erasure of {} that the backup still had{rest}",
                 counted(self.customers, "customer")
             ));
-            answer.value["erased"] = self.customers.into();
+            output.value["erased"] = self.customers.into();
         }
         lines.push(if self.sources.is_empty() {
             "found no erasures: if customers were erased after this backup, erase them again".to_owned()
@@ -229,16 +237,16 @@ impl Erasures {
             )
         });
         lines.extend(self.warnings);
-        Answer { text: lines.join("\n"), ..answer }
+        CommandOutput { text: lines.join("\n"), ..output }
     }
 
-    fn add_file(&mut self, file: &Path) -> Result<(), Failure> {
-        let text = std::fs::read_to_string(file).map_err(|error| Failure::file(file, &error))?;
+    fn add_file(&mut self, file: &Path) -> Result<(), CliError> {
+        let text = std::fs::read_to_string(file).map_err(|error| CliError::file(file, &error))?;
         let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines());
         for (number, line) in lines.filter(|(_, line)| !line.trim().is_empty()) {
             let Some((id, line)) = parse(line.as_bytes()) else {
                 let message = format!("line {number} of {} is not an erasure", file.display());
-                return Err(Failure::new(Exit::Refused, message, "pass a file from `baton erasure export`"));
+                return Err(CliError::new(CliExit::Refused, message, "pass a file from `baton erasure export`"));
             };
             self.all.push((id, line, self.sources.len()));
         }
@@ -246,31 +254,31 @@ impl Erasures {
         Ok(())
     }
 
-    async fn add_backup(&mut self, backup: &Whole, identity: &IdentityOption) -> Result<(), Failure> {
+    async fn add_backup(&mut self, backup: &CompleteBackup, identity: &IdentityArgs) -> Result<(), CliError> {
         let supplement = backup.supplement().await?;
         let backup = supplement.as_ref().unwrap_or(backup);
         let Some(part) = &backup.manifest.erasures else { return Ok(()) };
-        let identities = identity.open(&backup.place, backup.manifest.sample()).await?;
+        let identities = identity.open(&backup.location, backup.manifest.sample()).await?;
         // The checksum is compared at the end of the file.
-        let mut file = backup.place.pieces(part.files(), &identities);
+        let mut file = backup.location.pieces(part.files(), &identities);
         let mut read = Vec::new();
         while let Some(line) = file.try_next().await? {
-            let damaged = || Failure::new(Exit::Refused, format!("{} is damaged", backup.place.address()), "");
+            let damaged = || CliError::new(CliExit::Refused, format!("{} is damaged", backup.location.address()), "");
             read.push(parse(&line).map(|(id, line)| (id, line, self.sources.len())).ok_or_else(damaged)?);
         }
         self.all.extend(read);
-        self.sources.push(backup.place.address().to_string());
+        self.sources.push(backup.location.address().to_string());
         Ok(())
     }
 }
 
-fn parse(line: &[u8]) -> Option<(ErasureId, Line)> {
-    let line: Line = serde_json::from_slice(line).ok()?;
+fn parse(line: &[u8]) -> Option<(ErasureId, ErasureLine)> {
+    let line: ErasureLine = serde_json::from_slice(line).ok()?;
     Some((line.id.parse().ok().filter(|_| line.secret_id.is_some())?, line))
 }
 
 /// Returns how many customers the shard found.
-async fn send(connection: &Connection, mut request: admin::RestoreErasuresRequest) -> Result<u64, Failure> {
+async fn send(connection: &ClusterConnection, mut request: admin::RestoreErasuresRequest) -> Result<u64, CliError> {
     let mut customers = 0;
     loop {
         let call = async |node: baton_client::Node, request| node.backups().restore_erasures(request).await;

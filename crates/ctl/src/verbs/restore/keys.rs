@@ -1,4 +1,5 @@
-//! Restores API keys and browser keys, from a backup only on request: a key that was revoked after the backup would work again.
+//! Restores API keys and browser keys, from a backup only on request: a key that was revoked after the backup would
+//! work again.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +8,12 @@ use baton_wire::pb::admin::v1 as admin;
 use futures::TryStreamExt;
 use serde_json::json;
 
-use super::pieces::Sender;
-use crate::{Answer, Exit, Failure};
-use baton_backup::{Manifest, Part, Whole};
+use super::pieces::PieceSender;
+use crate::{CliError, CliExit, CommandOutput};
+use baton_backup::{BackupManifest, BackupPart, CompleteBackup};
 
 /// The name of each restored key in the cluster, by its name in the backup.
-type Names = BTreeMap<String, String>;
+type RestoredKeyNames = BTreeMap<String, String>;
 
 /// Which keys to restore.
 #[derive(Debug, clap::Args)]
@@ -32,30 +33,38 @@ pub(super) struct KeyOptions {
 
 impl KeyOptions {
     /// The file of keys, if they are to be restored. Fails if they cannot be.
-    pub(super) fn wanted<'m>(
+    pub(super) fn part_to_restore<'m>(
         &self,
-        manifest: &'m Manifest,
+        manifest: &'m BackupManifest,
         cluster: &admin::Cluster,
         is_archive: bool,
-    ) -> Result<Option<&'m Part>, Failure> {
+    ) -> Result<Option<&'m BackupPart>, CliError> {
         if !self.keys && !self.only_keys && !is_archive {
             return Ok(None);
         }
         if manifest.keys.is_none() {
             let message = "the backup has no API keys: it was taken with --without-keys, or by an older release";
-            return Err(Failure::new(Exit::Refused, message, "restore it without them, and run `baton key create`"));
+            return Err(CliError::new(
+                CliExit::Refused,
+                message,
+                "restore it without them, and run `baton key create`",
+            ));
         }
         if cluster.format < DataFormat::PORTABLE_BACKUPS.0 {
             let message = format!("a cluster with data format {} cannot restore API keys", cluster.format);
-            return Err(Failure::new(Exit::Refused, message, "upgrade every node and remove `cluster.format_max`"));
+            return Err(CliError::new(CliExit::Refused, message, "upgrade every node and remove `cluster.format_max`"));
         }
         Ok(manifest.keys.as_ref())
     }
 
-    pub(super) async fn restore(&self, sender: &Sender<'_>, part: &Part) -> Result<Names, Failure> {
+    pub(super) async fn restore(
+        &self,
+        sender: &PieceSender<'_>,
+        part: &BackupPart,
+    ) -> Result<RestoredKeyNames, CliError> {
         // The checksum is compared at the end of the file, and a restored key works at once.
         let pieces: Vec<_> = sender.from.pieces(part).try_collect().await?;
-        let mut names = Names::new();
+        let mut names = RestoredKeyNames::new();
         for rows in pieces {
             let excluded_keys = self.except_key.clone();
             let request = admin::RestorePieceRequest { rows, keys: true, excluded_keys, ..sender.request(part) };
@@ -65,29 +74,33 @@ impl KeyOptions {
     }
 }
 
-/// The answer of `--only-keys`.
-pub(super) fn answer(whole: &Whole, names: &Names) -> Answer {
-    let value = json!({"backup": whole.manifest.id, "keys": names, "place": whole.place.address().to_string()});
-    Answer::new(value, listed(names))
+/// Builds the output of `--only-keys`.
+pub(super) fn build_output(backup: &CompleteBackup, names: &RestoredKeyNames) -> CommandOutput {
+    let value = json!({"backup": backup.manifest.id, "keys": names, "place": backup.location.address().to_string()});
+    CommandOutput::new(value, format_list(names))
 }
 
-/// Adds the restored keys to the answer of a restore, or how to restore them.
-pub(super) fn add_to(mut answer: Answer, whole: &Whole, names: Option<&Names>) -> Answer {
+/// Adds the restored keys to the output of a restore, or advice on how to restore them.
+pub(super) fn add_to(
+    mut output: CommandOutput,
+    backup: &CompleteBackup,
+    names: Option<&RestoredKeyNames>,
+) -> CommandOutput {
     let line = match names {
         Some(names) => {
-            answer.value["keys"] = json!(names);
-            listed(names)
+            output.value["keys"] = json!(names);
+            format_list(names)
         }
-        None if whole.manifest.keys.as_ref().is_some_and(Part::has_rows) => {
-            let address = whole.place.address();
+        None if backup.manifest.keys.as_ref().is_some_and(BackupPart::has_rows) => {
+            let address = backup.location.address();
             format!("the API keys were not restored; to add them: baton restore {address} --only-keys")
         }
-        None => return answer,
+        None => return output,
     };
-    Answer { text: format!("{}\n{line}", answer.text), ..answer }
+    CommandOutput { text: format!("{}\n{line}", output.text), ..output }
 }
 
-fn listed(names: &Names) -> String {
+fn format_list(names: &RestoredKeyNames) -> String {
     if names.is_empty() {
         return "there are no API keys to restore".to_owned();
     }

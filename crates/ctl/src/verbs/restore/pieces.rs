@@ -1,4 +1,4 @@
-//! Sends the pieces of a backup to the shards that need them.
+//! Sends the pieces (chunks of rows) of a backup to the shards that need them.
 
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
@@ -8,27 +8,32 @@ use futures::future::try_join_all;
 use indicatif::ProgressBar;
 use tokio::sync::Mutex;
 
-use super::input::Input;
-use crate::{Connection, Failure};
-use baton_backup::{Part, Pieces};
+use super::input::RestoreInput;
+use crate::{CliError, ClusterConnection};
+use baton_backup::{BackupPart, PieceStream};
 
 /// Sends one backup to one cluster.
-pub(super) struct Sender<'a> {
-    connection: &'a Connection,
-    pub(super) from: &'a Input,
+pub(super) struct PieceSender<'a> {
+    connection: &'a ClusterConnection,
+    pub(super) from: &'a RestoreInput,
     by: &'a str,
     shard_count: u32,
-    /// One lock for each shard of the cluster: of two pieces that a shard gets at the same time, it refuses one.
-    turns: Vec<Mutex<()>>,
+    /// One lock for each shard of the cluster, because a shard refuses concurrent pieces.
+    shard_locks: Vec<Mutex<()>>,
 }
 
-impl<'a> Sender<'a> {
-    pub(super) fn new(connection: &'a Connection, from: &'a Input, shard_count: u32, by: &'a str) -> Self {
-        Self { connection, from, by, shard_count, turns: (0..shard_count).map(|_| Mutex::new(())).collect() }
+impl<'a> PieceSender<'a> {
+    pub(super) fn new(
+        connection: &'a ClusterConnection,
+        from: &'a RestoreInput,
+        shard_count: u32,
+        by: &'a str,
+    ) -> Self {
+        Self { connection, from, by, shard_count, shard_locks: (0..shard_count).map(|_| Mutex::new(())).collect() }
     }
 
     /// Restores a shard or the documents.
-    pub(super) async fn restore(&self, part: &Part, bar: &ProgressBar) -> Result<(), Failure> {
+    pub(super) async fn restore(&self, part: &BackupPart, bar: &ProgressBar) -> Result<(), CliError> {
         self.send_all(self.from.pieces(part), self.request(part), bar).await?;
         self.send_all(
             self.from.supplement_to(part),
@@ -40,10 +45,10 @@ impl<'a> Sender<'a> {
 
     async fn send_all(
         &self,
-        mut file: Pieces<'_>,
+        mut file: PieceStream<'_>,
         request: admin::RestorePieceRequest,
         bar: &ProgressBar,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CliError> {
         while let Some(rows) = file.try_next().await? {
             let length = rows.len() as u64 + 4;
             let request = admin::RestorePieceRequest { rows, ..request.clone() };
@@ -57,12 +62,13 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
-    /// Restores the documents without publishing them. Returns the request that publishes them, and the id of the backup's secret.
+    /// Restores the documents without publishing them. Returns the request that publishes them, and the id of the
+    /// backup's secret.
     pub(super) async fn restore_unpublished(
         &self,
-        part: &Part,
+        part: &BackupPart,
         bar: &ProgressBar,
-    ) -> Result<(admin::RestorePieceRequest, String), Failure> {
+    ) -> Result<(admin::RestorePieceRequest, String), CliError> {
         let mut file = self.from.pieces(part);
         let mut request = self.request(part);
         let mut secret_id = String::new();
@@ -78,8 +84,8 @@ impl<'a> Sender<'a> {
     }
 
     /// The newest position of those parts.
-    pub(super) fn as_of<'p>(parts: impl Iterator<Item = &'p Part> + Clone) -> admin::AsOf {
-        let max = |field: fn(&Part) -> u64| parts.clone().map(field).max().unwrap_or_default();
+    pub(super) fn as_of<'p>(parts: impl Iterator<Item = &'p BackupPart> + Clone) -> admin::AsOf {
+        let max = |field: fn(&BackupPart) -> u64| parts.clone().map(field).max().unwrap_or_default();
         admin::AsOf {
             epoch: max(|part| part.epoch),
             seq: max(|part| part.seq),
@@ -89,19 +95,19 @@ impl<'a> Sender<'a> {
     }
 
     /// The request for the pieces of a part, without rows.
-    pub(super) fn request(&self, part: &Part) -> admin::RestorePieceRequest {
-        let manifest = &self.from.whole.manifest;
-        // A cluster that can be restored into has not been split, so its ids are positions.
+    pub(super) fn request(&self, part: &BackupPart) -> admin::RestorePieceRequest {
+        let manifest = &self.from.backup.manifest;
+        // The target cluster has never been split, so its shard ids are consecutive from 0.
         let ids = manifest.shards();
         let position = (0..).zip(&ids).find(|(_, id)| Some(**id) == part.shard).map(|(position, _)| position);
         let origin = position.filter(|_| !ids.iter().copied().eq(0..self.shard_count));
         let origin = origin.map(|shard| admin::PieceOrigin { shard, shard_count: manifest.shard_count });
-        // A shard that gets rows of several must not be behind any of them.
+        // A shard that gets rows from several backed-up shards must not be behind any of them.
         let as_of = Self::as_of(manifest.parts.iter().filter(|_| origin.is_some()).chain([part]));
         let shards = manifest.parts.iter().filter(|part| part.shard.is_some());
         admin::RestorePieceRequest {
             backup: manifest.id.clone(),
-            // Any shard names the others. This one is likely to need the piece itself.
+            // Any shard responds with the other shards that need the piece. This one is likely to need it itself.
             shard: position.map(|shard| shard * self.shard_count / manifest.shard_count.max(1)),
             as_of: Some(as_of),
             by: self.by.to_owned(),
@@ -117,8 +123,8 @@ impl<'a> Sender<'a> {
     pub(super) async fn send(
         &self,
         request: admin::RestorePieceRequest,
-    ) -> Result<admin::RestorePieceResponse, Failure> {
-        let _turn = match request.shard.and_then(|shard| self.turns.get(shard as usize)) {
+    ) -> Result<admin::RestorePieceResponse, CliError> {
+        let _turn = match request.shard.and_then(|shard| self.shard_locks.get(shard as usize)) {
             Some(turn) => Some(turn.lock().await),
             None => None,
         };

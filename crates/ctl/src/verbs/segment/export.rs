@@ -13,11 +13,11 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::verbs::paging::PAGE_SIZE;
-use crate::{Answer, Connection, Exit, Failure, private_file};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput, private_file};
 
 /// Write the members of a segment to a file.
 #[derive(Debug, clap::Args)]
-pub struct ExportSegment {
+pub struct ExportSegmentArgs {
     /// ID of the segment
     segment: String,
     /// File to write, ending in `.csv` or `.jsonl`; it is readable only by you, and appears only when it is complete
@@ -27,18 +27,18 @@ pub struct ExportSegment {
     traits: Vec<String>,
 }
 
-impl ExportSegment {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl ExportSegmentArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { segment, file, traits } = self;
         let is_csv = match file.extension().unwrap_or_default().to_string_lossy().to_lowercase().as_str() {
             "csv" => true,
             "jsonl" | "ndjson" => false,
-            _ => return Err(Failure::usage("the file name does not show a format", "end it in .csv or .jsonl")),
+            _ => return Err(CliError::usage("the file name does not show a format", "end it in .csv or .jsonl")),
         };
         check_complete(connection, &segment).await?;
         let traits: Vec<_> = traits.iter().map(|name| name.trim().to_owned()).collect();
-        let failed = |error: io::Error| Failure::file(&file, &error);
-        let mut partial = private_file::beside(&file).map_err(failed)?;
+        let failed = |error: io::Error| CliError::file(&file, &error);
+        let mut partial = private_file::temporary_beside(&file).map_err(failed)?;
         let mut count = 0;
         let mut absent = traits.iter().collect::<BTreeSet<_>>();
         let mut request =
@@ -63,7 +63,7 @@ impl ExportSegment {
         partial.persist(&file).map_err(|error| failed(error.error))?;
         let mut lines = vec![format!("{} written to {}", counted(count, "member"), file.display())];
         lines.extend(absent.iter().map(|name| format!("warning: no member has the trait `{name}`")));
-        Ok(Answer::new(json!({"members": count, "absent_traits": absent}), lines.join("\n")))
+        Ok(CommandOutput::new(json!({"members": count, "absent_traits": absent}), lines.join("\n")))
     }
 }
 
@@ -71,7 +71,7 @@ impl ExportSegment {
 const BUILD_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Refuses a segment whose export would silently lack members.
-async fn check_complete(connection: &Connection, segment: &str) -> Result<(), Failure> {
+async fn check_complete(connection: &ClusterConnection, segment: &str) -> Result<(), CliError> {
     let began = Instant::now();
     let size = loop {
         let size = super::sizes(connection).await?.segments.into_iter().find(|it| it.id == segment);
@@ -81,15 +81,15 @@ async fn check_complete(connection: &Connection, segment: &str) -> Result<(), Fa
         tokio::time::sleep(BUILD_WAIT_MAX / 50).await;
     };
     let (exit, problem, advice) = match size {
-        None => (Exit::NotFound, "does not exist", "`baton segment list` shows the segments"),
+        None => (CliExit::NotFound, "does not exist", "`baton segment list` shows the segments"),
         Some(size) if size.building => (
-            Exit::Unavailable,
+            CliExit::Unavailable,
             "is still building after a publish",
             "try again when `baton segment list` no longer says so",
         ),
         Some(_) => return Ok(()),
     };
-    Err(Failure::new(exit, format!("segment `{segment}` {problem}"), advice))
+    Err(CliError::new(exit, format!("segment `{segment}` {problem}"), advice))
 }
 
 fn to_json(member: &pb::Member) -> Value {

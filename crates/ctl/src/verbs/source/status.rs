@@ -6,14 +6,14 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::{health, json};
 use jiff::Timestamp;
 
-use crate::reading::when;
-use crate::{Answer, Connection, Failure, table};
+use crate::display::format_time;
+use crate::{CliError, ClusterConnection, CommandOutput, table};
 
-/// So much of a payload is shown to people; `--output json` has all that is kept.
+/// The most characters of a payload in the text output. `--output json` has all that is stored.
 const EXCERPT_CHARS_MAX: usize = 300;
 
-pub(super) async fn list(connection: &Connection) -> Result<Answer, Failure> {
-    let listed = ask(connection, String::new()).await?;
+pub(super) async fn list(connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
+    let listed = fetch_sources(connection, String::new()).await?;
     let row = |source: &pb::SourceStatus| {
         let pb::SourceStatus { id, origin, payloads, events, unmatched, set_aside, refused, .. } = source;
         let [payloads, events, unmatched, set_aside] = [payloads, events, unmatched, set_aside].map(u64::to_string);
@@ -23,26 +23,27 @@ pub(super) async fn list(connection: &Connection) -> Result<Answer, Failure> {
         [id.clone(), origin.clone(), state, payloads, events, unmatched, set_aside, or_dash(lag), refused]
     };
     let heading = ["SOURCE", "FROM", "STATE", "PAYLOADS", "EVENTS", "UNMATCHED", "SET ASIDE", "LAG", "REFUSED"];
-    let text = table(heading, listed.sources.iter().map(row)) + &missing(&listed);
-    Ok(Answer::new(json::from_pb(&listed), text))
+    let text = table(heading, listed.sources.iter().map(row)) + &unreachable_nodes_note(&listed);
+    Ok(CommandOutput::new(json::from_pb(&listed), text))
 }
 
-pub(super) async fn show(connection: &Connection, source: String) -> Result<Answer, Failure> {
+pub(super) async fn show(connection: &ClusterConnection, source: String) -> Result<CommandOutput, CliError> {
     if source.is_empty() {
-        return Err(Failure::usage("the source ID is empty", "run `baton source list` to see the sources"));
+        return Err(CliError::usage("the source ID is empty", "run `baton source list` to see the sources"));
     }
-    let listed = ask(connection, source).await?;
+    let listed = fetch_sources(connection, source).await?;
     let source = listed.sources.first().cloned().unwrap_or_default();
-    Ok(Answer::new(json::from_pb(&source), text(&source) + &missing(&listed)))
+    Ok(CommandOutput::new(json::from_pb(&source), text(&source) + &unreachable_nodes_note(&listed)))
 }
 
-/// What is wrong with sources, for `baton cluster health`. Nothing for a key that may not read, or from a release without sources.
-pub(in crate::verbs) async fn findings(connection: &Connection, now: Timestamp) -> Vec<String> {
-    let found = health::of_sources(&ask(connection, String::new()).await.unwrap_or_default(), now);
+/// Lists the problems of sources, for `baton cluster health`. Returns none if the API key may not read them, or the
+/// release has no sources.
+pub(in crate::verbs) async fn findings(connection: &ClusterConnection, now: Timestamp) -> Vec<String> {
+    let found = health::of_sources(&fetch_sources(connection, String::new()).await.unwrap_or_default(), now);
     found.into_iter().map(|finding| finding.text).collect()
 }
 
-async fn ask(connection: &Connection, source: String) -> Result<pb::ListSourcesResponse, Failure> {
+async fn fetch_sources(connection: &ClusterConnection, source: String) -> Result<pb::ListSourcesResponse, CliError> {
     let call = async |node: baton_client::Node, request| node.sources().list(request).await;
     Ok(connection.client().ask(pb::ListSourcesRequest { workspace: 0, source }, call).await?)
 }
@@ -74,7 +75,7 @@ fn text(source: &pb::SourceStatus) -> String {
         for pb::Leftover { reason, time, partition, offset, excerpt, .. } in leftovers {
             let place =
                 partition.zip(*offset).map(|(partition, offset)| format!(", partition {partition}, offset {offset}"));
-            lines.push(format!("  {}{}: {reason}", when(*time), place.unwrap_or_default()));
+            lines.push(format!("  {}{}: {reason}", format_time(*time), place.unwrap_or_default()));
             lines.push(format!("    {}", one_line(excerpt, EXCERPT_CHARS_MAX)));
         }
     }
@@ -97,7 +98,7 @@ fn or_dash(number: Option<u64>) -> String {
     number.map_or_else(|| "-".to_owned(), |number| number.to_string())
 }
 
-fn missing(listed: &pb::ListSourcesResponse) -> String {
+fn unreachable_nodes_note(listed: &pb::ListSourcesResponse) -> String {
     listed
         .missing_nodes
         .iter()

@@ -7,12 +7,12 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 
-use crate::verbs::documents::{Sources, decode};
-use crate::{Answer, Connection, Exit, Failure};
+use crate::verbs::documents::{DocumentSources, decode};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// Show the events that a payload would produce.
 #[derive(Debug, clap::Args)]
-pub struct Trial {
+pub struct SourceTryArgs {
     /// File that contains a request body or a record value; `-` reads standard input
     #[arg(value_name = "PAYLOAD")]
     payload: PathBuf,
@@ -30,24 +30,27 @@ pub struct Trial {
     key: Option<String>,
 }
 
-impl Trial {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl SourceTryArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { payload, source, files, headers, key } = self;
-        let files = if files.is_empty() { Vec::new() } else { Sources { files }.read()? };
-        let body = read(&payload).map_err(|error| Failure::file(&payload, &error))?;
+        let files = if files.is_empty() { Vec::new() } else { DocumentSources { files }.read()? };
+        let body = read(&payload).map_err(|error| CliError::file(&payload, &error))?;
         let source = source.unwrap_or_default();
         let headers = headers.into_iter().collect();
         let request = pb::TrySourceRequest { workspace: 0, source, files, body, headers, key };
         let call = async |node: baton_client::Node, request| node.sources().r#try(request).await;
         let tried = connection.client().ask(request, call).await?;
         let shown = json::from_pb(&tried);
-        let exit =
-            if tried.leftovers.iter().any(|leftover| leftover.set_aside) { Exit::Incomplete } else { Exit::Done };
-        Ok(Answer { exit, ..Answer::new(shown, text(&tried)) })
+        let exit = if tried.leftovers.iter().any(|leftover| leftover.set_aside) {
+            CliExit::Incomplete
+        } else {
+            CliExit::Success
+        };
+        Ok(CommandOutput { exit, ..CommandOutput::new(shown, text(&tried)) })
     }
 }
 
-/// The bytes of a file; in UTF-8, if an editor has saved them as UTF-16.
+/// Reads a file, and converts it to UTF-8 if it is UTF-16.
 fn read(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if path.as_os_str() == "-" {

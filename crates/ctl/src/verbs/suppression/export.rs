@@ -8,25 +8,25 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::spreadsheet::as_text;
 use serde_json::json;
 
-use super::{By, EntryFilter};
-use crate::{Answer, Connection, Failure, private_file};
+use super::{EntryFilter, OperatorArgs};
+use crate::{CliError, ClusterConnection, CommandOutput, private_file};
 
 /// Write entries to a file.
 #[derive(Debug, clap::Args)]
-pub struct Export {
+pub struct SuppressionExportArgs {
     /// CSV file to write; it is readable only by you, and appears only when it is complete
     file: PathBuf,
     #[command(flatten)]
     filter: EntryFilter,
     #[command(flatten)]
-    by: By,
+    by: OperatorArgs,
 }
 
-impl Export {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
-        let Self { file, filter, by: By { by } } = self;
-        let failed = |error: std::io::Error| Failure::file(&file, &error);
-        let mut writer = csv::Writer::from_writer(private_file::beside(&file).map_err(failed)?);
+impl SuppressionExportArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
+        let Self { file, filter, by: OperatorArgs { by } } = self;
+        let failed = |error: std::io::Error| CliError::file(&file, &error);
+        let mut writer = csv::Writer::from_writer(private_file::temporary_beside(&file).map_err(failed)?);
         writer
             .write_record(["address", "type", "cause", "scope", "time", "id", "by", "detail"])
             .map_err(|error| failed(error.into()))?;
@@ -61,6 +61,6 @@ impl Export {
             format!("\nomitted {} without a readable address, because of an erasure", counted(erased, "entry"))
         });
         let text = format!("{} written to {}{}", counted(count, "entry"), file.display(), omitted.unwrap_or_default());
-        Ok(Answer::new(json!({"entries": count}), text))
+        Ok(CommandOutput::new(json!({"entries": count}), text))
     }
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use self::rows::SuppressionFile;
-use baton_files::{FileOptions, StoredFile};
+use baton_files::{FileOptions, InputFile};
 use baton_model::format::DataFormat;
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::admin::v1::GetClusterRequest;
@@ -14,16 +14,16 @@ use baton_wire::pb::v1 as pb;
 
 use serde_json::json;
 
-use super::{By, CAUSES, TYPES};
+use super::{CAUSES, OperatorArgs, TYPES};
 
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// The most problems that are listed; the others are counted.
 const PROBLEMS_LISTED_MAX: usize = 20;
 
 /// Add the rows of a file.
 #[derive(Debug, clap::Args)]
-pub struct ImportEntries {
+pub struct SuppressionImportArgs {
     /// CSV, JSON or .xlsx file, optionally compressed with gzip
     ///
     /// The columns `type`, `cause`, `scope`, `time`, `id` and `detail` are read if present, and so are the reason
@@ -54,12 +54,12 @@ pub struct ImportEntries {
     #[command(flatten)]
     file_options: FileOptions,
     #[command(flatten)]
-    by: By,
+    by: OperatorArgs,
 }
 
 /// What an import has done so far.
 #[derive(Default)]
-struct Tally {
+struct SuppressionTally {
     accepted: u64,
     changed: u64,
     rejected: u64,
@@ -69,20 +69,20 @@ struct Tally {
     /// The accepted entries of each cause.
     causes: BTreeMap<String, u64>,
     warnings: BTreeSet<String>,
-    /// The first ones, by line.
+    /// The first problems, each with its line number.
     problems: Vec<(u64, String)>,
 }
 
-impl ImportEntries {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl SuppressionImportArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         if self.dry_run {
             check_dry_run(connection).await?;
         }
-        let unreadable = |error| Failure::file(&self.file, &error);
-        let stored = StoredFile::open(&self.file).map_err(unreadable)?;
-        let name = StoredFile::import_name(std::slice::from_ref(&stored)).map_err(unreadable)?;
+        let unreadable = |error| CliError::file(&self.file, &error);
+        let stored = InputFile::open(&self.file).map_err(unreadable)?;
+        let name = InputFile::import_name(std::slice::from_ref(&stored)).map_err(unreadable)?;
         let source = SuppressionFile::open(stored, &self)?;
-        let mut tally = Tally::default();
+        let mut tally = SuppressionTally::default();
         let mut batch = Vec::new();
         for row in source.file.rows().map_err(unreadable)? {
             let (line, entries) = match row {
@@ -99,16 +99,16 @@ impl ImportEntries {
             }
         }
         self.send(connection, &name, batch, &mut tally).await?;
-        Ok(tally.answer(&name, source.explanation(), self.dry_run))
+        Ok(tally.into_output(&name, source.explanation(), self.dry_run))
     }
 
     async fn send(
         &self,
-        connection: &Connection,
+        connection: &ClusterConnection,
         name: &str,
         batch: Vec<(u64, pb::Suppression)>,
-        tally: &mut Tally,
-    ) -> Result<(), Failure> {
+        tally: &mut SuppressionTally,
+    ) -> Result<(), CliError> {
         let suppressions = batch.iter().map(|(_, entry)| entry.clone()).collect();
         let request = pb::ImportSuppressionsRequest {
             workspace: 0,
@@ -134,7 +134,7 @@ impl ImportEntries {
     }
 }
 
-impl Tally {
+impl SuppressionTally {
     fn reject(&mut self, line: u64, message: String) {
         self.rejected += 1;
         self.problems.push((line, message));
@@ -142,7 +142,7 @@ impl Tally {
         self.problems.truncate(PROBLEMS_LISTED_MAX);
     }
 
-    fn answer(self, name: &str, explanation: Vec<String>, dry_run: bool) -> Answer {
+    fn into_output(self, name: &str, explanation: Vec<String>, dry_run: bool) -> CommandOutput {
         let Self { accepted, changed, rejected, lifts_kept, left_out, causes, warnings, problems } = self;
         let mut lines = vec![format!("{accepted} accepted ({changed} new), {rejected} rejected")];
         lines.extend(problems.iter().map(|(line, message)| format!("line {line}: {message}")));
@@ -168,18 +168,21 @@ impl Tally {
             "name": name, "accepted": accepted, "changed": changed, "rejected": rejected, "problems": problems,
             "causes": causes, "left_out": left_out, "lifts_kept": lifts_kept, "warnings": warnings,
         });
-        Answer { exit: if rejected > 0 { Exit::Refused } else { Exit::Done }, ..Answer::new(value, lines.join("\n")) }
+        CommandOutput {
+            exit: if rejected > 0 { CliExit::Refused } else { CliExit::Success },
+            ..CommandOutput::new(value, lines.join("\n"))
+        }
     }
 }
 
 /// A node of an earlier release would ignore `dry_run`, and import.
-async fn check_dry_run(connection: &Connection) -> Result<(), Failure> {
+async fn check_dry_run(connection: &ClusterConnection) -> Result<(), CliError> {
     let cluster = connection
         .client()
         .ask(GetClusterRequest::default(), async |node, request| node.cluster().get_cluster(request).await)
         .await?;
     if cluster.format < DataFormat::CONTACT_IMPORTS.0 {
-        return Err(Failure::new(Exit::Refused, "--dry-run needs data format 9", "upgrade all nodes first"));
+        return Err(CliError::new(CliExit::Refused, "--dry-run needs data format 9", "upgrade all nodes first"));
     }
     Ok(())
 }

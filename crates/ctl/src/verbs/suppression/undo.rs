@@ -3,23 +3,23 @@
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
-use super::By;
-use crate::{Answer, Connection, Failure};
+use super::OperatorArgs;
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Undo an import.
 #[derive(Debug, clap::Args)]
-pub struct Undo {
+pub struct SuppressionUndoArgs {
     /// Name of the import, as the import and the audit log show it
     name: String,
     /// Reason, for the audit log
     #[arg(long, value_name = "TEXT")]
     reason: String,
     #[command(flatten)]
-    by: By,
+    by: OperatorArgs,
 }
 
-impl Undo {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl SuppressionUndoArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let mut request = pb::UndoSuppressionImportRequest {
             name: self.name,
             by: self.by.by,
@@ -45,6 +45,6 @@ impl Undo {
         } else {
             format!("{removed} removed, {kept} kept because another statement has touched them")
         };
-        Ok(Answer::new(json!({"removed": removed, "kept": kept}), text))
+        Ok(CommandOutput::new(json!({"removed": removed, "kept": kept}), text))
     }
 }

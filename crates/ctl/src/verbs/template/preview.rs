@@ -7,35 +7,35 @@ use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
-use super::which;
-use crate::reading::held_template;
-use crate::{Answer, Connection, Failure};
+use super::render_args;
+use crate::display::format_provider_template;
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Render a template for a customer.
 #[derive(Debug, clap::Args)]
-pub struct PreviewTemplate {
+pub struct PreviewTemplateArgs {
     #[command(flatten)]
-    which: which::Which,
+    which: render_args::TemplateRenderArgs,
     /// File to write the HTML to, for viewing in a browser
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 }
 
-impl PreviewTemplate {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl PreviewTemplateArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = self.which.read()?;
         let call = async |node: baton_client::Node, request| node.definitions().preview_template(request).await;
         let preview = connection.client().ask_about(&request.customer_id.clone(), request, call).await?;
         if let Some(path) = &self.html {
             if preview.html.is_empty() && preview.holes.is_empty() {
-                return Err(Failure::usage("the template has no HTML", "omit --html"));
+                return Err(CliError::usage("the template has no HTML", "omit --html"));
             }
-            // The sign in front tells a browser that it is UTF-8, which the header of a mail does.
+            // The byte-order mark declares UTF-8 to the browser, in place of the email's header.
             let page = format!("\u{feff}{}", preview.html);
-            fs::write(path, page).map_err(|error| Failure::file(path, &error))?;
+            fs::write(path, page).map_err(|error| CliError::file(path, &error))?;
         }
         let text = text(&preview, self.html.map(|path| path.display().to_string()));
-        Ok(Answer::new(json::from_pb(&preview), text))
+        Ok(CommandOutput::new(json::from_pb(&preview), text))
     }
 }
 
@@ -62,7 +62,7 @@ fn text(preview: &pb::TemplatePreview, html_file: Option<String>) -> String {
         line(name, value);
     }
     if let Some(held) = held {
-        line("template", format!("{} (provider template)", held_template(held)));
+        line("template", format!("{} (provider template)", format_provider_template(held)));
     }
     if let Some(pb::SmsSize { encoding, parts, non_gsm_characters: others }) = &preview.sms {
         // Escapes show invisible characters, such as a no-break space.
@@ -77,13 +77,13 @@ fn text(preview: &pb::TemplatePreview, html_file: Option<String>) -> String {
     }
     if !holes.is_empty() {
         lines.push("\nthis message would not be sent:".to_owned());
-        lines.extend(holes.iter().map(hole));
+        lines.extend(holes.iter().map(format_missing_value));
     }
     let shown = |c: char| if c.is_control() && !['\n', '\t'].contains(&c) { '\u{fffd}' } else { c };
     lines.join("\n").replace("\r\n", "\n").chars().map(shown).collect()
 }
 
-fn hole(hole: &pb::Hole) -> String {
+fn format_missing_value(hole: &pb::Hole) -> String {
     let pb::Hole { part, variable, reason } = hole;
     let variable = if variable.is_empty() { String::new() } else { format!("`{variable}` ") };
     format!("  {part}: {variable}{reason}")
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mail_is_shown_whole_with_what_is_missing() {
+    fn email_is_shown_in_full_with_its_missing_values() {
         let hole = |part: &str, variable: &str, reason: &str| pb::Hole {
             part: part.to_owned(),
             variable: variable.to_owned(),

@@ -3,15 +3,15 @@
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
-use super::which;
+use super::render_args;
 use crate::verbs::by::by;
-use crate::{Answer, Connection, Exit, Failure};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// Send a test message.
 #[derive(Debug, clap::Args)]
-pub struct SendTest {
+pub struct SendTestArgs {
     #[command(flatten)]
-    which: which::Which,
+    which: render_args::TemplateRenderArgs,
     /// Recipient: an email address, or the kind of address that the channel uses
     #[arg(long, value_name = "ADDRESS")]
     to: String,
@@ -23,24 +23,24 @@ pub struct SendTest {
     by: String,
 }
 
-impl SendTest {
-    pub(super) async fn run(self, connection: &Connection) -> Result<Answer, Failure> {
+impl SendTestArgs {
+    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { which, to, allow_missing: with_holes, by } = self;
         let request = pb::SendTestRequest { template: Some(which.read()?), to: to.clone(), with_holes, by };
         let call = async |node: baton_client::Node, request| node.definitions().send_test(request).await;
-        Ok(answer(&to, &connection.client().tell(request, call).await?))
+        Ok(build_output(&to, &connection.client().tell(request, call).await?))
     }
 }
 
-fn answer(to: &str, tested: &pb::SendTestResponse) -> Answer {
+fn build_output(to: &str, tested: &pb::SendTestResponse) -> CommandOutput {
     let pb::SendTestResponse { outcome, answer } = tested;
     let said = if answer.is_empty() { String::new() } else { format!(": {answer}") };
     let (exit, text) = match outcome.as_str() {
-        "accepted" => (Exit::Done, format!("sent to {to}{said}")),
-        "unknown" => (Exit::Failed, format!("may have been sent to {to}{said}")),
-        _ => (Exit::Failed, format!("not sent to {to}{said}")),
+        "accepted" => (CliExit::Success, format!("sent to {to}{said}")),
+        "unknown" => (CliExit::Failed, format!("may have been sent to {to}{said}")),
+        _ => (CliExit::Failed, format!("not sent to {to}{said}")),
     };
-    Answer { exit, ..Answer::new(json::from_pb(tested), text) }
+    CommandOutput { exit, ..CommandOutput::new(json::from_pb(tested), text) }
 }
 
 #[cfg(test)]
@@ -48,15 +48,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_provider_said_is_told() {
-        let check = |outcome: &str, said: &str, exit: Exit, expected: &str| {
+    fn provider_response_is_shown() {
+        let check = |outcome: &str, said: &str, exit: CliExit, expected: &str| {
             let tested = pb::SendTestResponse { outcome: outcome.to_owned(), answer: said.to_owned() };
-            let answer = answer("me@shop.example", &tested);
+            let answer = build_output("me@shop.example", &tested);
             assert_eq!((answer.exit, answer.text.as_str()), (exit, expected));
         };
-        check("accepted", "2.0.0 Ok: queued", Exit::Done, "sent to me@shop.example: 2.0.0 Ok: queued");
-        check("accepted", "", Exit::Done, "sent to me@shop.example");
-        check("failed", "answered 550", Exit::Failed, "not sent to me@shop.example: answered 550");
-        check("unknown", "no answer", Exit::Failed, "may have been sent to me@shop.example: no answer");
+        check("accepted", "2.0.0 Ok: queued", CliExit::Success, "sent to me@shop.example: 2.0.0 Ok: queued");
+        check("accepted", "", CliExit::Success, "sent to me@shop.example");
+        check("failed", "answered 550", CliExit::Failed, "not sent to me@shop.example: answered 550");
+        check("unknown", "no answer", CliExit::Failed, "may have been sent to me@shop.example: no answer");
     }
 }

@@ -6,9 +6,9 @@ use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 
 use super::*;
-use crate::demo::findings::Findings;
-use crate::demo::replay::Replayed;
-use crate::demo::results::Results;
+use crate::demo::findings::DemoFindings;
+use crate::demo::replay::ReplayStats;
+use crate::demo::results::DemoResults;
 
 fn experiment(split: &str, [control, arm]: [&str; 2], finding: &str, lift: Option<f64>) -> pb::Experiment {
     let named = |name: &str| pb::ExperimentArm { name: name.to_owned(), ..pb::ExperimentArm::default() };
@@ -28,7 +28,7 @@ fn journey(id: &str, experiments: &[pb::Experiment]) -> JourneyResult {
     JourneyResult::new(&totals, experiments)
 }
 
-fn report() -> Report {
+fn report() -> DemoReport {
     let experiments = [
         experiment("", ["held_out", "entered"], "unclear", Some(0.005)),
         experiment("which-offer", ["letter", "voucher"], "too_early", None),
@@ -39,7 +39,7 @@ fn report() -> Report {
         journey("welcome", &[]),
         journey("win-back", &experiments),
     ];
-    let results = Results {
+    let results = DemoResults {
         orders: 69_659,
         customers: 23_570,
         journeys,
@@ -47,16 +47,16 @@ fn report() -> Report {
     };
     let reasons = ["consent", "frequency_cap", "guard_false", "quiet_hours", "suppression_list"];
     let reasons: BTreeMap<String, u64> = reasons.map(str::to_owned).into_iter().zip(10_001..).collect();
-    let findings = Findings { held: reasons.clone(), dropped: reasons, ..Findings::default() };
-    let replayed = Replayed { events: 0, ingest: Duration::ZERO, elapsed: Duration::ZERO };
-    let report = Report::new(&findings, results, replayed, 0, &admin::CheckResponse::default(), None);
+    let findings = DemoFindings { deferred: reasons.clone(), dropped: reasons, ..DemoFindings::default() };
+    let replayed = ReplayStats { events: 0, ingest: Duration::ZERO, elapsed: Duration::ZERO };
+    let report = DemoReport::new(&findings, results, replayed, 0, &admin::CheckResponse::default(), None);
     let messages = BTreeMap::from([("app".to_owned(), 58_000), ("email".to_owned(), 140_000)]);
-    Report { messages, ..report.with_repeat(true, Duration::ZERO) }
+    DemoReport { messages, ..report.with_repeat(true, Duration::ZERO) }
 }
 
-fn nine_nodes() -> Addresses {
+fn nine_nodes() -> DemoAddresses {
     let endpoints = (40_001..=40_009).map(|port| format!("http://127.0.0.1:{port}")).collect();
-    Addresses { console: "http://127.0.0.1:40000/console".to_owned(), endpoints }
+    DemoAddresses { console: "http://127.0.0.1:40000/console".to_owned(), endpoints }
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn only_the_verbose_report_has_the_details() {
 fn the_summary_names_a_failed_check() {
     let passed = report().text(false, None);
     assert!(passed.contains("Checks    passed") && !passed.contains("FAILED"), "{passed}");
-    let failed = Report { messages_without_consent: 1, ..report() }.text(false, None);
+    let failed = DemoReport { messages_without_consent: 1, ..report() }.text(false, None);
     assert!(failed.contains("FAILED    no message may be sent without consent\n"), "{failed}");
     assert!(!failed.contains("passed"), "{failed}");
 }

@@ -1,117 +1,117 @@
-//! The events of a file in batches, and what becomes of them.
+//! Sends the events of a file in batches, and counts their outcomes.
 
 use baton_client::Answer as Outcome;
-use baton_files::{Counts, Imported, Place, Progress, RowError};
+use baton_files::{FilePosition, ImportCounts, ImportRowError, ImportedEvent, ProgressFile};
 use baton_model::event::{EventWarning, IMPORTED};
 use baton_model::plural::{agreeing, counted};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
-use super::PROBLEMS_TOLD_MAX;
-use crate::{Answer, Connection, Exit, Failure};
+use super::PROBLEMS_LISTED_MAX;
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
-/// Events of one call.
+/// The events of one call, each with its line number.
 #[derive(Default)]
-pub(super) struct Batch {
+pub(super) struct EventBatch {
     events: Vec<(u64, pb::Event)>,
     pub(super) bytes: usize,
     /// Events that are historical because their rows have no time.
-    timeless: u64,
-    /// How far the file was read for it.
-    place: Option<Place>,
+    undated: u64,
+    /// The position in the file after the batch's last row.
+    position: Option<FilePosition>,
 }
 
-impl Batch {
+impl EventBatch {
     pub(super) fn len(&self) -> usize {
         self.events.len()
     }
 
-    pub(super) fn push(&mut self, event: Imported, place: Place, historical: bool) {
-        let Imported { line, bytes, mut event } = event;
+    pub(super) fn push(&mut self, event: ImportedEvent, position: FilePosition, historical: bool) {
+        let ImportedEvent { line, bytes, mut event } = event;
         if !historical && !event.historical {
             mark_imported(&mut event);
         }
         self.bytes += bytes;
-        self.place = Some(place);
-        self.timeless += u64::from(event.historical && event.timestamp.is_empty());
+        self.position = Some(position);
+        self.undated += u64::from(event.historical && event.timestamp.is_empty());
         self.events.push((line, pb::Event { historical: event.historical || historical, ..event }));
     }
 
-    /// A row that is no event needs no answer.
-    pub(super) fn skip(&mut self, place: Place) {
-        self.place = Some(place);
+    /// Advances past an unreadable row, for which nothing is sent.
+    pub(super) fn skip(&mut self, position: FilePosition) {
+        self.position = Some(position);
     }
 }
 
-/// What has become of the events so far.
-pub(super) struct Tally {
-    /// Those that are answered for good, with those of earlier runs that the note tells of.
-    counts: Counts,
+/// The outcomes of an import so far.
+pub(super) struct EventImportTally {
+    /// The final outcomes, including those of earlier runs from the progress file.
+    counts: ImportCounts,
     /// The line after which this run began.
-    done: u64,
-    /// The note was of other rows.
-    is_other: bool,
+    resumed_after_line: u64,
+    /// The progress file was about other rows, so the import started from the beginning.
+    is_restarted: bool,
     unanswered: u64,
     problems: Vec<String>,
     /// Opt-ins of this run that did not reverse an opt-out.
     conflicts: u64,
-    /// Events of this run that were taken with a warning.
+    /// Events of this run that were accepted with a warning.
     warned: u64,
-    /// Those of rows without a time.
-    timeless: u64,
+    /// Events whose rows have no time.
+    undated: u64,
     warnings: Vec<String>,
 }
 
-impl Tally {
-    /// Goes on from what a note tells.
-    pub(super) fn new(counts: Counts, done: u64, is_other: bool) -> Self {
+impl EventImportTally {
+    /// Continues from the counts in a progress file.
+    pub(super) fn new(counts: ImportCounts, resumed_after_line: u64, is_restarted: bool) -> Self {
         Self {
             counts,
-            done,
-            is_other,
+            resumed_after_line,
+            is_restarted,
             unanswered: 0,
             problems: Vec::new(),
             warned: 0,
-            timeless: 0,
+            undated: 0,
             warnings: Vec::new(),
             conflicts: 0,
         }
     }
 
-    /// Counts a row that is no event.
-    pub(super) fn unreadable(&mut self, error: &RowError) {
+    /// Counts a row that could not be converted to an event.
+    pub(super) fn count_unreadable(&mut self, error: &ImportRowError) {
         self.counts.unreadable += 1;
-        self.problem(error.to_string());
+        self.add_problem(error.to_string());
     }
 
-    /// Warns of what looks damaged in the file.
-    pub(super) fn doubt(&mut self, doubts: impl Iterator<Item = String>) {
-        self.warnings.extend(doubts.map(|doubt| format!("warning: {doubt}")));
+    /// Adds warnings about values that look damaged.
+    pub(super) fn add_warnings(&mut self, warnings: impl Iterator<Item = String>) {
+        self.warnings.extend(warnings.map(|warning| format!("warning: {warning}")));
     }
 
-    /// Sends a batch. `false` if some of it stayed unanswered: then the rest of the file is not tried.
+    /// Sends a batch. Returns `false` if an event got no final result, in which case the import stops.
     pub(super) async fn send(
         &mut self,
-        connection: &Connection,
-        batch: Batch,
-        note: Option<&mut Progress>,
-    ) -> Result<bool, Failure> {
+        connection: &ClusterConnection,
+        batch: EventBatch,
+        progress: Option<&mut ProgressFile>,
+    ) -> Result<bool, CliError> {
         let (lines, events): (Vec<u64>, Vec<pb::Event>) = batch.events.into_iter().unzip();
-        let Some(place) = batch.place else { return Ok(true) };
-        self.timeless += batch.timeless;
+        let Some(position) = batch.position else { return Ok(true) };
+        self.undated += batch.undated;
         let outcomes = connection.client().ingest(events).await;
         let unanswered = self.unanswered;
         for (line, outcome) in lines.iter().zip(outcomes) {
             self.count(*line, outcome)?;
         }
         let all_answered = self.unanswered == unanswered;
-        if let (Some(note), true) = (note, all_answered) {
-            note.advance(place, self.counts)?;
+        if let (Some(progress), true) = (progress, all_answered) {
+            progress.advance(position, self.counts)?;
         }
         Ok(all_answered)
     }
 
-    fn count(&mut self, line: u64, outcome: Outcome) -> Result<(), Failure> {
+    fn count(&mut self, line: u64, outcome: Outcome) -> Result<(), CliError> {
         match outcome {
             Outcome::Accepted(accepted) => {
                 self.counts.accepted += 1;
@@ -124,13 +124,13 @@ impl Tally {
             Outcome::Duplicate => self.counts.duplicates += 1,
             Outcome::Rejected(pb::Rejected { reason, field, message }) => {
                 self.counts.rejected += 1;
-                self.problem(format!("line {line}: rejected ({reason}): {field}: {message}"));
+                self.add_problem(format!("line {line}: rejected ({reason}): {field}: {message}"));
             }
             Outcome::Unanswered(reason) => {
                 self.unanswered += 1;
-                self.problem(format!("line {line}: unanswered ({reason})"));
+                self.add_problem(format!("line {line}: unanswered ({reason})"));
             }
-            Outcome::Refused(status) => return Err(Failure::from(*status)),
+            Outcome::Refused(status) => return Err(CliError::from(*status)),
         }
         Ok(())
     }
@@ -138,39 +138,39 @@ impl Tally {
     /// Keeps the first line of each warning: a whole file often has the same one.
     fn warn(&mut self, line: u64, warning: &pb::EventWarning) {
         let told = format!("{}: {}", warning.field, warning.message);
-        if self.warnings.len() < PROBLEMS_TOLD_MAX && !self.warnings.iter().any(|known| known.ends_with(&told)) {
+        if self.warnings.len() < PROBLEMS_LISTED_MAX && !self.warnings.iter().any(|known| known.ends_with(&told)) {
             self.warnings.push(format!("line {line}: warning: {told}"));
         }
     }
 
-    fn problem(&mut self, problem: String) {
-        if self.problems.len() < PROBLEMS_TOLD_MAX {
+    fn add_problem(&mut self, problem: String) {
+        if self.problems.len() < PROBLEMS_LISTED_MAX {
             self.problems.push(problem);
         }
     }
 
-    pub(super) fn answer(self, can_resume: bool) -> Answer {
-        let Counts { accepted, duplicates, rejected, unreadable } = self.counts;
+    pub(super) fn into_output(self, can_resume: bool) -> CommandOutput {
+        let ImportCounts { accepted, duplicates, rejected, unreadable } = self.counts;
         let unanswered = self.unanswered;
         let exit = match (unanswered, rejected + unreadable) {
-            (0, 0) => Exit::Done,
-            (0, _) => Exit::Incomplete,
-            _ => Exit::Unavailable,
+            (0, 0) => CliExit::Success,
+            (0, _) => CliExit::Incomplete,
+            _ => CliExit::Unavailable,
         };
         let value = json!({
             "accepted": accepted, "duplicates": duplicates, "rejected": rejected, "unreadable": unreadable,
-            "unanswered": unanswered, "resumed_after": self.done, "note_of_other_rows": self.is_other,
-            "problems": self.problems, "without_time": self.timeless, "warned": self.warned, "warnings": self.warnings,
+            "unanswered": unanswered, "resumed_after": self.resumed_after_line, "note_of_other_rows": self.is_restarted,
+            "problems": self.problems, "without_time": self.undated, "warned": self.warned, "warnings": self.warnings,
             "conflicts": self.conflicts,
         });
-        Answer { exit, ..Answer::new(value, self.text(can_resume)) }
+        CommandOutput { exit, ..CommandOutput::new(value, self.text(can_resume)) }
     }
 
     fn text(&self, can_resume: bool) -> String {
-        let Counts { accepted, duplicates, rejected, unreadable } = self.counts;
-        let Self { done, unanswered, problems, warned, warnings, .. } = self;
+        let ImportCounts { accepted, duplicates, rejected, unreadable } = self.counts;
+        let Self { resumed_after_line: done, unanswered, problems, warned, warnings, .. } = self;
         let mut lines = Vec::new();
-        if self.is_other {
+        if self.is_restarted {
             lines.push("the progress file is for different rows, so the import restarted at the first row".to_owned());
         } else if *done > 0 {
             lines.push(format!("resumed after line {done}; the totals cover the whole file"));
@@ -188,9 +188,9 @@ impl Tally {
         if self.conflicts > 0 {
             lines.push(format!("{} with an opt-out, which stays in force", counted(self.conflicts, "conflict")));
         }
-        if self.timeless > 0 {
-            let events = counted(self.timeless, "event");
-            let are = agreeing(self.timeless, "is", "are");
+        if self.undated > 0 {
+            let events = counted(self.undated, "event");
+            let are = agreeing(self.undated, "is", "are");
             lines.push(format!("{events} without a timestamp {are} treated as historical and will trigger nothing"));
         }
         let duplicates = counted(duplicates, "duplicate");
@@ -205,7 +205,8 @@ impl Tally {
     }
 }
 
-/// An event without a date, or a statement with one in the future, would otherwise count as the recipient's act of this moment.
+/// Marks undated events and changes of consent or subscription as imported. Without a date, or with a future one, they
+/// would otherwise count as something that the recipient did just now.
 fn mark_imported(event: &mut pb::Event) {
     if !event.timestamp.is_empty() && !["Consent Changed", "Subscription Changed"].contains(&event.name.trim()) {
         return;

@@ -4,7 +4,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::spreadsheet::csv;
 use baton_wire::summary::{net_lift, verdict_name};
 
-use crate::table::filled;
+use crate::table::non_empty_table;
 
 /// `None` if there is no experiment.
 pub(in crate::verbs) fn text(experiments: &[pb::Experiment]) -> Option<String> {
@@ -36,8 +36,8 @@ pub(in crate::verbs) fn text(experiments: &[pb::Experiment]) -> Option<String> {
         });
     let notes: Vec<_> = experiments.iter().filter(|experiment| experiment.segment.is_empty()).flat_map(notes).collect();
     let parts = [
-        Some(filled(["EXPERIMENT", "ARM", "UNITS", "GOALS", "LIFT IN POINTS", "FINDING"], conversions)?),
-        filled(["EXPERIMENT", "ARM", "VALUE PER UNIT", "LIFT IN VALUE", "NET VALUE"], values),
+        Some(non_empty_table(["EXPERIMENT", "ARM", "UNITS", "GOALS", "LIFT IN POINTS", "FINDING"], conversions)?),
+        non_empty_table(["EXPERIMENT", "ARM", "VALUE PER UNIT", "LIFT IN VALUE", "NET VALUE"], values),
         (!notes.is_empty()).then(|| notes.join("\n")),
     ];
     Some(parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n"))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use baton_wire::pb::v1 as pb;
 
-use crate::Connection;
+use crate::ClusterConnection;
 use crate::verbs::outline::steps;
 
 /// The step ids of the journeys that have been looked up.
@@ -15,32 +15,32 @@ pub(super) struct StepOrder {
 }
 
 impl StepOrder {
-    pub(super) fn at(version: u64) -> Self {
+    pub(super) fn for_version(version: u64) -> Self {
         Self { version, steps: BTreeMap::new() }
     }
 
-    pub(super) async fn sort_sums(&mut self, connection: &Connection, rows: &mut [pb::StepStats]) {
+    pub(super) async fn sort_sums(&mut self, connection: &ClusterConnection, rows: &mut [pb::StepStats]) {
         for row in &*rows {
             self.look_up(connection, &row.journey).await;
         }
-        rows.sort_by_cached_key(|row| (row.journey.clone(), row.version, self.place(&row.journey, &row.step)));
+        rows.sort_by_cached_key(|row| (row.journey.clone(), row.version, self.step_rank(&row.journey, &row.step)));
     }
 
     /// The sort is stable, so the rows of a step stay in the order of time.
-    pub(super) async fn sort_details(&mut self, connection: &Connection, rows: &mut [pb::Figures]) {
+    pub(super) async fn sort_details(&mut self, connection: &ClusterConnection, rows: &mut [pb::Figures]) {
         for row in &*rows {
             if !row.step.is_empty() {
                 self.look_up(connection, &row.journey).await;
             }
         }
         rows.sort_by_cached_key(|row| {
-            let place = self.place(&row.journey, &row.step);
+            let place = self.step_rank(&row.journey, &row.step);
             (row.journey.clone(), row.version, row.split.clone(), row.variant.clone(), place)
         });
     }
 
     /// If the lookup fails, the journey's rows keep their order.
-    async fn look_up(&mut self, connection: &Connection, journey: &str) {
+    async fn look_up(&mut self, connection: &ClusterConnection, journey: &str) {
         if !self.steps.contains_key(journey) {
             let ids = steps(connection, journey, self.version).await.unwrap_or_default();
             self.steps.insert(journey.to_owned(), ids);
@@ -48,7 +48,7 @@ impl StepOrder {
     }
 
     /// The row of the whole journey comes first, and steps that have been removed come last.
-    fn place(&self, journey: &str, step: &str) -> Option<usize> {
+    fn step_rank(&self, journey: &str, step: &str) -> Option<usize> {
         let position = self.steps.get(journey).and_then(|ids| ids.iter().position(|id| id == step));
         (!step.is_empty()).then_some(position.unwrap_or(usize::MAX))
     }

@@ -1,12 +1,12 @@
 //! The entries in the rows of a file: from Baton's own columns, or from the statuses of another product's export.
 
-use baton_files::contacts::{Cells, ContactFile, Field, Settings, Status};
-use baton_files::{Mapping, OpenError, StoredFile};
+use baton_files::contacts::{ContactField, ContactFile, ContactSettings, ContactStatus, RowCells};
+use baton_files::{ColumnMapping, ImportOpenError, InputFile};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 
-use super::ImportEntries;
-use crate::{Exit, Failure};
+use super::SuppressionImportArgs;
+use crate::{CliError, CliExit};
 
 const DETAIL_CHARS_MAX: usize = 200;
 
@@ -15,7 +15,7 @@ const OWN_COLUMNS: [&str; 6] = ["type", "cause", "scope", "id", "detail", "reaso
 
 pub(super) struct SuppressionFile<'o> {
     pub(super) file: ContactFile,
-    options: &'o ImportEntries,
+    options: &'o SuppressionImportArgs,
     address: usize,
     time: Option<usize>,
     own_columns: [Option<usize>; OWN_COLUMNS.len()],
@@ -24,14 +24,16 @@ pub(super) struct SuppressionFile<'o> {
 }
 
 impl<'o> SuppressionFile<'o> {
-    pub(super) fn open(stored: StoredFile, options: &'o ImportEntries) -> Result<Self, Failure> {
-        let time =
-            Mapping::of_item(&format!("status_time={}", options.time.as_deref().unwrap_or("time"))).map_err(refused)?;
+    pub(super) fn open(stored: InputFile, options: &'o SuppressionImportArgs) -> Result<Self, CliError> {
+        let time = ColumnMapping::for_item(&format!("status_time={}", options.time.as_deref().unwrap_or("time")))
+            .map_err(refused)?;
         let mut columns = vec![time.clone()];
-        columns.extend(options.address.iter().filter_map(|column| Mapping::of_item(&format!("email={column}")).ok()));
+        columns.extend(
+            options.address.iter().filter_map(|column| ColumnMapping::for_item(&format!("email={column}")).ok()),
+        );
         let mut file = ContactFile::open(
             stored,
-            &Settings { columns, file: options.file_options.clone(), ..Settings::default() },
+            &ContactSettings { columns, file: options.file_options.clone(), ..ContactSettings::default() },
         )?;
         let named = |name: &str| {
             file.find(name).ok_or_else(|| {
@@ -50,7 +52,7 @@ impl<'o> SuppressionFile<'o> {
     }
 
     /// One entry for each cause of a row.
-    pub(super) fn entries(&self, row: &Cells) -> Result<Vec<pb::Suppression>, String> {
+    pub(super) fn entries(&self, row: &RowCells) -> Result<Vec<pb::Suppression>, String> {
         let cells = self.own_columns.map(|column| Some(row.text(column?).into_owned()).filter(|text| !text.is_empty()));
         let [channel_type, cause, scope, id, detail, reason] = cells;
         let causes = self.causes(row, cause);
@@ -79,9 +81,9 @@ impl<'o> SuppressionFile<'o> {
         let columns = self.file.columns.iter().enumerate().filter_map(|(index, column)| {
             let meaning = match column.field {
                 _ if index == self.address => "address",
-                Field::Status | Field::Unsubscribed | Field::Reason => "cause",
-                Field::UnsubscribeTime | Field::BounceTime => "cause and time",
-                Field::StatusTime => "time",
+                ContactField::Status | ContactField::Unsubscribed | ContactField::Reason => "cause",
+                ContactField::UnsubscribeTime | ContactField::BounceTime => "cause and time",
+                ContactField::StatusTime => "time",
                 _ => OWN_COLUMNS[self.own_columns.iter().position(|own| *own == Some(index))?],
             };
             Some(format!("column `{}` is read as the {meaning}", column.name))
@@ -89,8 +91,8 @@ impl<'o> SuppressionFile<'o> {
         self.file.vendor().map(|(name, _)| format!("exported by {name}")).into_iter().chain(columns).collect()
     }
 
-    fn causes(&self, row: &Cells, own: Option<String>) -> Vec<String> {
-        let name = |status: Status| Some(status.cause()?.name().to_owned());
+    fn causes(&self, row: &RowCells, own: Option<String>) -> Vec<String> {
+        let name = |status: ContactStatus| Some(status.cause()?.name().to_owned());
         if let Some(own) = own {
             let is_stop = own.eq_ignore_ascii_case("stopped");
             return vec![if is_stop {
@@ -100,12 +102,13 @@ impl<'o> SuppressionFile<'o> {
             }];
         }
         let statuses = self.file.statuses(row);
-        // Every other cause stops more messages.
-        let chosen = |status| self.options.cause.clone().filter(|_| status == Status::Unsubscribed);
+        // `--cause` overrides only an unsubscribe, because every other cause stops more messages.
+        let chosen = |status| self.options.cause.clone().filter(|_| status == ContactStatus::Unsubscribed);
         let mut causes: Vec<_> =
             statuses.iter().filter_map(|status| chosen(*status).or_else(|| name(*status))).collect();
-        let is_marked =
-            !statuses.is_empty() || self.file.vendor().is_some() || self.file.position(&Field::Unsubscribed).is_some();
+        let is_marked = !statuses.is_empty()
+            || self.file.vendor().is_some()
+            || self.file.position(&ContactField::Unsubscribed).is_some();
         if causes.is_empty() && (!self.is_contact_list || !is_marked || unknown_status(&self.file, row).is_some()) {
             causes.push(self.options.cause.clone().unwrap_or_else(|| "manual".to_owned()));
         }
@@ -113,7 +116,7 @@ impl<'o> SuppressionFile<'o> {
     }
 }
 
-fn address_column(file: &ContactFile) -> Result<usize, Failure> {
+fn address_column(file: &ContactFile) -> Result<usize, CliError> {
     let filled = |name| file.find(name).filter(|column| !file.columns[*column].examples.is_empty());
     let phone = filled("phone").or_else(|| filled("phone number"));
     // `Address` can also be a postal one, and any column can have the addresses of staff.
@@ -125,7 +128,7 @@ fn address_column(file: &ContactFile) -> Result<usize, Failure> {
         .find("address")
         .filter(is_recipient)
         .or(named)
-        .or(file.position(&Field::Email).filter(|_| phone.is_none()));
+        .or(file.position(&ContactField::Email).filter(|_| phone.is_none()));
     match (email, phone) {
         // The opt-outs in the exports of these products are about email.
         (Some(email), _) if file.vendor().is_some() => Ok(email),
@@ -139,25 +142,25 @@ fn address_column(file: &ContactFile) -> Result<usize, Failure> {
     }
 }
 
-/// Whether the file tells opt-outs from other rows. One without any opt-out is taken whole, unless it certainly lists
-/// contacts and the user has named no cause.
-fn is_contact_list(file: &ContactFile, has_cause: bool) -> Result<bool, Failure> {
-    if !file.has_status() && file.position(&Field::Unsubscribed).is_none() {
+/// Whether the file distinguishes opt-outs from other rows. If it marks no opt-out, all its rows are suppressed, unless
+/// it certainly lists contacts and the user has named no cause.
+fn is_contact_list(file: &ContactFile, has_cause: bool) -> Result<bool, CliError> {
+    if !file.has_status() && file.position(&ContactField::Unsubscribed).is_none() {
         return Ok(false);
     }
     let mut has_opt_outs = false;
-    let mut has_others = file.position(&Field::Unsubscribed).is_some();
+    let mut has_others = file.position(&ContactField::Unsubscribed).is_some();
     let is_certain = has_others || file.vendor().is_some();
     let mut unknown = None;
-    for row in file.rows().map_err(OpenError::from)?.flatten() {
+    for row in file.rows().map_err(ImportOpenError::from)?.flatten() {
         let status = file.statuses(&row).pop_last();
         has_opt_outs |= status.is_some_and(|status| status.cause().is_some());
         has_others |= status.is_some_and(|status| status.cause().is_none());
         unknown = unknown.or_else(|| unknown_status(file, &row));
     }
     match unknown {
-        Some(value) if has_others && !has_cause => Err(Failure::new(
-            Exit::Refused,
+        Some(value) if has_others && !has_cause => Err(CliError::new(
+            CliExit::Refused,
             format!("unknown status `{value}`"),
             "add --cause to suppress the rows with an unknown status, or remove them",
         )),
@@ -165,10 +168,14 @@ fn is_contact_list(file: &ContactFile, has_cause: bool) -> Result<bool, Failure>
     }
 }
 
-fn unknown_status(file: &ContactFile, row: &Cells) -> Option<String> {
+fn unknown_status(file: &ContactFile, row: &RowCells) -> Option<String> {
     file.status_values(row).into_iter().map(|(_, value)| value).find(|value| file.meaning(value).is_none())
 }
 
-fn refused(message: String) -> Failure {
-    Failure::new(Exit::Refused, message, "use --address to name the address column, and --time to name the time column")
+fn refused(message: String) -> CliError {
+    CliError::new(
+        CliExit::Refused,
+        message,
+        "use --address to name the address column, and --time to name the time column",
+    )
 }

@@ -1,0 +1,39 @@
+//! Formats decisions, messages and timelines as text, without calling a server.
+
+mod attempts;
+mod decision;
+mod timeline;
+
+pub use attempts::{attempts, provider_response};
+pub use decision::{decision, explanation, refused_by};
+pub use timeline::timeline;
+
+use baton_wire::instant;
+use baton_wire::pb::google;
+use baton_wire::pb::v1 as pb;
+
+/// The note for a history whose earliest events have been deleted.
+pub(crate) const TRUNCATED_HISTORY_NOTE: &str =
+    "\nthis customer's earliest events are no longer stored, so the decisions that they caused are missing";
+
+/// Formats a timestamp. Returns an empty string if it is missing or invalid.
+pub fn format_time(instant: Option<google::Timestamp>) -> String {
+    instant.and_then(|instant| instant::from_pb(instant).ok()).map(|instant| instant.to_string()).unwrap_or_default()
+}
+
+/// Formats an error like `journeys/welcome.yaml:12:5 steps[2].next: there is no step …`.
+pub fn document_error(error: &pb::DocumentError) -> String {
+    let pb::DocumentError { file, line, column, path, message, .. } = error;
+    if *line == 0 {
+        return message.clone();
+    }
+    let path = if path.is_empty() { String::new() } else { format!("{path}: ") };
+    format!("{file}:{line}:{column} {path}{message}")
+}
+
+/// Formats a template that is stored at the provider, like `order_shipped in en_US, {{1}} Ada, {{2}} A-7`.
+pub(crate) fn format_provider_template(held: &pb::HeldTemplate) -> String {
+    let pb::HeldTemplate { name, language, parameters } = held;
+    let places = (1..).zip(parameters).map(|(place, text)| format!(", {{{{{place}}}}} {text}"));
+    std::iter::once(format!("{name} in {language}")).chain(places).collect()
+}

@@ -1,0 +1,125 @@
+//! Warns about values that are readable but look damaged: characters from the wrong encoding, ids that end in zeros
+//! because a spreadsheet keeps fifteen digits, and ids that were written as floats.
+
+use serde_json::Value;
+
+use super::cell::trimmed;
+use super::{ColumnMapping, ImportOptions, RawRow, RowData, ids};
+
+/// Fewer long ids may end in zeros by chance.
+const LONG_IDS_MIN: u64 = 3;
+
+/// The digits that spreadsheets keep.
+const DIGITS_KEPT: usize = 15;
+
+/// The most columns or paths with float ids that are reported. JSON may have any number of paths.
+const FLOATS_MAX: usize = 20;
+
+/// Collects signs of damage in each mapped column.
+pub(super) struct DataWarnings {
+    columns: Vec<ColumnSymptoms>,
+    /// The columns and paths that have ids such as `7001.0`, each with its warning.
+    floats: Vec<(String, String)>,
+}
+
+#[derive(Default)]
+struct ColumnSymptoms {
+    name: String,
+    /// The first value that seems to have been decoded with the wrong encoding.
+    garbled: Option<String>,
+    long_ids: u64,
+    /// Long ids that have only zeros after the digits that spreadsheets keep.
+    rounded_ids: u64,
+}
+
+impl DataWarnings {
+    pub(super) fn new(options: &ImportOptions) -> Self {
+        let column =
+            |mapping: &ColumnMapping| ColumnSymptoms { name: mapping.source.clone(), ..ColumnSymptoms::default() };
+        Self { columns: options.columns.iter().map(column).collect(), floats: Vec::new() }
+    }
+
+    /// Looks for ids that are written as floats, without changing the row. Only strings count, because a JSON number
+    /// still gives the same id.
+    pub(super) fn add_floats(&mut self, RawRow { line, data, .. }: &mut RawRow, columns: &[ColumnMapping]) {
+        ids::each_float(data, columns, &mut |name, cell, _| {
+            let is_new = self.floats.len() < FLOATS_MAX && self.floats.iter().all(|(known, _)| known != name);
+            if let Some(id) = cell.as_str().map(trimmed).filter(|_| is_new) {
+                let warning = format!(
+                    "column `{name}` has IDs that are written as floats (line {line}: `{id}`): add --integer-ids to \
+                     read them without the fraction"
+                );
+                self.floats.push((name.to_owned(), warning));
+            }
+        });
+    }
+
+    /// The warnings about floats, in the order in which they were found.
+    pub(super) fn floats(&self) -> impl Iterator<Item = &str> {
+        self.floats.iter().map(|(_, warning)| warning.as_str())
+    }
+
+    /// Inspects a row of a table.
+    pub(super) fn add(&mut self, row: &RawRow) {
+        let RowData::Cells(cells) = &row.data else { return };
+        for (column, cell) in self.columns.iter_mut().zip(cells) {
+            let Value::String(text) = cell else { continue };
+            if column.garbled.is_none() && is_garbled(text) {
+                column.garbled = Some(format!("line {}: `{}`", row.line, trimmed(text)));
+            }
+            let text = trimmed(text);
+            if text.len() > DIGITS_KEPT && text.bytes().all(|one| one.is_ascii_digit()) {
+                column.long_ids += 1;
+                column.rounded_ids += u64::from(text[DIGITS_KEPT..].bytes().all(|one| one == b'0'));
+            }
+        }
+    }
+
+    /// Returns one sentence for each warning.
+    pub(super) fn into_messages(self) -> impl Iterator<Item = String> {
+        let of_columns =
+            self.columns.into_iter().flat_map(|ColumnSymptoms { name, garbled, long_ids, rounded_ids }| {
+                let garbled = garbled.map(|text| {
+                    format!("column `{name}` has wrongly encoded characters ({text}): export the file as UTF-8")
+                });
+                let is_rounded = long_ids >= LONG_IDS_MIN && long_ids == rounded_ids;
+                let rounded = is_rounded.then(|| {
+                    format!(
+                        "all long numbers in column `{name}` end in zeros, so a spreadsheet has probably rounded them: \
+                     format the column as text and export again"
+                    )
+                });
+                garbled.into_iter().chain(rounded)
+            });
+        of_columns.chain(self.floats.into_iter().map(|(_, warning)| warning))
+    }
+}
+
+/// `KÃ¶ln` and `itâ€™s` are UTF-8 that was read as something else, and a replacement character is a letter that is
+/// lost.
+fn is_garbled(text: &str) -> bool {
+    let pairs = text.chars().zip(text.chars().skip(1));
+    text.contains(['\u{fffd}'])
+        || text.contains("â€")
+        || pairs.into_iter().any(|(one, next)| "ÃÂ".contains(one) && ('\u{80}'..='\u{bf}').contains(&next))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn readable_but_damaged_values_cause_warnings() {
+        let rows = [("KÃ¶ln", "1234567890123450000"), ("Köln", "1234567890123460000"), ("ÃO", "1234567890123470000")];
+        let columns = ["traits.city=city", "message_id=order"].map(|text| text.parse().unwrap()).to_vec();
+        let mut doubts = DataWarnings::new(&ImportOptions { columns, ..ImportOptions::default() });
+        for (line, (city, order)) in (2..).zip(rows) {
+            let data = RowData::Cells(vec![city.into(), order.into()]);
+            doubts.add(&RawRow { line, bytes: 0, data, content_hash: 0, legacy_id: None });
+        }
+        let told: Vec<String> = doubts.into_messages().collect();
+        assert_eq!(told.len(), 2);
+        assert!(told[0].starts_with("column `city` has wrongly encoded characters (line 2: `KÃ¶ln`"), "{told:?}");
+        assert!(told[1].starts_with("all long numbers in column `order` end in zeros"), "{told:?}");
+    }
+}
