@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use baton_client::{Answer, Client};
 use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
-use baton_providers::sink::MailSink;
+use baton_providers::sink::SmtpSink;
 use baton_wire::pb::v1 as pb;
 use benches::process::processor_seconds;
 use clap::Parser;
@@ -121,7 +121,7 @@ struct Stage {
     /// Another service, with connections of its own.
     checkout: Client,
     customers: u32,
-    relay: MailSink,
+    relay: SmtpSink,
     heard: Arc<Heard>,
     _api: StandIn,
     _folder: tempfile::TempDir,
@@ -136,7 +136,7 @@ struct Heard {
 impl Stage {
     async fn start(binary: &Path, channels: &str, customers: u32) -> anyhow::Result<Self> {
         let heard = Arc::<Heard>::default();
-        let relay = MailSink::start(([127, 0, 0, 1], 0).into()).await?;
+        let relay = SmtpSink::start(([127, 0, 0, 1], 0).into()).await?;
         let hears = Arc::clone(&heard);
         let api = StandIn::start(move |asked| hears.answer(&asked)).await;
         let mut settings = vec!["public.url = 'https://news.shop.example'".to_owned()];

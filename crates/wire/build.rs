@@ -1,7 +1,7 @@
 //! Compiles `proto/` to Rust, without `protoc`, and keeps the file descriptors for server reflection.
 //!
-//! Unary calls are sent through `src/unary.rs`, and servers decode the requests of streams with `src/request.rs`. tonic's generator has
-//! no setting for either.
+//! Unary calls are sent through `src/unary.rs`, and servers decode the requests of streams with `src/request.rs`.
+//! tonic's generator has no setting for either.
 
 use std::error::Error;
 use std::path::Path;
@@ -9,10 +9,10 @@ use std::{env, fs};
 
 use protox::prost_reflect::prost::Message as _;
 
-/// The contract.
+/// The directory of the API's `.proto` files.
 const PROTO_ROOT: &str = "../../proto";
 
-/// Every file of the contract, from its root.
+/// Every `.proto` file, relative to `PROTO_ROOT`.
 const PROTO_FILES: [&str; 26] = [
     "baton/v1/event.proto",
     "baton/v1/decision.proto",
@@ -42,15 +42,15 @@ const PROTO_FILES: [&str; 26] = [
     "baton/peer/v1/peer.proto",
 ];
 
-/// Their packages, each a generated file.
+/// The protobuf packages. Each becomes one generated file.
 const PACKAGES: [&str; 3] = ["baton.v1", "baton.admin.v1", "baton.peer.v1"];
 
-/// How generated clients call, and generated servers serve, a unary method.
+/// Fragments of tonic's generated code for unary methods, which this script replaces.
 const CALL: &str = "self.inner.unary(req, path, codec)";
 const SERVE: &str = "grpc.unary(method, req)";
 const CODEC: &str = "let codec = tonic_prost::ProstCodec::default();";
 
-/// What follows the codec in a server, and the codec that its streams get.
+/// The generated line that follows the codec in a server, and the replacement codec for streams.
 const SERVER: &str = "let mut grpc = tonic::server::Grpc::new(codec)";
 const REQUEST_CODEC: &str = "let codec = crate::request::RequestCodec::default();";
 
@@ -60,12 +60,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     compiler.include_source_info(true).include_imports(true).open_files(PROTO_FILES)?;
     let out = env::var("OUT_DIR")?;
     fs::write(Path::new(&out).join("descriptors.bin"), descriptors(&compiler))?;
-    // A message knows its name, by which `json` finds its descriptor.
+    // `json` finds a message's descriptor by its type name.
     let mut messages = tonic_prost_build::Config::new();
     messages.enable_type_names();
-    // Entries and chunks are handed on as they came, without a copy.
+    // Use `Bytes`, so that log entries and chunks are passed on without copying.
     messages.bytes([".baton.peer.v1", ".baton.admin.v1"]);
-    // What shows a secret is printed by hand, without it: `pb/secret.rs`.
+    // Messages with secrets have redacting `Debug` implementations in `pb/secret.rs`.
     messages.skip_debug([
         ".baton.peer.v1.JoinRequest",
         ".baton.admin.v1.InitResponse",
@@ -77,7 +77,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     tonic_prost_build::configure().compile_fds_with_config(compiler.file_descriptor_set(), messages)?;
     for package in PACKAGES {
         let path = Path::new(&out).join(format!("{package}.rs"));
-        fs::write(&path, over_bytes(&fs::read_to_string(&path)?)?)?;
+        fs::write(&path, use_bytes_codec(&fs::read_to_string(&path)?)?)?;
     }
     Ok(())
 }
@@ -96,8 +96,8 @@ fn descriptors(compiler: &protox::Compiler) -> Vec<u8> {
     descriptors.encode_to_vec()
 }
 
-/// The generated clients and servers with unary calls over bytes.
-fn over_bytes(generated: &str) -> Result<String, String> {
+/// Rewrites generated clients and servers so that unary calls use the shared bytes codec.
+fn use_bytes_codec(generated: &str) -> Result<String, String> {
     let calls = generated.matches(CALL).count();
     let served = generated.matches(SERVE).count();
     if calls == 0 || calls != served {
@@ -106,9 +106,9 @@ fn over_bytes(generated: &str) -> Result<String, String> {
     let mut rest = &*generated.replace(CALL, "crate::unary::call(&mut self.inner, req, path, codec)");
     let mut code = String::with_capacity(rest.len());
     while let Some((method, later)) = rest.split_once(SERVE) {
-        // The last codec before a method is served is its own.
+        // The last codec before a method's `SERVE` call belongs to that method.
         let (before, after) = method.rsplit_once(CODEC).ok_or_else(|| format!("tonic does not generate `{CODEC}`"))?;
-        let served = "grpc.unary(crate::unary::Method::new(method), req)";
+        let served = "grpc.unary(crate::unary::UnaryHandler::new(method), req)";
         code.extend([before, "let codec = crate::unary::BytesCodec;", after, served]);
         rest = later;
     }
@@ -116,7 +116,7 @@ fn over_bytes(generated: &str) -> Result<String, String> {
     bounded_streams(&code)
 }
 
-/// The generated servers, whose streams apply the limits of requests.
+/// Rewrites generated servers so that streams enforce the request limits.
 fn bounded_streams(generated: &str) -> Result<String, String> {
     let mut pieces = generated.split(CODEC);
     let mut code = pieces.next().unwrap_or_default().to_owned();

@@ -15,7 +15,7 @@ mod verdict;
 
 use std::time::Duration;
 
-use baton_providers::sink::Answer;
+use baton_providers::sink::ScriptedResponse;
 use tests::enrolments::{self, TEMPLATE};
 
 use crate::harness::{FILE_SINK, Node, Sinks, accepted, apply};
@@ -37,7 +37,8 @@ const ENROLMENTS_MIN: usize = 50;
 const ROUND_MAX: Duration = Duration::from_millis(900);
 
 /// How the webhook receiver misbehaves in each round: it takes a message and is slow to say so, or never does.
-const MISCHIEF: [Answer; 2] = [Answer::TakeAndStall(Duration::from_millis(200)), Answer::TakeAndHangUp];
+const MISCHIEF: [ScriptedResponse; 2] =
+    [ScriptedResponse::AcceptAndStall(Duration::from_millis(200)), ScriptedResponse::AcceptAndHangUp];
 
 /// What clients send: one event per channel of [`documents`].
 const EVENTS: [&str; 3] = ["Asked by file", "Asked by push", "Asked by email"];

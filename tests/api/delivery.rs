@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use baton_model::ids::SendId;
-use baton_providers::sink::Answer;
+use baton_providers::sink::ScriptedResponse;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use jiff::SignedDuration;
@@ -115,7 +115,7 @@ async fn a_webhook_and_a_mail_arrive_once_each() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_provider_in_trouble_gets_the_same_send_again_later_and_later() {
     let stage = Stage::start().await;
-    stage.sinks.hook.script([Answer::Refuse(500, None), Answer::Refuse(500, None)]);
+    stage.sinks.hook.script([ScriptedResponse::Refuse(500, None), ScriptedResponse::Refuse(500, None)]);
     stage.ask("App Asked").await;
     let message = stage.message("app", "accepted").await;
     let receipts = stage.sinks.hook.receipts();
@@ -137,7 +137,7 @@ async fn a_provider_in_trouble_gets_the_same_send_again_later_and_later() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_refused_for_good_has_failed_and_is_not_tried_again() {
     let stage = Stage::start().await;
-    stage.sinks.hook.script([Answer::Refuse(410, None)]);
+    stage.sinks.hook.script([ScriptedResponse::Refuse(410, None)]);
     stage.ask("App Asked").await;
     let message = stage.message("app", "failed").await;
     assert_eq!(message.reason, "provider", "{message:?}");
@@ -155,7 +155,7 @@ async fn a_message_refused_for_good_has_failed_and_is_not_tried_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_whose_retries_are_exhausted_waits_for_a_person() {
     let stage = Stage::start_with("attempts_max = 2").await;
-    stage.sinks.hook.script([Answer::Refuse(500, None), Answer::Refuse(500, None)]);
+    stage.sinks.hook.script([ScriptedResponse::Refuse(500, None), ScriptedResponse::Refuse(500, None)]);
     stage.ask("App Asked").await;
     let message = stage.message("app", "dead").await;
     let retry = pb::RetryMessageRequest {
@@ -179,7 +179,7 @@ async fn a_message_whose_retries_are_exhausted_waits_for_a_person() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_stops_hears_what_the_provider_says_and_sends_nothing_again() {
     let mut stage = Stage::start().await;
-    let slow = Answer::TakeAndStall(Duration::from_secs(1));
+    let slow = ScriptedResponse::AcceptAndStall(Duration::from_secs(1));
     stage.sinks.hook.script([slow, slow]);
     accepted(stage.node.connection(), vec![track("ana", "m1", "App Asked", &json!({}))]).await;
     let receipts = stage.sinks.hook.receipts();

@@ -1,6 +1,6 @@
 //! Unknown, bounced and failed messages: how they are counted and listed, and how failed ones are retried.
 
-use baton_providers::sink::Answer;
+use baton_providers::sink::ScriptedResponse;
 use serde_json::{Value, json};
 use tests::curl::curl;
 
@@ -59,7 +59,7 @@ async fn start(documents: &str) -> (Sinks, Node) {
 async fn an_unknown_message_is_not_counted_as_sent_until_a_report_settles_it() {
     let (sinks, mut node) = start(DOCUMENTS).await;
     let sent = order(&node, "ana", "accepted").await;
-    sinks.hook.script([Answer::TakeAndHangUp]);
+    sinks.hook.script([ScriptedResponse::AcceptAndHangUp]);
     let unknown = order(&node, "bo", "unknown").await;
     let counts = async |node: &Node| {
         let row = json(node, "journey stats receipt --days 2").await["rows"][0].take();
@@ -105,7 +105,7 @@ async fn failed_messages_are_retried_once_with_the_published_template() {
 
     // The template is fixed, and now the provider refuses the first retry.
     apply(&node, DOCUMENTS).await;
-    sinks.hook.script([Answer::Refuse(410, None)]);
+    sinks.hook.script([ScriptedResponse::Refuse(410, None)]);
     json(&node, &format!("message retry ana {first}")).await;
     let refused = message(&node, "ana", "failed").await;
     let again = format!("message retry ana {first}");

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use baton_local_cluster::Port;
-use baton_providers::sink::MailSink;
+use baton_providers::sink::SmtpSink;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
@@ -95,7 +95,7 @@ async fn a_relay_that_is_down_is_told_of_until_it_is_back() {
     let [line] = &logged(&node, "a provider is failing")[..] else { panic!("one line a minute: {}", node.log()) };
     assert_eq!((&line["provider"], &line["answer"]), (&json!("relay"), &json!("connection refused")));
 
-    let relay = MailSink::start(address).await.unwrap();
+    let relay = SmtpSink::start(address).await.unwrap();
     eventually("the mails arrive", async || (relay.receipts().sends() == CUSTOMERS.len()).then_some(())).await;
     assert_eq!(health(&node).await, (true, Vec::new()));
     eventually("the log says so", async || (!logged(&node, "a provider has recovered").is_empty()).then_some(())).await;

@@ -1,6 +1,6 @@
 //! What support does for one customer: a journey ends, a message goes out again, a report says what became of one.
 
-use baton_providers::sink::Answer;
+use baton_providers::sink::ScriptedResponse;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tonic::{Code, Status};
@@ -108,7 +108,7 @@ async fn only_about_what_was_attempted_can_somebody_report() {
     assert!(by_hand.contains("dropped (consent"), "{by_hand}");
 
     // An attempt failed, and then its journey ended: the receiver may have taken it all the same.
-    sinks.hook.script([Answer::Refuse(503, Some(3_600))]);
+    sinks.hook.script([ScriptedResponse::Refuse(503, Some(3_600))]);
     happens(&node, "Enrolled", "rust").await;
     eventually("the attempt has failed", async || {
         let entries = life(node.connection(), "ana").await.entries;

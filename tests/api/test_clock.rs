@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use baton_providers::file::read;
-use baton_providers::sink::Answer as SinkAnswer;
+use baton_providers::sink::ScriptedResponse as SinkAnswer;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;
@@ -121,7 +121,7 @@ async fn events_wait_while_the_clock_is_stepped() {
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![signed_up("ana")]).await;
     // The walk stands still at the delivery for as long as the receiver keeps silent.
-    sinks.hook.script([SinkAnswer::TakeAndStall(Duration::from_secs(2))]);
+    sinks.hook.script([SinkAnswer::AcceptAndStall(Duration::from_secs(2))]);
     let seen = track("ana", "seen", "Seen", &json!({}));
     let (stepped, retry) = tokio::join!(
         advance(&node, "2024-01-03T00:00:00Z"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_client::{Client, ClientConfig};
 use baton_local_cluster::Config;
-use baton_providers::sink::{Answer, HttpSink};
+use baton_providers::sink::{HttpSink, ScriptedResponse};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::events::track;
@@ -54,7 +54,7 @@ impl Once {
     /// A receiver. Give its settings to the nodes, and then [`begin`](Self::begin).
     pub(crate) async fn new() -> Self {
         let sink = sink().await;
-        sink.script(std::iter::repeat_n(Answer::TakeAndStall(THINKING), ATTEMPTS_MAX));
+        sink.script(std::iter::repeat_n(ScriptedResponse::AcceptAndStall(THINKING), ATTEMPTS_MAX));
         Self { sink, stop: watch::Sender::new(false), sending: None }
     }
 

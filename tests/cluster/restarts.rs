@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_local_cluster::Config;
 use baton_model::format::DataFormat;
-use baton_providers::sink::Answer;
+use baton_providers::sink::ScriptedResponse;
 use baton_wire::pb::admin::v1 as admin;
 use tests::waiting::eventually;
 use toml::Table;
@@ -24,7 +24,7 @@ const ATTEMPTS_MAX: usize = 100_000;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolling_upgrade_fails_no_call_and_ends_with_the_newer_format() {
     let mut arena = Arena::start_with(be_older).await;
-    arena.hook.script(std::iter::repeat_n(Answer::TakeAndStall(THINKING), ATTEMPTS_MAX));
+    arena.hook.script(std::iter::repeat_n(ScriptedResponse::AcceptAndStall(THINKING), ATTEMPTS_MAX));
     let outcome = arena.phase("rolling upgrade", each_restarts).await;
     assert!(outcome.failures.is_empty(), "calls failed: {:?}", outcome.failures);
     no_message_came_twice(&arena);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baton_providers::sink::{Answer, Refused};
+use baton_providers::sink::{RefusedSend, ScriptedResponse};
 use serde_json::Value;
 use tests::waiting::eventually;
 
@@ -13,8 +13,11 @@ const STALL: Duration = Duration::from_secs(7);
 
 /// Before time stops, one attempt in three is turned away and due again while it stands. Nodes that met more failures in a row
 /// would leave the receiver alone instead. The wait is long, so that enough sends wait at a time however slow the machine is.
-const SOME_TURNED_AWAY: [Answer; 3] =
-    [Answer::Refuse(503, Some(6)), Answer::TakeAndStall(Duration::ZERO), Answer::TakeAndStall(Duration::ZERO)];
+const SOME_TURNED_AWAY: [ScriptedResponse; 3] = [
+    ScriptedResponse::Refuse(503, Some(6)),
+    ScriptedResponse::AcceptAndStall(Duration::ZERO),
+    ScriptedResponse::AcceptAndStall(Duration::ZERO),
+];
 
 /// So many sends at least wait for their next attempt on the node whose time stops: more than may be on the wire.
 const WAITING_MIN: usize = 2 * ON_THE_WIRE_MAX;
@@ -53,7 +56,7 @@ async fn a_leader_stands_still(arena: &mut Arena) {
 
 /// How many sends of these shards were turned away and not taken yet.
 fn waiting(arena: &Arena, shards: &[u32]) -> usize {
-    let is_theirs = |refused: &Refused| {
+    let is_theirs = |refused: &RefusedSend| {
         let body: Value = serde_json::from_slice(&refused.body).unwrap();
         shards.contains(&shard_of(body["data"]["customer_id"].as_str().unwrap()))
     };

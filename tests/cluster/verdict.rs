@@ -6,7 +6,7 @@ use std::fmt;
 
 use baton_client::{Answer, Client as Cluster};
 use baton_model::ids::Epoch;
-use baton_providers::sink::{HttpSink, Receipt};
+use baton_providers::sink::{HttpSink, SinkReceipt};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use futures::future::join_all;
@@ -118,7 +118,7 @@ impl Verdict {
     /// Each send arrived under one id, each attempt had a permit of its own.
     fn judge_arrivals(&self, hook: &HttpSink, decided: &BTreeSet<String>, outcome: &mut Outcome) {
         let receipts = hook.receipts();
-        let arrived: BTreeMap<String, Receipt> =
+        let arrived: BTreeMap<String, SinkReceipt> =
             receipts.send_ids().into_iter().filter_map(|id| Some((id.to_string(), receipts.get(id)?))).collect();
         let mut notes = BTreeSet::new();
         for send in decided {

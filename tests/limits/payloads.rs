@@ -55,7 +55,7 @@ fn a_large_value_is_not_copied_for_each_item() {
         let payload = SourcePayload { body: body.clone().into(), ..SourcePayload::default() };
         let mapped =
             Limit::of_input(body.len()).check(field, || source.map(&payload, DataFormat::NEWEST)).unwrap().unwrap();
-        assert_eq!(mapped.drafts.len() + mapped.left.len(), items + 1, "{field}");
+        assert_eq!(mapped.drafts.len() + mapped.unmapped.len(), items + 1, "{field}");
     }
 }
 

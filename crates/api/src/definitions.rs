@@ -18,7 +18,7 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_delivery::courier::NodeCourier;
 use baton_delivery::items::CatalogItems;
-use baton_delivery::links::Links;
+use baton_delivery::links::MessageLinks;
 use baton_journey::document::DocumentKind;
 use baton_journey::references::parse_document_key;
 use baton_model::ids::DefinitionsVersion;
@@ -50,7 +50,7 @@ pub(crate) struct DefinitionService {
     /// Queries all nodes, even for a call that was forwarded to this one.
     pub(crate) journeys: JourneyService,
     pub(crate) items: Arc<CatalogItems>,
-    pub(crate) links: Links,
+    pub(crate) links: MessageLinks,
     pub(crate) courier: NodeCourier,
     pub(crate) list: Arc<SuppressionList>,
     pub(crate) forwarder: Forwarder,

@@ -17,7 +17,7 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::system::SystemGroup;
 use baton_customer::{CommandResponse, CustomerCommand};
 use baton_delivery::items::CatalogItems;
-use baton_delivery::links::Links;
+use baton_delivery::links::MessageLinks;
 use baton_model::access::{AccessError, Role};
 use baton_model::format::DataFormat;
 use baton_model::text_id::{CorrelationKey, CustomerId, JourneyId};
@@ -45,7 +45,7 @@ pub(crate) struct JourneyService {
     pub(crate) list: Arc<baton_control::suppression::SuppressionList>,
     pub(crate) names: Arc<crate::events::names::NameCounter>,
     pub(crate) items: Arc<CatalogItems>,
-    pub(crate) links: Links,
+    pub(crate) links: MessageLinks,
     pub(crate) forwarder: Forwarder,
 }
 

@@ -23,7 +23,7 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_control::system::audit::AuditedCall;
 use baton_delivery::items::CatalogItems;
-use baton_delivery::links::Links;
+use baton_delivery::links::MessageLinks;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_model::attempt_summary::AttemptSummary;
 use baton_model::format::DataFormat;
@@ -57,7 +57,7 @@ pub(crate) struct MessageService {
     pub(crate) providers: Arc<ProviderHealth>,
     pub(crate) items: Arc<CatalogItems>,
     pub(crate) clicks: Arc<click_bursts::ClickBursts>,
-    pub(crate) links: Links,
+    pub(crate) links: MessageLinks,
     pub(crate) events: Arc<LocalEvents>,
     pub(crate) forwarder: Forwarder,
 }

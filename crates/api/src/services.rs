@@ -18,7 +18,7 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_delivery::courier::NodeCourier;
 use baton_delivery::items::CatalogItems;
-use baton_delivery::links::Links;
+use baton_delivery::links::MessageLinks;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::archive::Archiver;
 use baton_jobs::conversations::ConversationHealth;
@@ -109,7 +109,7 @@ pub struct NodeApi {
     pub providers: Arc<ProviderHealth>,
     pub items: Arc<CatalogItems>,
     pub budgets: Arc<NodeBudgets>,
-    pub links: Links,
+    pub links: MessageLinks,
     pub credentials: Arc<SourceCredentials>,
     pub activity: Arc<SourceActivity>,
     pub warnings: Arc<EventWarnings>,

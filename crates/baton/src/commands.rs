@@ -16,7 +16,7 @@ use baton_config::address::AdvertisedAddresses;
 use baton_config::{Config, TelemetryConfig};
 use baton_ctl::{CliError, CliExit};
 use baton_telemetry::log::{self, LogConfig, LogFormat};
-use baton_telemetry::trace::Exporter;
+use baton_telemetry::trace::TraceExporter;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Starts logging on standard error.
@@ -26,13 +26,14 @@ fn start_logs(telemetry: &TelemetryConfig) -> Result<(), CliError> {
 }
 
 /// Starts exporting traces, if that is configured.
-fn start_traces(node: &Config) -> Result<Option<Exporter>, CliError> {
-    let start =
-        |endpoint| Exporter::start(endpoint, node.telemetry.trace_ratio, AdvertisedAddresses::from_config(node).peer);
+fn start_traces(node: &Config) -> Result<Option<TraceExporter>, CliError> {
+    let start = |endpoint| {
+        TraceExporter::start(endpoint, node.telemetry.trace_ratio, AdvertisedAddresses::from_config(node).peer)
+    };
     node.telemetry
         .otlp_endpoint
         .as_deref()
-        .filter(|_| !Exporter::is_disabled())
+        .filter(|_| !TraceExporter::is_disabled())
         .map(start)
         .transpose()
         .map_err(|error| config::refused(&error))

@@ -1,6 +1,8 @@
-//! Kafka. Partitions are assigned and no group is joined: who reads what follows from who leads a shard. Only committed records are read.
+//! The Kafka implementation of `Broker`. Partitions are assigned directly, without joining a consumer group, because
+//! shard leadership determines which node reads them. Only committed records are read.
 //!
-//! librdkafka blocks, also when a client is dropped: questions are asked on threads for that, and each partition has a thread of its own.
+//! librdkafka blocks, even when a client is dropped, so queries run on blocking threads and each partition has its own
+//! thread.
 
 mod client;
 mod partition;
@@ -17,42 +19,42 @@ use rdkafka::consumer::Consumer as _;
 use rdkafka::error::{KafkaError, KafkaResult};
 use tokio::task::spawn_blocking;
 
-use crate::ANSWER_MAX;
-use client::Client;
+use crate::RESPONSE_TIMEOUT;
+use client::KafkaClient;
 
-/// One cluster.
-pub(crate) struct Kafka {
+/// A connection to one Kafka cluster.
+pub(crate) struct KafkaBroker {
     config: ClientConfig,
     group: String,
-    /// Asks about topics, from the first question on.
-    asker: Arc<Mutex<Option<Arc<Client>>>>,
+    /// The client for queries about topics, created on first use.
+    metadata_client: Arc<Mutex<Option<Arc<KafkaClient>>>>,
 }
 
-impl Kafka {
-    /// Fails if librdkafka does not take the settings.
+impl KafkaBroker {
+    /// Fails if librdkafka rejects the settings.
     pub(crate) fn new(connection: &BrokerConnection) -> Result<Self, BrokerError> {
         let config = client::config(connection);
-        config.create_native_config().map_err(|error| client::refused(&error))?;
-        Ok(Self { config, group: connection.group.clone(), asker: Arc::default() })
+        config.create_native_config().map_err(|error| client::creation_error(&error))?;
+        Ok(Self { config, group: connection.group.clone(), metadata_client: Arc::default() })
     }
 
-    fn ask<T: Send + 'static>(
+    fn query<T: Send + 'static>(
         &self,
         topic: &str,
-        question: impl FnOnce(&Client, &str) -> KafkaResult<T> + Send + 'static,
+        operation: impl FnOnce(&KafkaClient, &str) -> KafkaResult<T> + Send + 'static,
     ) -> BoxFuture<'_, Result<T, BrokerError>> {
         let config = self.config.clone();
-        let asker = Arc::clone(&self.asker);
+        let metadata_client = Arc::clone(&self.metadata_client);
         let topic = topic.to_owned();
         let ask = move || {
             let client = {
-                let mut asker = asker.lock().unwrap_or_else(PoisonError::into_inner);
-                let known = asker.take().map_or_else(|| Client::new(&config).map(Arc::new), Ok)?;
-                Arc::clone(asker.insert(known))
+                let mut metadata_client = metadata_client.lock().unwrap_or_else(PoisonError::into_inner);
+                let known = metadata_client.take().map_or_else(|| KafkaClient::new(&config).map(Arc::new), Ok)?;
+                Arc::clone(metadata_client.insert(known))
             };
-            client.hear_errors();
-            question(&client, &topic).map_err(|error| {
-                client.hear_errors();
+            client.drain_errors();
+            operation(&client, &topic).map_err(|error| {
+                client.drain_errors();
                 client.explain(&topic, &error)
             })
         };
@@ -60,10 +62,10 @@ impl Kafka {
     }
 }
 
-impl Broker for Kafka {
+impl Broker for KafkaBroker {
     fn partitions(&self, topic: &str) -> BoxFuture<'_, Result<u32, BrokerError>> {
-        self.ask(topic, |client, topic| {
-            let metadata = client.consumer.fetch_metadata(Some(topic), ANSWER_MAX)?;
+        self.query(topic, |client, topic| {
+            let metadata = client.consumer.fetch_metadata(Some(topic), RESPONSE_TIMEOUT)?;
             let known = metadata.topics().first();
             if let Some(error) = known.and_then(rdkafka::metadata::MetadataTopic::error) {
                 return Err(KafkaError::MetadataFetch(error.into()));
@@ -73,8 +75,8 @@ impl Broker for Kafka {
     }
 
     fn offset_range(&self, topic: &str, partition: u32) -> BoxFuture<'_, Result<Range<u64>, BrokerError>> {
-        self.ask(topic, move |client, topic| {
-            let (low, high) = client.consumer.fetch_watermarks(topic, partition.cast_signed(), ANSWER_MAX)?;
+        self.query(topic, move |client, topic| {
+            let (low, high) = client.consumer.fetch_watermarks(topic, partition.cast_signed(), RESPONSE_TIMEOUT)?;
             let known = u64::try_from(low).ok().zip(u64::try_from(high).ok());
             let unknown = KafkaError::MetadataFetch(rdkafka::error::RDKafkaErrorCode::OffsetNotAvailable);
             known.map(|(low, high)| low..high).ok_or(unknown)
@@ -91,15 +93,15 @@ impl Broker for Kafka {
         let topic = topic.to_owned();
         config.set("group.id", &self.group).set("enable.partition.eof", "true");
         blocking(move || {
-            let client = Client::new(&config)?;
-            partition::first(&client, &topic, partition, from).map_err(|error| client.explain(&topic, &error))
+            let client = KafkaClient::new(&config)?;
+            partition::first_record(&client, &topic, partition, from).map_err(|error| client.explain(&topic, &error))
         })
     }
 
-    fn open(&self, reading: ReaderSpec) -> BoxFuture<'_, Result<Box<dyn BrokerPartition>, BrokerError>> {
+    fn open(&self, spec: ReaderSpec) -> BoxFuture<'_, Result<Box<dyn BrokerPartition>, BrokerError>> {
         let mut config = self.config.clone();
-        config.set("group.id", &self.group).set("client.id", reading.reader_name());
-        futures::future::ready(partition::open(config, reading)).boxed()
+        config.set("group.id", &self.group).set("client.id", spec.reader_name());
+        futures::future::ready(partition::open(config, spec)).boxed()
     }
 }
 

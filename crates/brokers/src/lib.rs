@@ -16,15 +16,15 @@ use std::time::Duration;
 use baton_ports::broker::{Broker, BrokerConnection, BrokerError};
 
 /// How long a broker may take to respond.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a fetch waits for a first record.
 const FETCH_WAIT: Duration = Duration::from_millis(200);
 
-/// A Kafka cluster; an error if this program was built without it.
+/// Creates a Kafka client. Fails if the program was built without the `kafka` feature.
 pub fn kafka(connection: &BrokerConnection) -> Result<Arc<dyn Broker>, BrokerError> {
     #[cfg(feature = "kafka")]
-    return kafka::Kafka::new(connection).map(|kafka| Arc::new(kafka) as _);
+    return kafka::KafkaBroker::new(connection).map(|kafka| Arc::new(kafka) as _);
     #[cfg(not(feature = "kafka"))]
     Err(BrokerError(format!(
         "cannot connect to {}: this binary was built without Kafka support; rebuild it with `--features kafka`",
@@ -32,7 +32,7 @@ pub fn kafka(connection: &BrokerConnection) -> Result<Arc<dyn Broker>, BrokerErr
     )))
 }
 
-/// A NATS cluster.
+/// Creates a NATS client.
 pub fn nats(connection: BrokerConnection) -> Arc<dyn Broker> {
-    Arc::new(nats::Nats::new(connection))
+    Arc::new(nats::NatsBroker::new(connection))
 }

@@ -1,8 +1,9 @@
-//! NATS `JetStream`. A stream is one partition, and its sequence numbers are the offsets.
+//! The NATS `JetStream` implementation of `Broker`. A stream is one partition, and its sequence numbers are the
+//! offsets.
 //!
-//! Each reading has a durable consumer of its own, which replaces those before it: one that was taken over would deliver what was not
-//! acknowledged late, and out of order. It also has a client of its own, because a message that the client cannot parse ends the
-//! connection.
+//! Each reader creates its own durable consumer and replaces earlier ones, because a reused consumer would redeliver
+//! unacknowledged messages late and out of order. It also has its own client, because a message that the client cannot
+//! parse closes the connection.
 
 mod consumers;
 mod partition;
@@ -25,52 +26,53 @@ use baton_model::text_id::SourceId;
 use baton_ports::broker::{
     Broker, BrokerConnection, BrokerError, BrokerLogin, BrokerPartition, FETCH_RECORDS_MAX, ReaderSpec,
 };
-use consumers::Consumers;
+use consumers::SourceConsumers;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use partition::NatsPartition;
 use tokio::sync::{Mutex, OnceCell};
 
-use self::partition::Losses;
-use self::single_messages::SingleMessages;
-use crate::ANSWER_MAX;
+use self::partition::DisconnectTracker;
+use self::single_messages::SingleMessageReader;
+use crate::RESPONSE_TIMEOUT;
 
-/// Messages that are delivered and not acknowledged: those that are being taken, the fetch before them, and some ahead. The
-/// server, the account or the stream may allow fewer.
+/// The limit of unacknowledged messages, which covers the current fetch, the previous one and some prefetching. The
+/// server, account or stream may allow fewer.
 const UNACKNOWLEDGED_MAX: usize = 4 * FETCH_RECORDS_MAX;
 
-/// After this time the server delivers a message again, which ends the reading.
+/// After this time the server redelivers a message, which stops the reader.
 const ACKNOWLEDGE_WITHIN: Duration = Duration::from_hours(1);
 
-/// What is asked for ahead, unless single messages may be larger.
-const AHEAD_BYTES: usize = 4 << 20;
+/// How many bytes are prefetched, unless a single message may be larger.
+const PREFETCH_BYTES: usize = 4 << 20;
 
-/// How often the server says that it is there while no message comes.
+/// The interval of the server's idle heartbeats.
 const HEARTBEAT: Duration = Duration::from_secs(5);
 
-/// One cluster.
-pub(crate) struct Nats {
+/// A connection to one NATS cluster.
+pub(crate) struct NatsBroker {
     connection: BrokerConnection,
-    /// For questions about streams. Once it was connected it connects again by itself.
+    /// The client for queries about streams. Once connected, it reconnects by itself.
     client: OnceCell<Client>,
 
-    losses: Mutex<BTreeMap<SourceId, Arc<Losses>>>,
+    disconnects: Mutex<BTreeMap<SourceId, Arc<DisconnectTracker>>>,
 }
 
-impl Nats {
+impl NatsBroker {
     pub(crate) fn new(connection: BrokerConnection) -> Self {
-        Self { connection, client: OnceCell::new(), losses: Mutex::default() }
+        Self { connection, client: OnceCell::new(), disconnects: Mutex::default() }
     }
 
     async fn connect(&self) -> Result<Client, BrokerError> {
         let BrokerConnection { servers, tls, login, .. } = self.connection.clone();
-        let options = ConnectOptions::new().name("baton").connection_timeout(ANSWER_MAX).require_tls(tls.is_some());
+        let options =
+            ConnectOptions::new().name("baton").connection_timeout(RESPONSE_TIMEOUT).require_tls(tls.is_some());
         let mut options = match login {
             BrokerLogin::Anonymous => options,
             BrokerLogin::Password { user, password, .. } => options.user_and_password(user, password),
             BrokerLogin::Token(token) => options.token(token),
             BrokerLogin::Credentials(file) => {
-                options.credentials_file(&file).await.map_err(|error| failed(file.display(), error))?
+                options.credentials_file(&file).await.map_err(|error| broker_error(file.display(), error))?
             }
         };
         let tls = tls.unwrap_or_default();
@@ -80,33 +82,34 @@ impl Nats {
         if let Some((certificate, key)) = tls.identity {
             options = options.add_client_certificate(certificate, key);
         }
-        options.connect(servers.clone()).await.map_err(|error| failed(servers.join(", "), error))
+        options.connect(servers.clone()).await.map_err(|error| broker_error(servers.join(", "), error))
     }
 
-    /// The stream as it is now.
+    /// Fetches the current state of a stream.
     async fn stream(&self, name: &str) -> Result<Stream, BrokerError> {
         get_stream(self.client.get_or_try_init(|| self.connect()).await?, name).await
     }
 
-    async fn begin(&self, reading: ReaderSpec) -> Result<Box<dyn BrokerPartition>, BrokerError> {
+    async fn open_reader(&self, spec: ReaderSpec) -> Result<Box<dyn BrokerPartition>, BrokerError> {
         let client = self.connect().await?;
-        let stream = get_stream(&client, &reading.topic).await?;
-        // A work queue has one consumer, which begins at its oldest message. Other streams may forget what no consumer waits for.
+        let stream = get_stream(&client, &spec.topic).await?;
+        // A work queue allows one consumer, which starts at its oldest message. Other streams may discard messages that
+        // no consumer waits for.
         let is_queue = stream.cached_info().config.retention == RetentionPolicy::WorkQueue;
-        let losses = Arc::clone(self.losses.lock().await.entry(reading.source.clone()).or_default());
-        if losses.is_repeated.swap(false, Ordering::Relaxed) {
-            return Ok(Box::new(SingleMessages::new(client, stream, reading.from, is_queue)));
+        let disconnects = Arc::clone(self.disconnects.lock().await.entry(spec.source.clone()).or_default());
+        if disconnects.is_repeated.swap(false, Ordering::Relaxed) {
+            return Ok(Box::new(SingleMessageReader::new(client, stream, spec.from, is_queue)));
         }
-        let known = Consumers::of(&stream, &reading).await?;
-        let predecessors = known.predecessors(&stream, &reading).await?;
+        let known = SourceConsumers::list(&stream, &spec).await?;
+        let predecessors = known.predecessors(&stream, &spec).await?;
         if is_queue {
-            predecessors.delete_abandoned(&stream, &reading).await?;
+            predecessors.delete_abandoned(&stream, &spec).await?;
             consumers::delete(&stream, &known.earlier).await?;
         }
         let unique: String = client.new_inbox().chars().rev().take_while(char::is_ascii_alphanumeric).take(8).collect();
-        let from = DeliverPolicy::ByStartSequence { start_sequence: reading.from };
+        let from = DeliverPolicy::ByStartSequence { start_sequence: spec.from };
         let config = pull::Config {
-            durable_name: Some(format!("{}-{}-{unique}", reading.reader_name(), reading.epoch)),
+            durable_name: Some(format!("{}-{}-{unique}", spec.reader_name(), spec.epoch)),
             description: predecessors.description(),
             deliver_policy: if is_queue { DeliverPolicy::All } else { from },
             ack_policy: AckPolicy::Explicit,
@@ -121,26 +124,29 @@ impl Nats {
             }
             created => created,
         };
-        let consumer = consumer.map_err(|error| failed("cannot create a consumer", error))?;
+        let consumer = consumer.map_err(|error| broker_error("cannot create a consumer", error))?;
         if !is_queue {
             consumers::delete(&stream, &known.earlier).await?;
         }
-        let bytes = AHEAD_BYTES.max(2 * client.server_info().max_payload);
+        let bytes = PREFETCH_BYTES.max(2 * client.server_info().max_payload);
         let limit = |count: i64| usize::try_from(count).ok().filter(|count| *count > 0).unwrap_or(usize::MAX);
         let granted = &consumer.cached_info().config;
         let batch = FETCH_RECORDS_MAX.min(limit(granted.max_batch));
         let window = limit(granted.max_ack_pending);
         let asked = consumer.stream().max_bytes_per_batch(bytes).max_messages_per_batch(batch);
-        let messages =
-            asked.heartbeat(HEARTBEAT).messages().await.map_err(|error| failed("cannot request messages", error))?;
+        let messages = asked
+            .heartbeat(HEARTBEAT)
+            .messages()
+            .await
+            .map_err(|error| broker_error("cannot request messages", error))?;
 
-        let mut partition = NatsPartition::new(client, stream.clone(), messages, reading.from, window, losses);
-        partition.background.spawn(predecessors.delete_when_abandoned(stream, reading));
+        let mut partition = NatsPartition::new(client, stream.clone(), messages, spec.from, window, disconnects);
+        partition.background.spawn(predecessors.delete_when_abandoned(stream, spec));
         Ok(Box::new(partition))
     }
 }
 
-impl Broker for Nats {
+impl Broker for NatsBroker {
     fn partitions(&self, topic: &str) -> BoxFuture<'_, Result<u32, BrokerError>> {
         let name = topic.to_owned();
         async move { self.stream(&name).await.map(|_| 1) }.boxed()
@@ -175,28 +181,30 @@ impl Broker for Nats {
         async move { consumers::delete_own(&self.stream(topic).await?, cluster, source.as_str()).await }.boxed()
     }
 
-    fn open(&self, reading: ReaderSpec) -> BoxFuture<'_, Result<Box<dyn BrokerPartition>, BrokerError>> {
-        self.begin(reading).boxed()
+    fn open(&self, spec: ReaderSpec) -> BoxFuture<'_, Result<Box<dyn BrokerPartition>, BrokerError>> {
+        self.open_reader(spec).boxed()
     }
 }
 
 async fn get_stream(client: &Client, name: &str) -> Result<Stream, BrokerError> {
     let mut context = jetstream::new(client.clone());
-    context.set_timeout(ANSWER_MAX);
+    context.set_timeout(RESPONSE_TIMEOUT);
     context.get_stream(name).await.map_err(|error| match error.kind() {
-        GetStreamErrorKind::JetStream(said) if said.error_code() == ErrorCode::STREAM_NOT_FOUND => {
+        GetStreamErrorKind::JetStream(cause) if cause.error_code() == ErrorCode::STREAM_NOT_FOUND => {
             BrokerError(format!("stream `{name}` does not exist"))
         }
-        _ => failed(format_args!("stream `{name}`"), error),
+        _ => broker_error(format_args!("stream `{name}`"), error),
     })
 }
 
-/// A stream that never had a message begins at 0, and its first one is 1.
+/// Returns the stream's offsets. A stream that never had a message reports 0 as its start, although its first message
+/// will be 1.
 fn extent(state: &State) -> Range<u64> {
     state.first_sequence.max(1)..state.last_sequence + 1
 }
 
-/// The first or else the last message. The state of a stream has their times, so Baton needs no permission to get single messages.
+/// Samples the first or else the last message. The stream's state has their times, so Baton needs no permission to get
+/// single messages.
 fn sample(state: &State, from: u64) -> Option<RecordStamp> {
     let ends = [(state.first_sequence, state.first_timestamp), (state.last_sequence, state.last_timestamp)];
     let (offset, time) = ends.into_iter().find(|(offset, _)| state.messages > 0 && *offset >= from)?;
@@ -205,10 +213,10 @@ fn sample(state: &State, from: u64) -> Option<RecordStamp> {
 }
 
 fn is_over_limit(error: &ConsumerError) -> bool {
-    matches!(error.kind(), ConsumerErrorKind::JetStream(said) if said.error_code() == ErrorCode::CONSUMER_MAX_PENDING_ACK_EXCESS)
+    matches!(error.kind(), ConsumerErrorKind::JetStream(cause) if cause.error_code() == ErrorCode::CONSUMER_MAX_PENDING_ACK_EXCESS)
 }
 
-fn failed(what: impl Display, error: impl Display) -> BrokerError {
+fn broker_error(what: impl Display, error: impl Display) -> BrokerError {
     BrokerError(format!("{what}: {error}"))
 }
 

@@ -38,18 +38,18 @@ impl Address {
         }
     }
 
-    /// The same place by TLS.
+    /// Returns the address with `https` instead of `http`.
     pub(crate) fn with_tls(self) -> Self {
-        self.0.strip_prefix("http://").map(|place| Self(format!("https://{place}").into())).unwrap_or(self)
+        self.0.strip_prefix("http://").map(|host_port| Self(format!("https://{host_port}").into())).unwrap_or(self)
     }
 
-    /// How a client that was given these endpoints reaches this place, which the cluster has named: by TLS if it uses TLS, and not at all
-    /// if it came by a socket, since it has no key then.
-    pub(crate) fn reached_like(self, given: &[Self]) -> Option<Self> {
-        if self.socket().is_some() || given.iter().any(|given| given.socket().is_some()) {
+    /// Adapts an address that the cluster advertised to the configured `endpoints`: it uses TLS if they do. Returns
+    /// `None` if the client connected by Unix socket, because it then has no API key.
+    pub(crate) fn with_transport_of(self, endpoints: &[Self]) -> Option<Self> {
+        if self.socket().is_some() || endpoints.iter().any(|endpoints| endpoints.socket().is_some()) {
             return None;
         }
-        Some(if given.iter().any(Self::is_tls) { self.with_tls() } else { self })
+        Some(if endpoints.iter().any(Self::is_tls) { self.with_tls() } else { self })
     }
 
     pub(crate) fn is_tls(&self) -> bool {
@@ -60,10 +60,10 @@ impl Address {
         self.0.strip_prefix("unix:").map(Path::new)
     }
 
-    /// Whether others on a network can read what is sent there.
+    /// Whether traffic to this address would cross a network unencrypted.
     pub(crate) fn is_exposed(&self) -> bool {
-        let is_here = |host: &str| host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
-        self.0.strip_prefix("http://").is_some_and(|place| !is_here(baton_net::host_of(place)))
+        let is_local = |host: &str| host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+        self.0.strip_prefix("http://").is_some_and(|host_port| !is_local(baton_net::host_of(host_port)))
     }
 
     /// Returns the address as a URL.
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_is_written_with_or_without_a_scheme() {
+    fn address_parses_with_or_without_a_scheme() {
         let check = |text: &str, expected: Option<&str>| {
             let read = Address::parse(text);
             assert_eq!(read.as_ref().ok().map(Address::as_str), expected, "{text}");

@@ -1,4 +1,4 @@
-//! What became of one event.
+//! The final result of sending one event.
 
 use baton_wire::pb::v1 as pb;
 use tonic::Status;

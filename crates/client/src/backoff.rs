@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use crate::routes::NO_LEADER;
 
-/// The wait before the first repetition. A transfer of leadership takes some milliseconds.
+/// The delay before the first retry. A leadership transfer takes a few milliseconds.
 const FIRST: Duration = Duration::from_millis(5);
 
 /// The maximum delay, unless the server requests a longer one.
 pub const LONGEST: Duration = Duration::from_millis(500);
 
-/// The same while a shard has no leader: it adds to the time for which the shard is away. Nodes that expect an election ask for
-/// more.
+/// The maximum delay while a shard has no leader. It is short because it adds to the shard's downtime. Nodes that
+/// expect an election request a longer one.
 const LONGEST_WITHOUT_LEADER: Duration = Duration::from_millis(20);
 
 /// Returns the maximum delay before resending an event that the server did not accept for `reason`.

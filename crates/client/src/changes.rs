@@ -6,7 +6,7 @@ use baton_wire::pb::v1::{AcknowledgeRequest, ChangeBatch, ReadFeedRequest};
 use tokio::time::{sleep, timeout};
 use tonic::{Status, Streaming};
 
-use crate::failing::Failing;
+use crate::failure::CallFailure;
 use crate::{Client, backoff};
 
 /// A node sends a batch every five seconds, so one that is silent for this long has failed.
@@ -36,8 +36,8 @@ impl Client {
 impl Changes {
     /// Acknowledges the previous batch, and waits for the next, which may be empty.
     ///
-    /// Fails if no node responds within [`ClientConfig::give_up_after`](crate::ClientConfig::give_up_after), after which you may call
-    /// it again. `FAILED_PRECONDITION` means that the consumer must be reset.
+    /// Fails if no node responds within [`ClientConfig::give_up_after`](crate::ClientConfig::give_up_after), after
+    /// which you may call it again. `FAILED_PRECONDITION` means that the consumer must be reset.
     pub async fn next(&mut self) -> Result<ChangeBatch, Status> {
         self.acknowledge().await?;
         loop {
@@ -56,7 +56,7 @@ impl Changes {
             }
             self.stream = None;
             match received {
-                Err(status) if !Failing::of(&status).may_repeat(true) => return Err(status),
+                Err(status) if !CallFailure::from_status(&status).may_retry(true) => return Err(status),
                 _ => sleep(backoff::LONGEST).await,
             }
         }

@@ -1,4 +1,4 @@
-//! A connection whose calls carry a key.
+//! A connection whose calls carry an API key.
 
 use std::task::{Context, Poll};
 

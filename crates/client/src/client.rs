@@ -1,6 +1,6 @@
-//! The client: what it knows of the cluster, its connections, and calls that are made until one succeeds.
+//! The client, with its connections, routing state and retry loop.
 
-mod manner;
+mod call_mode;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -14,18 +14,19 @@ use crate::address::Address;
 use crate::backoff;
 use crate::channel::Channel;
 use crate::config::{ClientConfig, ConfigError};
-use crate::failing::Failing;
-use crate::hint::Hint;
+use crate::connections::NodeConnections;
+use crate::failure::CallFailure;
+use crate::hint::ShardLeaderHint;
 use crate::node::Node;
-use crate::nodes::Nodes;
-use crate::routes::Routes;
-use manner::Manner;
+use crate::routes::ClientRoutes;
+use call_mode::CallMode;
 
-/// How long the cluster may take to name the leaders: a node waits up to 2 s for others. Then another one is asked.
+/// The timeout for fetching the shard leaders, after which another node is tried. A node itself waits up to 2 s for its
+/// peers.
 const REFRESH_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// The wait before the endpoints are asked again whether one takes a connection.
-const REACH_AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// The wait between rounds of connection attempts to the endpoints.
+const RECONNECT_WAIT: Duration = Duration::from_millis(100);
 
 /// A client for a Baton cluster. Clones share their connections and routing information.
 #[derive(Debug, Clone)]
@@ -37,9 +38,9 @@ pub struct Client {
 struct Shared {
     config: ClientConfig,
     endpoints: Vec<Address>,
-    nodes: Nodes,
-    routes: Mutex<Routes>,
-    /// What the times of the pure parts count from.
+    nodes: NodeConnections,
+    routes: Mutex<ClientRoutes>,
+    /// The origin of the times that are passed to the routing and retry logic.
     began: Instant,
 }
 
@@ -61,8 +62,8 @@ impl Client {
         if config.calls_in_flight_max == 0 {
             return Err(ConfigError::NoCalls);
         }
-        let routes = Mutex::new(Routes::new(endpoints.clone()));
-        let nodes = Nodes::new(&config)?;
+        let routes = Mutex::new(ClientRoutes::new(endpoints.clone()));
+        let nodes = NodeConnections::new(&config)?;
         let began = Instant::now();
         Ok(Self { shared: Arc::new(Shared { config, endpoints, nodes, routes, began }) })
     }
@@ -74,7 +75,7 @@ impl Client {
         let give_up_at = self.now() + within;
         loop {
             match self.reach_once().await {
-                Err(_) if self.now() + REACH_AGAIN_AFTER < give_up_at => sleep(REACH_AGAIN_AFTER).await,
+                Err(_) if self.now() + RECONNECT_WAIT < give_up_at => sleep(RECONNECT_WAIT).await,
                 reached => return reached,
             }
         }
@@ -84,7 +85,7 @@ impl Client {
     ///
     /// Use this for services that [`Node`] does not provide.
     pub async fn channel(&self, address: Address) -> Result<Channel, Unreachable> {
-        let address = address.clone().reached_like(&self.shared.endpoints).unwrap_or(address);
+        let address = address.clone().with_transport_of(&self.shared.endpoints).unwrap_or(address);
         let dialled = self.shared.nodes.dial(&address).await;
         dialled.map_err(|error| Unreachable { tried: vec![(address, root_cause(&error))] })
     }
@@ -95,7 +96,7 @@ impl Client {
             match self.shared.nodes.connect(address).await {
                 Ok(node) => return Ok(node),
                 Err(error) => {
-                    self.routes().failed(address, Failing::NotSent, self.now());
+                    self.routes().record_failure(address, CallFailure::NotSent, self.now());
                     tried.push((address.clone(), root_cause(&error)));
                 }
             }
@@ -112,7 +113,7 @@ impl Client {
         request: Q,
         call: impl AsyncFn(Node, Request<Q>) -> Result<Response<A>, Status>,
     ) -> Result<A, Status> {
-        self.run(Manner::Repeatable, None, request, call).await
+        self.run(CallMode::Idempotent, None, request, call).await
     }
 
     /// Like [`Self::ask`], but starts with the leader of the customer's shard, if that is known.
@@ -123,7 +124,7 @@ impl Client {
         call: impl AsyncFn(Node, Request<Q>) -> Result<Response<A>, Status>,
     ) -> Result<A, Status> {
         self.refresh_if_due();
-        self.run(Manner::Repeatable, Some(customer), request, call).await
+        self.run(CallMode::Idempotent, Some(customer), request, call).await
     }
 
     /// Sends a template to a customer. The call fails over, and its `idempotency_key` prevents a second message.
@@ -139,7 +140,7 @@ impl Client {
         request: Q,
         call: impl AsyncFn(Node, Request<Q>) -> Result<Response<A>, Status>,
     ) -> Result<A, Status> {
-        self.run(Manner::Long, None, request, call).await
+        self.run(CallMode::LongRunning, None, request, call).await
     }
 
     /// Makes a call that is not idempotent. The call is retried only if it is certain that it had no effect.
@@ -148,28 +149,29 @@ impl Client {
         request: Q,
         call: impl AsyncFn(Node, Request<Q>) -> Result<Response<A>, Status>,
     ) -> Result<A, Status> {
-        self.run(Manner::Once, None, request, call).await
+        self.run(CallMode::AtMostOnce, None, request, call).await
     }
 
     pub(crate) fn config(&self) -> &ClientConfig {
         &self.shared.config
     }
 
-    /// Since this client was made.
+    /// Returns the time since the client was created.
     pub(crate) fn now(&self) -> Duration {
         self.shared.began.elapsed()
     }
 
     pub(crate) fn node(&self, address: &Address) -> Node {
-        self.shared.nodes.at(address)
+        self.shared.nodes.get_or_create(address)
     }
 
-    /// Not held across a wait. What a panic left behind is at worst out of date, as routes may be anyway.
-    pub(crate) fn routes(&self) -> MutexGuard<'_, Routes> {
+    /// Locks the routing table. Do not hold it across an await. Poisoning is ignored, because a panic at worst leaves
+    /// routes stale, which they may be anyway.
+    pub(crate) fn routes(&self) -> MutexGuard<'_, ClientRoutes> {
         self.shared.routes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Asks the cluster for the leaders, beside whatever else happens, if something is not known and it was not asked just now.
+    /// Fetches the shard leaders in the background, if the routes are stale and were not just refreshed.
     pub(crate) fn refresh_if_due(&self) {
         let now = self.now();
         let mut routes = self.routes();
@@ -181,21 +183,21 @@ impl Client {
     async fn refresh(self, address: Address) {
         let mut request = Request::new(admin::GetClusterRequest {});
         request.set_timeout(REFRESH_WAIT_MAX);
-        let answered = self.node(&address).cluster().get_cluster(request).await;
+        let result = self.node(&address).cluster().get_cluster(request).await;
         let mut routes = self.routes();
-        match answered {
+        match result {
             Ok(cluster) => {
-                routes.is_there(&address);
+                routes.mark_reachable(&address);
                 routes.learn_cluster(cluster.get_ref());
-                self.shared.nodes.keep(|address| routes.is_known(address));
+                self.shared.nodes.retain(|address| routes.is_known(address));
             }
-            Err(status) => routes.failed(&address, Failing::of(&status), self.now()),
+            Err(status) => routes.record_failure(&address, CallFailure::from_status(&status), self.now()),
         }
     }
 
     async fn run<Q: Clone, A>(
         &self,
-        manner: Manner,
+        mode: CallMode,
         customer: Option<&str>,
         request: Q,
         call: impl AsyncFn(Node, Request<Q>) -> Result<Response<A>, Status>,
@@ -206,18 +208,18 @@ impl Client {
         loop {
             let now = self.now();
             let address = match (customer, &last) {
-                (Some(customer), None) => self.routes().to_owner(customer, now),
-                _ => self.routes().to_anyone(now, last.as_ref()).clone(),
+                (Some(customer), None) => self.routes().node_for_customer(customer, now),
+                _ => self.routes().any_node(now, last.as_ref()).clone(),
             };
             let mut attempt = Request::new(request.clone());
-            if manner.is_bounded() {
+            if mode.has_deadline() {
                 attempt.set_timeout(give_up_at.saturating_sub(now));
             }
             let status = match call(self.node(&address), attempt).await {
                 Ok(response) => {
                     let mut routes = self.routes();
-                    routes.is_there(&address);
-                    if let Some(hint) = Hint::of_headers(response.metadata()) {
+                    routes.mark_reachable(&address);
+                    if let Some(hint) = ShardLeaderHint::from_headers(response.metadata()) {
                         routes.learn(hint);
                     }
                     drop(routes);
@@ -225,14 +227,14 @@ impl Client {
                 }
                 Err(status) => status,
             };
-            let failing = Failing::of(&status);
+            let failure = CallFailure::from_status(&status);
             let failed_at = self.now();
-            self.routes().failed(&address, failing, failed_at);
-            if let (Some(customer), Failing::NotDone { .. }) = (customer, failing) {
-                self.routes().does_not_lead(&address, customer);
+            self.routes().record_failure(&address, failure, failed_at);
+            if let (Some(customer), CallFailure::NotApplied { .. }) = (customer, failure) {
+                self.routes().record_not_leader(&address, customer);
             }
-            let pause = backoff::wait(tries, failing.after(), backoff::LONGEST, chance());
-            if !failing.may_repeat(manner.is_repeatable()) || failed_at + pause >= give_up_at {
+            let pause = backoff::wait(tries, failure.after(), backoff::LONGEST, random_jitter());
+            if !failure.may_retry(mode.is_idempotent()) || failed_at + pause >= give_up_at {
                 return Err(status);
             }
             sleep(pause).await;
@@ -242,8 +244,8 @@ impl Client {
     }
 }
 
-/// Spreads clients that failed at the same moment.
-pub(crate) fn chance() -> u128 {
+/// Returns a random number that spreads the retries of clients that failed together.
+pub(crate) fn random_jitter() -> u128 {
     uuid::Uuid::new_v4().as_u128()
 }
 

@@ -1,4 +1,4 @@
-//! What a client is told.
+//! The client's configuration.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -50,7 +50,7 @@ impl ClientConfig {
         }
     }
 
-    /// An endpoint as this client takes it.
+    /// Parses an endpoint. Fails if the API key would be sent there unencrypted.
     pub(crate) fn address(&self, text: &str) -> Result<Address, ConfigError> {
         let means_tls = !text.contains("://") && (self.key.is_some() || self.authority.is_some());
         let address = Address::parse(text).map(|address| if means_tls { address.with_tls() } else { address })?;

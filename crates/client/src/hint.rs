@@ -1,4 +1,4 @@
-//! The leader hint of an answer.
+//! Parses the hints about shard leaders in responses.
 
 use baton_model::ids::{Epoch, ShardId};
 use baton_wire::pb::v1 as pb;
@@ -6,27 +6,27 @@ use tonic::metadata::MetadataMap;
 
 use crate::address::Address;
 
-/// The header of answers that another node gave: `<node>;<address>;<shard>`.
+/// The header of a forwarded call's response: `<node>;<address>;<shard>`.
 const OWNER_HEADER: &str = "baton-owner";
 
-/// Who leads a shard.
+/// The address of a shard's leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Hint {
+pub(crate) struct ShardLeaderHint {
     pub(crate) shard: ShardId,
     pub(crate) address: Address,
-    /// The activation that answered; 0 if it is not told.
+    /// The leader's epoch, which grows with each change of leadership, or 0 if unknown.
     pub(crate) epoch: Epoch,
 }
 
-impl Hint {
-    /// The hint of an answer to a batch. `None` if it names no place.
-    pub(crate) fn of(hint: &pb::RoutingHint) -> Option<Self> {
+impl ShardLeaderHint {
+    /// Converts a hint from an ingest response. Returns `None` if it has no valid address.
+    pub(crate) fn from_pb(hint: &pb::RoutingHint) -> Option<Self> {
         let address = Address::parse(&hint.grpc_address).ok()?;
         Some(Self { shard: ShardId(hint.shard), address, epoch: Epoch(hint.epoch) })
     }
 
-    /// The hint in the headers of an answer.
-    pub(crate) fn of_headers(headers: &MetadataMap) -> Option<Self> {
+    /// Reads the hint from response headers.
+    pub(crate) fn from_headers(headers: &MetadataMap) -> Option<Self> {
         let mut parts = headers.get(OWNER_HEADER)?.to_str().ok()?.split(';');
         let _node = parts.next()?;
         let address = parts.next()?;
@@ -41,11 +41,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn headers_tell_the_owner() {
+    fn owner_header_is_parsed() {
         let check = |text: &str, expected: Option<(u32, &str)>| {
             let mut headers = MetadataMap::new();
             headers.insert(OWNER_HEADER, text.parse().unwrap());
-            let hint = Hint::of_headers(&headers);
+            let hint = ShardLeaderHint::from_headers(&headers);
             assert_eq!(hint.as_ref().map(|hint| (hint.shard.0, hint.address.as_str())), expected, "{text}");
         };
         check("3;10.0.0.3:7400;17", Some((17, "http://10.0.0.3:7400")));

@@ -1,6 +1,6 @@
-//! Sends events until each is answered: makes the calls that the delivery asks for.
+//! Sends events until each has a final result, by making the calls that the `IngestPlanner` requests.
 
-mod delivery;
+mod planner;
 
 use baton_wire::limits::bytes_in_request;
 use baton_wire::pb::v1 as pb;
@@ -11,10 +11,10 @@ use tokio::time::sleep;
 use tonic::Status;
 
 use crate::answer::Answer;
-use crate::client::{Client, chance};
-use crate::failing::Failing;
-use crate::hint::Hint;
-use delivery::{Bounds, Call, CallEnd, Delivery};
+use crate::client::{Client, random_jitter};
+use crate::failure::CallFailure;
+use crate::hint::ShardLeaderHint;
+use planner::{IngestCallOutcome, IngestLimits, IngestPlanner, PlannedCall};
 
 impl Client {
     /// Sends events, retrying until each has a final result or [`give_up_after`](crate::ClientConfig::give_up_after)
@@ -27,30 +27,30 @@ impl Client {
     /// Dropping the future stops sending. Events that were in flight may still have been accepted.
     pub fn ingest(&self, events: Vec<pb::Event>) -> BoxFuture<'_, Vec<Answer>> {
         Box::pin(async move {
-            let bounds = Bounds {
+            let bounds = IngestLimits {
                 give_up_at: self.now() + self.config().give_up_after,
                 call_wait_max: self.config().call_wait_max,
                 calls_in_flight_max: self.config().calls_in_flight_max,
             };
             let sized = events.iter().map(|event| (event.customer_id.as_str(), bytes_in_request(event)));
-            let mut delivery = Delivery::new(sized, bounds);
+            let mut planner = IngestPlanner::new(sized, bounds);
             let mut calls = FuturesUnordered::new();
             loop {
                 self.refresh_if_due();
                 let now = self.now();
                 let planned = {
                     let routes = self.routes();
-                    delivery.plan(now, |customer| routes.to_owner(customer, now))
+                    planner.plan(now, |customer| routes.node_for_customer(customer, now))
                 };
-                if delivery.is_done() {
-                    return delivery.into_answers();
+                if planner.is_done() {
+                    return planner.into_answers();
                 }
                 calls.extend(planned.into_iter().map(|call| self.send(call, &events)));
-                let pause = delivery.next_plan(now).saturating_sub(now);
+                let pause = planner.next_plan(now).saturating_sub(now);
                 tokio::select! {
-                    Some((call, answered)) = calls.next() => {
-                        let end = self.take(&call, answered, &events);
-                        delivery.conclude(call.id, end, self.now(), chance());
+                    Some((call, outcome)) = calls.next() => {
+                        let end = self.handle_response(&call, outcome, &events);
+                        planner.complete_call(call.id, end, self.now(), random_jitter());
                     }
                     () = sleep(pause) => {}
                 }
@@ -58,40 +58,45 @@ impl Client {
         })
     }
 
-    async fn send(&self, call: Call, events: &[pb::Event]) -> (Call, Result<pb::IngestResponse, Status>) {
+    async fn send(&self, call: PlannedCall, events: &[pb::Event]) -> (PlannedCall, Result<pb::IngestResponse, Status>) {
         let events = call.events.iter().map(|event| events[*event].clone()).collect();
         let mut request = tonic::Request::new(pb::IngestRequest { workspace: 0, store_if_parked: false, events });
         request.set_timeout(call.timeout);
-        let answered = self.node(&call.to).events().ingest(request).await;
-        (call, answered.map(tonic::Response::into_inner))
+        let outcome = self.node(&call.to).events().ingest(request).await;
+        (call, outcome.map(tonic::Response::into_inner))
     }
 
-    /// Takes from an answer what it tells about routes.
-    fn take(&self, call: &Call, answered: Result<pb::IngestResponse, Status>, events: &[pb::Event]) -> CallEnd {
+    /// Updates the routes from a response, and converts it for the planner.
+    fn handle_response(
+        &self,
+        call: &PlannedCall,
+        outcome: Result<pb::IngestResponse, Status>,
+        events: &[pb::Event],
+    ) -> IngestCallOutcome {
         let now = self.now();
         let mut routes = self.routes();
-        match answered {
+        match outcome {
             Ok(response) => {
-                routes.is_there(&call.to);
+                routes.mark_reachable(&call.to);
                 for (event, result) in call.events.iter().zip(&response.results) {
-                    routes.answered(&call.to, &events[*event].customer_id, result);
+                    routes.record_result(&call.to, &events[*event].customer_id, result);
                 }
-                for hint in response.hints.iter().filter_map(Hint::of) {
+                for hint in response.hints.iter().filter_map(ShardLeaderHint::from_pb) {
                     routes.learn(hint);
                 }
-                CallEnd::Answered(response.results)
+                IngestCallOutcome::Responded(response.results)
             }
             Err(status) => {
-                let failing = Failing::of(&status);
-                match failing {
-                    // A batch is refused as a whole only by a node that takes none at all.
-                    Failing::NotDone { .. } => routes.avoid(&call.to, now),
-                    _ => routes.failed(&call.to, failing, now),
+                let failure = CallFailure::from_status(&status);
+                match failure {
+                    // A node refuses a whole batch only if it accepts no events at all.
+                    CallFailure::NotApplied { .. } => routes.avoid(&call.to, now),
+                    _ => routes.record_failure(&call.to, failure, now),
                 }
-                if failing == Failing::ForGood {
-                    return CallEnd::Refused(status);
+                if failure == CallFailure::Permanent {
+                    return IngestCallOutcome::Refused(status);
                 }
-                CallEnd::Failed { reason: status.message().to_owned(), after: failing.after() }
+                IngestCallOutcome::Failed { reason: status.message().to_owned(), after: failure.after() }
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The secret of a key.
+//! The API key with which a client authenticates.
 
 use std::fmt;
 use std::str::FromStr;

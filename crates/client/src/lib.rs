@@ -27,12 +27,12 @@ mod changes;
 mod channel;
 mod client;
 mod config;
-mod failing;
+mod connections;
+mod failure;
 mod hint;
 mod ingest;
 mod key;
 mod node;
-mod nodes;
 mod routes;
 #[cfg(test)]
 mod tests;

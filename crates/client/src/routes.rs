@@ -1,10 +1,12 @@
-//! Who is asked about what, as far as this client knows. Pure: time comes in as an argument.
+//! Chooses the node for each call. It is pure: time is an argument.
 //!
-//! * The leader of a shard is learned from `GetCluster` and from hints; what an older activation says is not believed.
-//! * It is forgotten once it says that it does not lead, or does not answer.
-//! * A node that does not know the way to a leader is passed over the next time: another one may reach it.
-//! * A node that did not answer is suspect for a while, longer each time, and is asked only if all are. A node whose address
-//!   cannot be reached from here, behind a proxy for instance, is so asked ever more rarely.
+//! * A shard's leader is learned from `GetCluster` and from hints. Information from an older epoch (period of
+//!   leadership) is ignored.
+//! * A leader is forgotten when it reports that it does not lead, or does not respond.
+//! * A node that cannot reach a leader is skipped the next time, because another node may reach it.
+//! * A node that did not respond is *suspect* for a while, longer each time, and is called only if all nodes are
+//!   suspect. An address that is unreachable from here, for example behind a proxy, is therefore tried less and less
+//!   often.
 
 mod suspicion;
 
@@ -20,99 +22,105 @@ use baton_wire::pb::v1::event_result::Result as Answered;
 use baton_wire::slots;
 
 use crate::address::Address;
-use crate::failing::Failing;
-use crate::hint::Hint;
-use suspicion::Suspicions;
+use crate::failure::CallFailure;
+use crate::hint::ShardLeaderHint;
+use suspicion::SuspectNodes;
 
-/// The cluster is asked for its leaders at most this often: an election takes longer, and many clients ask at once.
-const REFRESH_EACH_MIN: Duration = Duration::from_millis(500);
+/// The minimum time between queries for the leaders. An election takes longer, and many clients query at once.
+const REFRESH_INTERVAL_MIN: Duration = Duration::from_millis(500);
 
-/// The answer of a node that does not lead the shard.
+/// The retry reason that a node returns if it does not lead the shard.
 pub(crate) const NO_LEADER: &str = "no_leader";
 
-/// What a client knows of the cluster.
+/// A client's view of the cluster's nodes and shard leaders.
 #[derive(Debug)]
-pub(crate) struct Routes {
-    /// Whom to ask, in order: the endpoints first, then nodes that the cluster named.
-    places: Vec<Address>,
-    /// The first of `places` were given, and stay.
-    given: usize,
-    /// `None` until it is learned.
+pub(crate) struct ClientRoutes {
+    /// The known nodes in order of preference: the configured endpoints, then those that the cluster advertised.
+    addresses: Vec<Address>,
+    /// How many leading `addresses` are configured endpoints, which are never removed.
+    endpoint_count: usize,
+    /// The mapping from customers to shards, once it is known.
     slots: Option<SlotTable>,
     leaders: BTreeMap<ShardId, Leader>,
-    suspicions: Suspicions,
-    /// Something was forgotten, or nothing was ever learned.
+    suspects: SuspectNodes,
+    /// Whether the routes need a refresh.
     is_stale: bool,
     refreshed: Option<Duration>,
-    /// Who was asked about the cluster last.
+    /// The node that was queried in the last refresh.
     refreshed_by: Option<Address>,
 }
 
 #[derive(Debug, Default)]
 struct Leader {
-    /// `None` once it was forgotten.
+    /// `None` after the leader has been forgotten.
     address: Option<Address>,
     epoch: Epoch,
-    /// Who did not know the way to it, after it was forgotten.
+    /// A node that could not reach the leader after it was forgotten.
     unknown_to: Option<Address>,
 }
 
-impl Routes {
-    /// Knows these places, at least one, and nothing else.
+impl ClientRoutes {
+    /// Creates routes that know only `endpoints`, which must not be empty.
     pub(crate) fn new(endpoints: Vec<Address>) -> Self {
         Self {
-            given: endpoints.len(),
-            places: endpoints,
+            endpoint_count: endpoints.len(),
+            addresses: endpoints,
             slots: None,
             leaders: BTreeMap::new(),
-            suspicions: Suspicions::default(),
+            suspects: SuspectNodes::default(),
             is_stale: true,
             refreshed: None,
             refreshed_by: None,
         }
     }
 
-    /// Whom to ask about a customer: the leader of the shard if it is known and not suspect, or else anyone but the node that
-    /// did not know the way to it.
-    pub(crate) fn to_owner(&self, customer: &str, now: Duration) -> Address {
+    /// Returns the leader of the customer's shard if it is known and not suspect. Otherwise returns any node, avoiding
+    /// the one that could not reach the leader.
+    pub(crate) fn node_for_customer(&self, customer: &str, now: Duration) -> Address {
         let leader = || self.leaders.get(&self.shard(customer)?);
         let unknown_to = || leader()?.unknown_to.as_ref();
-        self.owner(customer, now).unwrap_or_else(|| self.to_anyone(now, unknown_to())).clone()
+        self.owner(customer, now).unwrap_or_else(|| self.any_node(now, unknown_to())).clone()
     }
 
-    /// Whom to ask what every node knows: the first that is not suspect, and another one than that which was asked last.
-    pub(crate) fn to_anyone(&self, now: Duration, last: Option<&Address>) -> &Address {
-        let begin = last.and_then(|last| self.places.iter().position(|place| place == last)).map_or(0, |at| at + 1);
-        let in_turn = || self.places[begin..].iter().chain(&self.places[..begin]);
-        let trusted = in_turn().find(|place| !self.suspicions.holds(place, now));
-        let soonest = || in_turn().min_by_key(|place| self.suspicions.until(place));
+    /// Returns the next node after `last` that is not suspect, or else the one whose suspicion ends first.
+    pub(crate) fn any_node(&self, now: Duration, last: Option<&Address>) -> &Address {
+        let begin =
+            last.and_then(|last| self.addresses.iter().position(|candidate| candidate == last)).map_or(0, |at| at + 1);
+        let in_turn = || self.addresses[begin..].iter().chain(&self.addresses[..begin]);
+        let trusted = in_turn().find(|candidate| !self.suspects.is_suspect(candidate, now));
+        let soonest = || in_turn().min_by_key(|candidate| self.suspects.until(candidate));
         trusted.or_else(soonest).expect("there is at least one endpoint")
     }
 
-    /// Whether a connection to that place may be of use.
+    /// Whether `address` belongs to a known node or leader.
     pub(crate) fn is_known(&self, address: &Address) -> bool {
-        self.places.contains(address) || self.leaders.values().any(|leader| leader.address.as_ref() == Some(address))
+        self.addresses.contains(address) || self.leaders.values().any(|leader| leader.address.as_ref() == Some(address))
     }
 
-    /// Whom to ask for the leaders, if it is time for that; the asking begins now. Each time another node: one may not reach all.
+    /// Starts a refresh if one is due, and returns the node to query. Nodes take turns, because one may not reach all
+    /// others.
     pub(crate) fn begin_refresh(&mut self, now: Duration) -> Option<Address> {
-        let is_due = self.is_stale && self.refreshed.is_none_or(|last| now >= last + REFRESH_EACH_MIN);
+        let is_due = self.is_stale && self.refreshed.is_none_or(|last| now >= last + REFRESH_INTERVAL_MIN);
         if !is_due {
             return None;
         }
         self.refreshed = Some(now);
-        self.refreshed_by = Some(self.to_anyone(now, self.refreshed_by.as_ref()).clone());
+        self.refreshed_by = Some(self.any_node(now, self.refreshed_by.as_ref()).clone());
         self.refreshed_by.clone()
     }
 
-    /// Takes what the cluster says about itself.
+    /// Updates the nodes and leaders from a `GetCluster` response.
     pub(crate) fn learn_cluster(&mut self, cluster: &admin::Cluster) {
-        let reached = |node: &admin::Node| Address::parse(&node.address).ok()?.reached_like(&self.places[..self.given]);
+        let reached = |node: &admin::Node| {
+            Address::parse(&node.address).ok()?.with_transport_of(&self.addresses[..self.endpoint_count])
+        };
         let named = cluster.nodes.iter().filter_map(|node| Some((node.id, reached(node)?)));
         let nodes: BTreeMap<u64, Address> = named.collect();
-        self.places.truncate(self.given);
-        self.places.extend(nodes.values().filter(|place| !self.places.contains(place)).cloned().collect::<Vec<_>>());
-        // Before the shards are made there are none, and nothing can be known.
+        self.addresses.truncate(self.endpoint_count);
+        self.addresses.extend(
+            nodes.values().filter(|candidate| !self.addresses.contains(candidate)).cloned().collect::<Vec<_>>(),
+        );
+        // Until the shards are created, there is no slot table.
         if let Some(table) = slots::table(&cluster.shards)
             && self.slots.as_ref().is_none_or(|known| table.was_split() && known.count() < table.count())
         {
@@ -123,16 +131,16 @@ impl Routes {
             if let Some(address) = nodes.get(&shard.leader) {
                 let id = ShardId(shard.id);
                 let epoch = Epoch(shard.epoch);
-                self.learn(Hint { shard: id, address: address.clone(), epoch });
+                self.learn(ShardLeaderHint { shard: id, address: address.clone(), epoch });
             }
         }
         let is_led = |shard: &admin::Shard| self.leaders.get(&ShardId(shard.id)).is_some_and(|it| it.address.is_some());
         self.is_stale = cluster.shards.is_empty() || !cluster.shards.iter().all(is_led);
     }
 
-    /// Takes a hint, unless a newer activation is known.
-    pub(crate) fn learn(&mut self, hint: Hint) {
-        let Some(address) = hint.address.reached_like(&self.places[..self.given]) else { return };
+    /// Applies a hint, unless a newer epoch is known.
+    pub(crate) fn learn(&mut self, hint: ShardLeaderHint) {
+        let Some(address) = hint.address.with_transport_of(&self.addresses[..self.endpoint_count]) else { return };
         // An unknown shard is the child of a split.
         self.is_stale |= !self.leaders.contains_key(&hint.shard)
             && self.slots.as_ref().is_some_and(|known| known.slots(hint.shard).is_none());
@@ -143,18 +151,18 @@ impl Routes {
         }
     }
 
-    /// Takes what a node answered about one event of a customer.
-    pub(crate) fn answered(&mut self, from: &Address, customer: &str, result: &pb::EventResult) {
+    /// Updates the routes from a node's result for one event.
+    pub(crate) fn record_result(&mut self, from: &Address, customer: &str, result: &pb::EventResult) {
         match &result.result {
-            Some(Answered::Retry(retry)) if retry.reason == NO_LEADER => self.does_not_lead(from, customer),
-            // It may be cut off from the others and believe that it leads: they are asked.
+            Some(Answered::Retry(retry)) if retry.reason == NO_LEADER => self.record_not_leader(from, customer),
+            // The node may be partitioned and still believe that it leads, so query the others.
             Some(Answered::Unknown(_)) => self.is_stale = true,
             _ => {}
         }
     }
 
-    /// A node does not lead that customer's shard.
-    pub(crate) fn does_not_lead(&mut self, node: &Address, customer: &str) {
+    /// Records that `node` does not lead the customer's shard.
+    pub(crate) fn record_not_leader(&mut self, node: &Address, customer: &str) {
         if let Some(shard) = self.shard(customer) {
             self.forget(|id, leader| *id == shard && leader == node);
             let leader = self.leaders.entry(shard).or_default();
@@ -164,28 +172,30 @@ impl Routes {
         }
     }
 
-    /// A node answered something.
-    pub(crate) fn is_there(&mut self, address: &Address) {
-        self.suspicions.clear(address);
+    /// Records that a node responded.
+    pub(crate) fn mark_reachable(&mut self, address: &Address) {
+        self.suspects.clear(address);
     }
 
-    /// A call to a node failed.
-    pub(crate) fn failed(&mut self, address: &Address, failing: Failing, now: Duration) {
-        match failing {
-            Failing::NotSent | Failing::Broken => self.avoid(address, now),
-            Failing::NotDone { .. } | Failing::Unknown { .. } | Failing::ForGood => self.is_there(address),
+    /// Records that a call to a node failed.
+    pub(crate) fn record_failure(&mut self, address: &Address, failure: CallFailure, now: Duration) {
+        match failure {
+            CallFailure::NotSent | CallFailure::ConnectionLost => self.avoid(address, now),
+            CallFailure::NotApplied { .. } | CallFailure::Unknown { .. } | CallFailure::Permanent => {
+                self.mark_reachable(address)
+            }
         }
     }
 
-    /// A node is of no use for a while: it is not there, or takes nothing, as one that is about to end.
+    /// Avoids a node for a while, because it is unreachable or refuses all work, as during a shutdown.
     pub(crate) fn avoid(&mut self, address: &Address, now: Duration) {
-        self.suspicions.raise(address, now);
+        self.suspects.record_failure(address, now);
         self.forget(|_, leader| leader == address);
     }
 
     fn owner(&self, customer: &str, now: Duration) -> Option<&Address> {
         let address = self.leaders.get(&self.shard(customer)?)?.address.as_ref()?;
-        (!self.suspicions.holds(address, now)).then_some(address)
+        (!self.suspects.is_suspect(address, now)).then_some(address)
     }
 
     fn shard(&self, customer: &str) -> Option<ShardId> {

@@ -1,4 +1,4 @@
-//! The client against nodes with real sockets.
+//! Tests of the client against a `FakeCluster` over real sockets.
 
 mod cluster;
 
@@ -26,18 +26,18 @@ async fn settings(
     node.cluster().get_settings(request).await
 }
 
-/// Sends until no event takes a detour any more.
+/// Sends events until none has to be forwarded between nodes.
 async fn until_direct(client: &Client, cluster: &FakeCluster, set: &str) {
     for round in 0..200 {
-        let detours = cluster.detours();
+        let detours = cluster.forwarded_events();
         let answers = client.ingest(events(&format!("{set}-{round}"), 60)).await;
         assert_eq!(accepted(&answers), 60, "{answers:?}");
-        if cluster.detours() == detours {
+        if cluster.forwarded_events() == detours {
             return;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    panic!("{} detours", cluster.detours());
+    panic!("{} detours", cluster.forwarded_events());
 }
 
 #[tokio::test]
@@ -46,20 +46,20 @@ async fn events_go_to_their_leaders_once_the_cluster_named_them() {
     cluster.set(|state| state.gives_hints = false);
     let client = client(&[cluster.endpoint(1)]);
     until_direct(&client, &cluster, "learning").await;
-    assert!(cluster.answered_by_all(), "each node leads some");
+    assert!(cluster.all_nodes_responded(), "each node leads some");
 }
 
 #[tokio::test]
-async fn hints_show_the_way_before_the_cluster_names_the_leaders() {
+async fn hints_route_events_before_the_cluster_reports_leaders() {
     let cluster = FakeCluster::start(3).await;
-    cluster.set(|state| state.tells_leaders = false);
+    cluster.set(|state| state.reports_leaders = false);
     let client = client(&[cluster.endpoint(2)]);
     until_direct(&client, &cluster, "learning").await;
-    assert!(cluster.answered_by_all(), "each node leads some");
+    assert!(cluster.all_nodes_responded(), "each node leads some");
 }
 
 #[tokio::test]
-async fn a_node_that_lost_leadership_is_asked_no_more() {
+async fn former_leader_gets_no_more_events() {
     let cluster = FakeCluster::start(3).await;
     let client = client(&[cluster.endpoint(1)]);
     until_direct(&client, &cluster, "learning").await;
@@ -70,7 +70,7 @@ async fn a_node_that_lost_leadership_is_asked_no_more() {
 }
 
 #[tokio::test]
-async fn a_leader_that_dies_costs_a_retry_and_no_event() {
+async fn leader_crash_causes_a_retry_and_loses_no_event() {
     let mut cluster = FakeCluster::start(3).await;
     let client = client(&[cluster.endpoint(1), cluster.endpoint(2)]);
     until_direct(&client, &cluster, "learning").await;
@@ -89,11 +89,11 @@ async fn a_leader_that_dies_costs_a_retry_and_no_event() {
 }
 
 #[tokio::test]
-async fn a_node_that_takes_nothing_any_more_is_avoided() {
+async fn node_that_is_shutting_down_is_avoided() {
     let cluster = FakeCluster::start(3).await;
     let client = client(&[cluster.endpoint(1), cluster.endpoint(2)]);
     until_direct(&client, &cluster, "learning").await;
-    cluster.set(|state| state.ending = Some(1));
+    cluster.set(|state| state.shutting_down = Some(1));
     let began = Instant::now();
     let answers = client.ingest(events("ending", 200)).await;
     assert_eq!(accepted(&answers), 200, "{answers:?}");
@@ -118,7 +118,7 @@ async fn a_call_is_made_at_the_next_endpoint_if_one_is_gone() {
 }
 
 #[tokio::test]
-async fn only_what_may_be_repeated_is_repeated() {
+async fn calls_are_retried_only_if_that_is_safe() {
     let check = async |fault: Status, asked: u32, told: u32| {
         let cluster = FakeCluster::start(1).await;
         let client = client(&[cluster.endpoint(1)]);
@@ -137,7 +137,7 @@ async fn only_what_may_be_repeated_is_repeated() {
 }
 
 #[tokio::test]
-async fn the_time_is_kept_when_nobody_answers() {
+async fn deadline_is_met_when_no_node_responds() {
     let mut cluster = FakeCluster::start(1).await;
     let endpoints = [cluster.endpoint(1)];
     let config = ClientConfig { give_up_after: Duration::from_millis(400), ..ClientConfig::to(&endpoints) };
@@ -152,7 +152,7 @@ async fn the_time_is_kept_when_nobody_answers() {
 }
 
 #[test]
-fn a_client_needs_somebody_to_ask() {
+fn client_requires_an_endpoint() {
     let check = |config: ClientConfig, expected: &str| {
         assert_eq!(Client::connect(config).unwrap_err().to_string(), expected);
     };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use baton_config::{Config, SigningConfig};
 use baton_ports::broker::{Broker, BrokerConnection, BrokerError};
-use baton_source::{BrokerKind, Origin, Signature, Source, Topic};
+use baton_source::{BrokerKind, BrokerTopic, Source, SourceOrigin, WebhookSignature};
 
 /// A connection to a broker cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -51,10 +51,10 @@ impl SourceCredentials {
     }
 
     /// Returns the secrets that a webhook may be signed with. The error describes a configuration problem.
-    pub fn secrets(&self, Signature { scheme, secret }: &Signature) -> Result<Vec<&str>, String> {
+    pub fn secrets(&self, WebhookSignature { scheme, secret }: &WebhookSignature) -> Result<Vec<&str>, String> {
         let key = format!("`sources.secrets.{secret}`");
         let valid = self.secrets.get(secret).ok_or_else(|| format!("{key} is not configured"))?.valid_secrets();
-        if valid.iter().any(|secret| scheme.takes(secret)) {
+        if valid.iter().any(|secret| scheme.is_valid_secret(secret)) {
             Ok(valid)
         } else {
             Err(format!("{key} must be `whsec_` followed by base64"))
@@ -62,7 +62,7 @@ impl SourceCredentials {
     }
 
     /// Returns the broker of a topic. The error describes a configuration problem.
-    pub fn broker(&self, Topic { kind, connection, .. }: &Topic) -> Result<&Arc<dyn Broker>, String> {
+    pub fn broker(&self, BrokerTopic { kind, connection, .. }: &BrokerTopic) -> Result<&Arc<dyn Broker>, String> {
         match self.brokers.get(connection) {
             Some((configured, broker)) if configured == kind => Ok(broker),
             Some((other, _)) => Err(format!("`sources.connections.{connection}` is of type `{}`", other.name())),
@@ -74,14 +74,16 @@ impl SourceCredentials {
     pub fn configuration_problem(&self, source: &Source) -> Option<String> {
         match &source.origin {
             _ if source.is_paused => None,
-            Origin::Webhook(signature) => self.secrets(signature.as_ref().filter(|_| self.serves_webhooks)?).err(),
-            Origin::Topic(topic) => self.broker(topic).err(),
+            SourceOrigin::Webhook(signature) => {
+                self.secrets(signature.as_ref().filter(|_| self.serves_webhooks)?).err()
+            }
+            SourceOrigin::Topic(topic) => self.broker(topic).err(),
         }
     }
 
     /// Returns a publish warning if a source cannot receive events on this node.
     pub(crate) fn warning(&self, source: &Source) -> Option<String> {
-        let is_unserved = matches!(source.origin, Origin::Webhook(_)) && !self.serves_webhooks;
+        let is_unserved = matches!(source.origin, SourceOrigin::Webhook(_)) && !self.serves_webhooks;
         let lacks = self
             .configuration_problem(source)
             .or_else(|| is_unserved.then(|| "`public.listen` is not configured".to_owned()))?;

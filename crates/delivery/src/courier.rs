@@ -1,5 +1,5 @@
-//! The courier as shards have it: nothing is admitted while this node's opt-outs may be out of date, nothing goes to a suppressed address,
-//! mails get their tracked links, and what goes out counts for the reputation of its channel.
+//! The `Courier` through which shards deliver messages. It admits nothing while this node's opt-outs may be stale,
+//! blocks suppressed addresses, adds tracked links to emails, and counts messages towards their channel's reputation.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,37 +16,37 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::ChannelId;
 use baton_ports::channel::{DeliveryAttempt, ProviderOutcome};
 use baton_ports::courier::{AdmissionBlocker, AttemptReport, Courier, ProviderAdmission, ScreeningInput};
-use baton_providers::Slot;
+use baton_providers::ProviderSlot;
 use baton_storage::records::suppression_list::token_deletion;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::time::timeout;
 
-use crate::links::Links;
+use crate::links::MessageLinks;
 use crate::provider_health::ProviderHealth;
-use crate::reputation::Stream;
+use crate::reputation::ReputationStream;
 use crate::tracked_links::track;
 
-/// Stands before the providers of a node. Clones share everything.
+/// Makes the final checks in front of a node's providers. Clones share their state.
 #[derive(Clone)]
 pub struct NodeCourier(pub Arc<CourierParts>);
 
-/// What the courier needs.
+/// The dependencies of a [`NodeCourier`].
 pub struct CourierParts {
-    /// The providers, and how they are doing.
+    /// The providers and their health.
     pub providers: Arc<ProviderHealth>,
     /// The suppression list.
     pub list: Arc<SuppressionList>,
     /// The published documents.
     pub definitions: Arc<DefinitionStore>,
     /// Signs and reads the links in messages.
-    pub links: Links,
+    pub links: MessageLinks,
 }
 
-/// A message for an inbox needs no provider, and has no slot.
+/// Permission for one attempt. A message for an inbox needs no provider, and has no slot.
 struct NodeAdmission {
     parts: Arc<CourierParts>,
-    slot: Option<Slot>,
+    slot: Option<ProviderSlot>,
 }
 
 impl Courier for NodeCourier {
@@ -81,7 +81,7 @@ impl Courier for NodeCourier {
 
     fn blocker(&self, route: &DeliveryRoute) -> AdmissionBlocker {
         let list = &self.0.list;
-        let obstacle = self.0.providers.courier.obstacle(route);
+        let obstacle = self.0.providers.courier.admission_blocker(route);
         if list.allows(route.category) {
             obstacle
         } else {
@@ -95,7 +95,7 @@ impl Courier for NodeCourier {
 }
 
 impl NodeCourier {
-    fn admission(&self, slot: Option<Slot>) -> Box<dyn ProviderAdmission> {
+    fn admission(&self, slot: Option<ProviderSlot>) -> Box<dyn ProviderAdmission> {
         Box::new(NodeAdmission { parts: Arc::clone(&self.0), slot })
     }
 }
@@ -121,7 +121,7 @@ impl ProviderAdmission for NodeAdmission {
             let Some(slot) = &mut self.slot else { return later("the channel is no longer an inbox".to_owned()) };
             track(&parts.links, &mut delivery);
             let address = screening.destination.as_ref().map(|destination| destination.address.clone());
-            let stream = Stream::of(delivery.channel.clone(), screening.contact.category);
+            let stream = ReputationStream::new(delivery.channel.clone(), screening.contact.category);
             let library = parts.definitions.newest();
             match parts.list.screen(&mut delivery, screening, &library.current().taxonomy).await {
                 Ok(()) => {}
@@ -129,15 +129,15 @@ impl ProviderAdmission for NodeAdmission {
                 Err(ScreeningRefusal::Never(reason)) => return Err(reason),
             }
             if address.as_ref().is_some_and(is_national) {
-                parts.providers.national_numbers.note(parts.providers.clock.machine_now());
+                parts.providers.national_numbers.record(parts.providers.clock.machine_now());
             }
             let shard = parts.links.system.shard_of(&delivery.customer_id);
             let send = delivery.send_id;
             let token = delivery.device.as_ref().map(|_| delivery.message.to().to_owned());
             let attempted = slot.deliver(delivery).await;
-            // Tokens of devices end all the time, and nobody minds.
-            let is_judged = address.as_ref().is_some_and(|address| address.kind != ChannelKind::Chat);
-            if is_judged
+            // Device tokens expire routinely, which does not harm a sender's reputation.
+            let affects_reputation = address.as_ref().is_some_and(|address| address.kind != ChannelKind::Chat);
+            if affects_reputation
                 && matches!(
                     attempted.outcome,
                     ProviderOutcome::Accepted { .. } | ProviderOutcome::InvalidAddress { .. }
@@ -145,9 +145,9 @@ impl ProviderAdmission for NodeAdmission {
             {
                 let reputation = &parts.providers.reputation;
                 let now = parts.providers.clock.now();
-                reputation.sent(&stream, shard, now);
+                reputation.record_sent(&stream, shard, now);
                 if let ProviderOutcome::InvalidAddress { .. } = attempted.outcome {
-                    reputation.reported(&stream, [shard], now, MessageStatus::Bounced);
+                    reputation.record_report(&stream, [shard], now, MessageStatus::Bounced);
                 }
             }
             if let ProviderOutcome::InvalidAddress { reason } = &attempted.outcome

@@ -1,4 +1,5 @@
-//! What delays messages on this node or makes them fail, although no provider is paused: for `baton cluster health` and the metrics.
+//! Reports delays and failures of messages that occur although no provider is paused, for `baton cluster health` and
+//! the metrics.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -13,42 +14,49 @@ use jiff::SignedDuration;
 
 use crate::provider_health::ProviderHealth;
 
-/// A transactional message that has waited longer is late. Campaigns at a limited rate wait by design, so others have more time.
+/// A transactional message that has waited longer is late. Campaigns at a limited rate wait by design, so others have
+/// more time.
 const TRANSACTIONAL_LATE_AFTER: Duration = Duration::from_mins(1);
 const OTHERS_LATE_AFTER: Duration = Duration::from_hours(1);
 
 /// Confirmations of the suppression list pause during an election. A longer pause is a problem.
 const UNCONFIRMED_MAX: Duration = Duration::from_secs(3);
 
-/// For so long a run of refusals, or a number without a country, is reported after the last such message.
+/// How long a streak of refusals, or a number without a country, is reported after the last such message.
 const REPORTED_FOR: Duration = Duration::from_hours(24);
 
-/// Messages to phone numbers without a known country, and when the last went out.
+/// The number of messages to phone numbers without a known country, and the time of the latest.
 #[derive(Debug, Default)]
-pub struct NationalNumbers(Mutex<Option<(u64, MachineTime)>>);
+pub struct NationalNumberCounter(Mutex<Option<(u64, MachineTime)>>);
 
-impl NationalNumbers {
+impl NationalNumberCounter {
     /// Counts one such number.
-    pub fn note(&self, now: MachineTime) {
+    pub fn record(&self, now: MachineTime) {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         *known = Some((known.map_or(0, |(count, _)| count) + 1, now));
     }
 }
 
 impl ProviderHealth {
-    /// What makes this node unhealthy.
+    /// Describes the delivery problems that make this node unhealthy.
     pub fn problems(&self, list: &SuppressionList) -> Vec<String> {
         let age = list.age();
-        let unconfirmed = (age > UNCONFIRMED_MAX).then(|| format!("{} (for {})", list.staleness_reason(), words(age)));
-        let refusing = self.refusing().into_iter().map(|(provider, (answer, count))| {
+        let unconfirmed =
+            (age > UNCONFIRMED_MAX).then(|| format!("{} (for {})", list.staleness_reason(), format_duration(age)));
+        let refusing = self.refusing().into_iter().map(|(provider, (response, count))| {
             format!(
-                "provider {provider} has refused {count} messages in a row and accepted none; last response: {answer}"
+                "provider {provider} has refused {count} messages in a row and accepted none; last response: {response}"
             )
         });
-        unconfirmed.into_iter().chain(late(&self.waiting.all())).chain(refusing).chain(self.rules.problems()).collect()
+        unconfirmed
+            .into_iter()
+            .chain(describe_late_queues(&self.waiting.all()))
+            .chain(refusing)
+            .chain(self.rules.problems())
+            .collect()
     }
 
-    /// What deserves a look although messages go out.
+    /// Describes the problems that need attention although messages are being sent.
     pub fn warnings(&self) -> Vec<String> {
         let known = *self.national_numbers.0.lock().unwrap_or_else(PoisonError::into_inner);
         let recent = known.filter(|(_, last)| self.clock.machine_now().since(*last) < REPORTED_FOR);
@@ -75,16 +83,17 @@ impl ProviderHealth {
         self.metrics.delays.set_list_age(list.age().as_secs_f64());
     }
 
-    /// The last answer and the length of each recent run of refusals.
+    /// Returns the last response and the length of each recent streak of refusals, by provider.
     fn refusing(&self) -> BTreeMap<String, (String, u32)> {
         let now = self.clock.machine_now();
-        let recent = self.courier.refusing().into_iter().filter(|(_, (run, _))| now.since(run.last) < REPORTED_FOR);
-        recent.map(|(provider, (run, count))| (provider, (run.answer, count))).collect()
+        let recent =
+            self.courier.refusing().into_iter().filter(|(_, (streak, _))| now.since(streak.last) < REPORTED_FOR);
+        recent.map(|(provider, (streak, count))| (provider, (streak.last_response, count))).collect()
     }
 }
 
-/// The queues that are falling behind, each provider once.
-fn late(waiting: &[WaitingSendGroup]) -> Vec<String> {
+/// Describes the queues that are falling behind, in one line per provider.
+fn describe_late_queues(waiting: &[WaitingSendGroup]) -> Vec<String> {
     let limit =
         |category| if category == Category::Transactional { TRANSACTIONAL_LATE_AFTER } else { OTHERS_LATE_AFTER };
     let mut oldest = BTreeMap::<Option<&str>, &WaitingSendGroup>::new();
@@ -100,14 +109,14 @@ fn late(waiting: &[WaitingSendGroup]) -> Vec<String> {
         format!(
             "{whose} is falling behind: {} waiting, the oldest for {}; {}",
             counted(sends, "message"),
-            words(oldest.longest_wait),
+            format_duration(oldest.longest_wait),
             oldest.obstacle.reason
         )
     };
     oldest.into_iter().map(line).collect()
 }
 
-fn words(time: Duration) -> String {
+fn format_duration(time: Duration) -> String {
     format!("{:#}", SignedDuration::from_secs(time.as_secs().try_into().unwrap_or(i64::MAX)))
 }
 
@@ -124,12 +133,15 @@ mod tests {
                 AdmissionBlocker { provider: Some("relay".to_owned()), reason: "every slot is taken".to_owned() };
             WaitingSendGroup { obstacle, channel: None, category, sends, longest_wait: Duration::from_secs(seconds) }
         };
-        assert_eq!(late(&[waiting(Category::Transactional, 5, 59), waiting(Category::Marketing, 900, 3_000)]), [""; 0]);
         assert_eq!(
-            late(&[waiting(Category::Transactional, 5, 61), waiting(Category::Transactional, 7, 125)]),
+            describe_late_queues(&[waiting(Category::Transactional, 5, 59), waiting(Category::Marketing, 900, 3_000)]),
+            [""; 0]
+        );
+        assert_eq!(
+            describe_late_queues(&[waiting(Category::Transactional, 5, 61), waiting(Category::Transactional, 7, 125)]),
             ["the queue of provider relay is falling behind: 12 messages waiting, the oldest for 2m 5s; \
                  every slot is taken"]
         );
-        assert_eq!(late(&[waiting(Category::Marketing, 900, 3_601)]).len(), 1);
+        assert_eq!(describe_late_queues(&[waiting(Category::Marketing, 900, 3_601)]).len(), 1);
     }
 }

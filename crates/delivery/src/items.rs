@@ -1,6 +1,7 @@
-//! The items that a message shows: those of the document, those that were uploaded, and what a service says, one over the other.
+//! Looks up the catalog items that a message shows. An item's fields come from the catalog document, from uploads and
+//! from the catalog's service, and later layers override earlier ones.
 
-mod files;
+mod attachments;
 mod recommendations;
 mod services;
 
@@ -22,14 +23,14 @@ use baton_storage::records::item;
 use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
 
-pub use files::Files;
-pub use recommendations::{Basis, Recommended};
-pub use services::Services;
+pub use attachments::AttachmentDownloader;
+pub use recommendations::{RecommendationBasis, RecommendedItem};
+pub use services::CatalogServiceClient;
 
-/// The most ids of one variable. Those after them are left out: no message shows so many.
+/// The number of item ids read from one variable. The rest are ignored, because no message shows so many.
 const IDS_MAX: usize = 50;
 
-/// The most bytes of the items of one message, which are stored with it. With more it is a `render_error`.
+/// The size limit of one message's items, which are stored with it. Exceeding it is a `render_error`.
 const WEIGHT_MAX: usize = 64 * 1024;
 
 /// Looks items up for a node.
@@ -39,9 +40,9 @@ pub struct CatalogItems {
     /// The published documents.
     pub definitions: Arc<DefinitionStore>,
     /// Looks up items in external services.
-    pub services: Services,
+    pub services: CatalogServiceClient,
     /// Downloads attachments.
-    pub files: Files,
+    pub files: AttachmentDownloader,
 }
 
 impl ItemResolver for CatalogItems {
@@ -69,7 +70,7 @@ impl ItemResolver for CatalogItems {
 }
 
 impl CatalogItems {
-    /// As [`ItemResolver::of`], by those documents.
+    /// Looks up the items for a template's variables, using the catalogs in `documents`.
     pub async fn read(
         &self,
         documents: &Definitions,
@@ -84,10 +85,10 @@ impl CatalogItems {
         }
         let mut items: Fields = try_join_all(variables).await?.into_iter().collect();
         for (name, (id, count)) in documents.templates.get(template).into_iter().flat_map(Template::recommendations) {
-            let basis = Basis::of(name, vars.get(name).unwrap_or(&Value::Null))?;
+            let basis = RecommendationBasis::from_variable(name, vars.get(name).unwrap_or(&Value::Null))?;
             let (fit, picks) = self.recommend(documents, id, &basis, *count).await?;
             let mut picks: Vec<_> = picks.into_iter().map(|pick| pick.into_value(fit)).collect();
-            // Baton has chosen these, so their size must not cost the message.
+            // Baton chose the recommendations, so it drops some rather than fail the message for its size.
             items.insert(name.clone(), Value::List(picks.clone()));
             while weight(&items) > WEIGHT_MAX && picks.pop().is_some() {
                 items.insert(name.clone(), Value::List(picks.clone()));
@@ -101,7 +102,7 @@ impl CatalogItems {
         Ok(items)
     }
 
-    /// An item that nobody knows has no value, and is left out of a list.
+    /// Resolves the item ids in one variable. An unknown item has no value, and is omitted from a list.
     async fn variable(
         &self,
         name: &str,
@@ -115,7 +116,7 @@ impl CatalogItems {
             ItemsError::Permanent(format!("`vars.{name}` is not a valid item id for catalog `{}`: {write}", from.0))
         };
         let ids: Vec<Option<ItemId>> =
-            named.iter().map(|one| id_of(one).ok_or_else(unfit)).collect::<Result<_, _>>()?;
+            named.iter().map(|one| parse_item_id(one).ok_or_else(unfit)).collect::<Result<_, _>>()?;
         let uploaded = self.uploaded(from.0.clone(), ids.iter().flatten().cloned().collect()).await?;
         let items = ids.iter().map(|id| {
             let uploaded = id.as_ref().and_then(|id| uploaded.get(id)).cloned();
@@ -136,8 +137,8 @@ impl CatalogItems {
         let Some(id) = id else { return Ok(catalog.fallback.clone()) };
         let mut layers: Vec<Fields> = catalog.items.get(id).cloned().into_iter().chain(uploaded).collect();
         if let Some(service) = &catalog.service {
-            match self.services.ask(service, id).await {
-                Ok(answer) => layers.extend(answer),
+            match self.services.look_up(service, id).await {
+                Ok(fetched) => layers.extend(fetched),
                 Err(reason) if layers.is_empty() && catalog.fallback.is_none() => {
                     return Err(ItemsError::Unavailable(format!(
                         "cannot fetch an item from the service of catalog `{name}`: {reason}"
@@ -165,9 +166,9 @@ impl CatalogItems {
     }
 }
 
-/// The id that a value is, if it is of a kind that ids are; none within that if it names nothing.
+/// Returns `None` if the value has the wrong type for an id, and `Some(None)` if it is null or not a valid id.
 #[expect(clippy::option_option, reason = "a wrong kind is a fault of the journey, an empty id one of an event")]
-fn id_of(value: &Value) -> Option<Option<ItemId>> {
+fn parse_item_id(value: &Value) -> Option<Option<ItemId>> {
     match value {
         Value::Null => Some(None),
         Value::String(text) => Some(text.trim().parse().ok()),

@@ -1,17 +1,20 @@
-//! Links that name a customer and a topic, and that only this cluster can make.
+//! Seals (signs and encrypts) the links in messages, so that only this cluster can create or read them.
 //!
 //! ```text
-//! URL of the pages /unsubscribe/ base64url(tag covered)        tag      HMAC-SHA-256 of the contents, 32 bytes
-//!                                                              covered  the contents under a key stream that begins with the tag
-//!                                                              contents version (1), customer, 0x00, topic
+//! link        public URL, /unsubscribe/, base64url(tag ciphertext)
+//! tag         HMAC-SHA-256 of the contents, 32 bytes
+//! ciphertext  the contents, encrypted with a key stream derived from the tag
+//! contents    version (1), customer, 0x00, topic
 //! ```
 //!
-//! The id of a customer may be an address, and links pass through many logs: so it does not show. Cover and tag together are the SIV
-//! construction (Rogaway and Shrimpton, 2006) with HMAC as its only part. There is no chance in it: a message is the same at each attempt.
+//! The contents are encrypted because a customer id may be an address, and links pass through many logs. This is the
+//! SIV construction (Rogaway and Shrimpton, 2006) with HMAC as its only primitive. It is deterministic, so a message is
+//! the same on each attempt.
 //!
-//! The reference by which a provider names a send is made alike, under keys of its own: version (1), send, customer, behind a shorter tag.
-//! So are tracked links, answers to surveys, the keys to inboxes, the sessions of the console, and from format 8 on the links themselves, whose contents are
-//! then the send, and the customer, topic, type of channel and address with 0x00 between them.
+//! The *reference* with which a provider identifies a send is sealed in the same way, with its own keys and a shorter
+//! tag. It contains the version (1), send id and customer. So are tracked links, survey answers, inbox keys, console
+//! sessions and, from data format 8, unsubscribe links. Those then contain the send id, followed by the customer,
+//! topic, channel type and address, separated by 0x00.
 
 use std::sync::Arc;
 
@@ -28,70 +31,70 @@ use baton_ports::public_paths::{PROVIDERS, TEST_TOKEN, UNSUBSCRIBE, for_form};
 use baton_storage::records::LinkKey;
 use ring::hmac;
 
-/// What the contents of a link begin with. Others may follow; those that are out stay valid.
+/// The first byte of the contents. If a version is added, links that were already sent must stay valid.
 const VERSION: u8 = 1;
 
 /// The bytes of a tag, and of a block of the key stream.
-const BLOCK: usize = 32;
+const BLOCK_BYTES: usize = 32;
 
-/// The bytes of the tag of a reference: providers have little room, and 96 bits are not guessed (RFC 2104 §5).
-const REFERENCE_TAG: usize = 12;
+/// The tag size of a reference. Providers allow little room, and 96 bits cannot be guessed (RFC 2104 §5).
+const REFERENCE_TAG_BYTES: usize = 12;
 
-/// The bytes of the tag of everything else.
-const TAG: usize = 16;
+/// The tag size of all other kinds of token.
+const TAG_BYTES: usize = 16;
 
-/// What links are sealed as that also name their message and its address.
+/// The token kind of unsubscribe links that also identify their message and its address.
 const ADDRESSED: &str = "addressed links";
 
-/// What the links that answer a survey are sealed as.
+/// The token kind of links that answer a survey.
 const ANSWERS: &str = "survey answers";
 
-/// What the links that confirm a consent are sealed as.
+/// The token kind of links that confirm a consent.
 const CONFIRMATIONS: &str = "confirmations";
 
-/// Whom and what a link is about.
+/// The contents of an unsubscribe link.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Named {
+pub struct UnsubscribeTarget {
     /// The recipient.
     pub customer: CustomerId,
     /// The topic of the message.
     pub topic: TopicId,
-    /// The message that has the link; none in links from before format 8.
+    /// The message that contained the link. `None` in links from before data format 8.
     pub send: Option<SendId>,
-    /// Where it went, if the suppression list covers such addresses.
+    /// The message's destination, if the suppression list covers such addresses.
     pub address: Option<CanonicalAddress>,
 }
 
-/// Makes links and reads them.
-pub struct Signer {
-    signs: hmac::Key,
-    covers: hmac::Key,
+/// Seals and opens tokens of one kind.
+pub struct LinkSigner {
+    mac_key: hmac::Key,
+    encryption_key: hmac::Key,
     tag_bytes: usize,
 }
 
-impl Signer {
+impl LinkSigner {
     pub(crate) fn new(key: &LinkKey) -> Self {
-        Self::of(key, "links", BLOCK)
+        Self::for_kind(key, "links", BLOCK_BYTES)
     }
 
-    fn of(key: &LinkKey, what: &str, tag_bytes: usize) -> Self {
+    fn for_kind(key: &LinkKey, kind: &str, tag_bytes: usize) -> Self {
         let root = hmac::Key::new(hmac::HMAC_SHA256, &key.secret);
         let part = |does: &str| {
-            hmac::Key::new(hmac::HMAC_SHA256, hmac::sign(&root, format!("{does} {what}").as_bytes()).as_ref())
+            hmac::Key::new(hmac::HMAC_SHA256, hmac::sign(&root, format!("{does} {kind}").as_bytes()).as_ref())
         };
-        Self { signs: part("signs"), covers: part("covers"), tag_bytes }
+        Self { mac_key: part("signs"), encryption_key: part("covers"), tag_bytes }
     }
 
     pub(crate) fn link(&self, customer: &CustomerId, topic: &TopicId) -> String {
         self.seal(&[customer.as_str().as_bytes(), &[0], topic.as_str().as_bytes()].concat())
     }
 
-    /// What a link names; `None` if this cluster did not make it, or it was changed.
-    pub(crate) fn read(&self, link: &str) -> Option<Named> {
+    /// Decodes an unsubscribe link. Returns `None` if this cluster did not create it, or it was modified.
+    pub(crate) fn read(&self, link: &str) -> Option<UnsubscribeTarget> {
         let text = String::from_utf8(self.open(link)?).ok()?;
-        // Ids hold no control characters.
+        // Ids contain no control characters.
         let (customer, topic) = text.split_once('\0')?;
-        Some(Named {
+        Some(UnsubscribeTarget {
             customer: CustomerId::new(customer).ok()?,
             topic: TopicId::new(topic).ok()?,
             send: None,
@@ -102,28 +105,28 @@ impl Signer {
     /// Signs and encrypts `contents` into URL-safe text.
     pub fn seal(&self, contents: &[u8]) -> String {
         let mut contents = [&[VERSION], contents].concat();
-        let tag = hmac::sign(&self.signs, &contents);
+        let tag = hmac::sign(&self.mac_key, &contents);
         let tag = &tag.as_ref()[..self.tag_bytes];
-        self.cover(tag, &mut contents);
+        self.apply_key_stream(tag, &mut contents);
         BASE64_URL_SAFE_NO_PAD.encode([tag, &contents].concat())
     }
 
     /// The contents of what [`Self::seal`] wrote; `None` for anything else.
     pub fn open(&self, sealed: &str) -> Option<Vec<u8>> {
         let bytes = BASE64_URL_SAFE_NO_PAD.decode(sealed).ok()?;
-        let (tag, covered) = bytes.split_at_checked(self.tag_bytes)?;
-        let mut contents = covered.to_vec();
-        self.cover(tag, &mut contents);
-        // A second HMAC takes the same time wherever the first wrong byte is.
-        let expected = hmac::sign(&self.signs, &hmac::sign(&self.signs, &contents).as_ref()[..self.tag_bytes]);
-        hmac::verify(&self.signs, tag, expected.as_ref()).ok()?;
+        let (tag, ciphertext) = bytes.split_at_checked(self.tag_bytes)?;
+        let mut contents = ciphertext.to_vec();
+        self.apply_key_stream(tag, &mut contents);
+        // Verifying an HMAC of the tag makes the comparison constant-time.
+        let expected = hmac::sign(&self.mac_key, &hmac::sign(&self.mac_key, &contents).as_ref()[..self.tag_bytes]);
+        hmac::verify(&self.mac_key, tag, expected.as_ref()).ok()?;
         Some(contents.strip_prefix(&[VERSION])?.to_vec())
     }
 
-    /// Covers bytes, or uncovers them.
-    fn cover(&self, tag: &[u8], bytes: &mut [u8]) {
-        for (number, block) in (0_u32..).zip(bytes.chunks_mut(BLOCK)) {
-            let stream = hmac::sign(&self.covers, &[tag, &number.to_be_bytes()].concat());
+    /// Encrypts or decrypts `bytes` in place.
+    fn apply_key_stream(&self, tag: &[u8], bytes: &mut [u8]) {
+        for (number, block) in (0_u32..).zip(bytes.chunks_mut(BLOCK_BYTES)) {
+            let stream = hmac::sign(&self.encryption_key, &[tag, &number.to_be_bytes()].concat());
             for (byte, cover) in block.iter_mut().zip(stream.as_ref()) {
                 *byte ^= cover;
             }
@@ -131,74 +134,79 @@ impl Signer {
     }
 }
 
-/// The links of this node's messages.
+/// Creates and opens the links in messages, with the cluster's link key.
 #[derive(Clone)]
-pub struct Links {
+pub struct MessageLinks {
     /// The system group.
     pub system: Arc<SystemGroup>,
-    /// Under which customers reach the pages, without a slash at its end.
+    /// The public base URL of the recipient pages, without a trailing slash.
     pub url: Option<String>,
 }
 
-impl Links {
-    /// The link of messages that go out to try a template: whoever follows it changes nothing.
-    pub fn of_a_test(&self) -> Option<String> {
+impl MessageLinks {
+    /// Returns the unsubscribe link for test sends, which has no effect when followed.
+    pub fn test_link(&self) -> Option<String> {
         self.url.as_ref().map(|url| format!("{url}{UNSUBSCRIBE}{TEST_TOKEN}"))
     }
 
-    /// The same for a form.
-    pub fn form_of_a_test(&self, form: FormLink) -> Option<String> {
+    /// Returns a form link for test sends, which has no effect when followed.
+    pub fn test_form_link(&self, form: FormLink) -> Option<String> {
         self.url.as_ref().map(|url| format!("{url}{}{TEST_TOKEN}", for_form(form)))
     }
 
-    /// The message that a confirmation link names, and where it went; `None` if this cluster did not make the link.
-    pub fn confirming(&self, link: &str) -> Option<(CustomerId, SendId, CanonicalAddress)> {
+    /// Returns the customer, send and address in a confirmation link, or `None` if this cluster did not create it.
+    pub fn open_confirmation_link(&self, link: &str) -> Option<(CustomerId, SendId, CanonicalAddress)> {
         let contents = self.signer(CONFIRMATIONS)?.open(link)?;
         let (send, texts) = contents.split_first_chunk()?;
         let mut texts = str::from_utf8(texts).ok()?.splitn(3, '\0');
         Some((texts.next()?.parse().ok()?, SendId(u128::from_be_bytes(*send)), address(texts)?))
     }
 
-    /// The message and the answer that a survey's link names; `None` if this cluster did not make it.
-    pub fn answered(&self, link: &str) -> Option<(CustomerId, SendId, u8)> {
+    /// Returns the customer, send and answer in a survey link, or `None` if this cluster did not create it.
+    pub fn open_survey_link(&self, link: &str) -> Option<(CustomerId, SendId, u8)> {
         let contents = self.signer(ANSWERS)?.open(link)?;
         let (send, rest) = contents.split_first_chunk()?;
         let (answer, customer) = rest.split_first()?;
         Some((str::from_utf8(customer).ok()?.parse().ok()?, SendId(u128::from_be_bytes(*send)), *answer))
     }
 
-    /// What a link to unsubscribe names; `None` if this cluster did not make it, or it was changed.
-    pub fn named(&self, link: &str) -> Option<Named> {
+    /// Returns the contents of an unsubscribe link, or `None` if this cluster did not create it or it was modified.
+    pub fn open_unsubscribe_link(&self, link: &str) -> Option<UnsubscribeTarget> {
         let Some(contents) = self.signer(ADDRESSED)?.open(link) else {
-            return Signer::new(self.system.topology().link_key.as_ref()?).read(link);
+            return LinkSigner::new(self.system.topology().link_key.as_ref()?).read(link);
         };
         let (send, texts) = contents.split_first_chunk()?;
         let mut texts = str::from_utf8(texts).ok()?.splitn(4, '\0');
         let customer = texts.next()?.parse().ok()?;
         let topic = texts.next()?.parse().ok()?;
-        Some(Named { customer, topic, send: Some(SendId(u128::from_be_bytes(*send))), address: address(texts) })
+        Some(UnsubscribeTarget {
+            customer,
+            topic,
+            send: Some(SendId(u128::from_be_bytes(*send))),
+            address: address(texts),
+        })
     }
 
-    /// The send that a reference names; `None` if this cluster did not make it.
-    pub fn referred(&self, reference: &str) -> Option<(CustomerId, SendId)> {
-        let contents = self.of_references()?.open(reference)?;
+    /// Returns the customer and send in a reference, or `None` if this cluster did not create it.
+    pub fn open_reference(&self, reference: &str) -> Option<(CustomerId, SendId)> {
+        let contents = self.reference_signer()?.open(reference)?;
         let (send, customer) = contents.split_first_chunk()?;
         Some((std::str::from_utf8(customer).ok()?.parse().ok()?, SendId(u128::from_be_bytes(*send))))
     }
 
-    /// Seals what is of that kind, under keys that no other kind has; `None` while the cluster has no key.
-    pub fn signer(&self, kind: &str) -> Option<Signer> {
-        Some(Signer::of(self.system.topology().link_key.as_ref()?, kind, TAG))
+    /// Returns a signer whose keys are unique to `kind`, or `None` while the cluster has no link key.
+    pub fn signer(&self, kind: &str) -> Option<LinkSigner> {
+        Some(LinkSigner::for_kind(self.system.topology().link_key.as_ref()?, kind, TAG_BYTES))
     }
 
-    fn of_references(&self) -> Option<Signer> {
-        Some(Signer::of(self.system.topology().link_key.as_ref()?, "references", REFERENCE_TAG))
+    fn reference_signer(&self) -> Option<LinkSigner> {
+        Some(LinkSigner::for_kind(self.system.topology().link_key.as_ref()?, "references", REFERENCE_TAG_BYTES))
     }
 }
 
-impl CallbackReferences for Links {
+impl CallbackReferences for MessageLinks {
     fn reference(&self, customer: &CustomerId, send: SendId) -> Option<String> {
-        Some(self.of_references()?.seal(&[&send.0.to_be_bytes(), customer.as_str().as_bytes()].concat()))
+        Some(self.reference_signer()?.seal(&[&send.0.to_be_bytes(), customer.as_str().as_bytes()].concat()))
     }
 
     fn callback_url(&self, provider: &str, reference: &str) -> Option<String> {
@@ -206,7 +214,7 @@ impl CallbackReferences for Links {
     }
 }
 
-impl UnsubscribeLinks for Links {
+impl UnsubscribeLinks for MessageLinks {
     fn link(
         &self,
         customer: &CustomerId,
@@ -221,7 +229,7 @@ impl UnsubscribeLinks for Links {
             let texts: Vec<&str> = [customer.as_str(), topic.as_str()].into_iter().chain(address).collect();
             self.signer(ADDRESSED)?.seal(&[&send.0.to_be_bytes(), texts.join("\0").as_bytes()].concat())
         } else {
-            Signer::new(topology.link_key.as_ref()?).link(customer, topic)
+            LinkSigner::new(topology.link_key.as_ref()?).link(customer, topic)
         };
         Some(format!("{url}{UNSUBSCRIBE}{link}"))
     }
@@ -255,16 +263,16 @@ fn address<'t>(mut texts: impl Iterator<Item = &'t str>) -> Option<CanonicalAddr
 
 #[cfg(test)]
 mod tests {
-    //! One key, and links that are right or wrong.
+    //! Tests of sealing and opening links with fixed keys.
 
     use super::*;
 
-    fn signer(first: u8) -> Signer {
-        Signer::new(&LinkKey { secret: (first..).take(BLOCK).collect() })
+    fn signer(first: u8) -> LinkSigner {
+        LinkSigner::new(&LinkKey { secret: (first..).take(BLOCK_BYTES).collect() })
     }
 
-    fn named(customer: &str, topic: &str) -> Named {
-        Named {
+    fn target(customer: &str, topic: &str) -> UnsubscribeTarget {
+        UnsubscribeTarget {
             customer: CustomerId::new(customer).unwrap(),
             topic: TopicId::new(topic).unwrap(),
             send: None,
@@ -273,12 +281,12 @@ mod tests {
     }
 
     #[test]
-    fn a_link_names_what_it_was_made_for_and_shows_nothing_of_it() {
+    fn link_round_trips_and_hides_its_contents() {
         let long = ("é".repeat(128), "t".repeat(128));
         for (customer, topic) in [("ada@shop.example", "offers"), ("a/b?c&d=<é>", "a b"), (&*long.0, &*long.1)] {
-            let Named { customer, topic, .. } = named(customer, topic);
+            let UnsubscribeTarget { customer, topic, .. } = target(customer, topic);
             let link = signer(1).link(&customer, &topic);
-            assert_eq!(signer(1).read(&link), Some(named(customer.as_str(), topic.as_str())));
+            assert_eq!(signer(1).read(&link), Some(target(customer.as_str(), topic.as_str())));
             assert!(link.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)), "{link}");
             assert!(link.len() < 600, "with its URL it fits into one line of a mail");
             let bytes = BASE64_URL_SAFE_NO_PAD.decode(&link).unwrap();
@@ -288,15 +296,15 @@ mod tests {
     }
 
     #[test]
-    fn links_that_are_out_stay_valid() {
-        let Named { customer, topic, .. } = named("ada", "offers");
+    fn issued_links_stay_valid() {
+        let UnsubscribeTarget { customer, topic, .. } = target("ada", "offers");
         let known = "X5U3Uv9V4wEN1E7Je3TInHDe9jB7tsv84qiH7i8IOuQPyjdliFce0ADzdA";
         assert_eq!(signer(1).link(&customer, &topic), known, "what follows version 1 is written beside it");
     }
 
     #[test]
-    fn a_link_that_was_changed_cut_or_made_elsewhere_is_none() {
-        let Named { customer, topic, .. } = named("ada", "offers");
+    fn modified_truncated_or_foreign_links_are_rejected() {
+        let UnsubscribeTarget { customer, topic, .. } = target("ada", "offers");
         let link = signer(1).link(&customer, &topic);
         assert_eq!(signer(2).read(&link), None, "made by another cluster");
         for at in 0..link.len() {

@@ -1,5 +1,5 @@
-//! How the providers of this node do, for operators: in `baton cluster health`, in the metrics, and as one line of the log a minute while one
-//! fails.
+//! Reports the health of this node's providers in `baton cluster health`, in the metrics, and with one log line a
+//! minute for each failing provider.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,52 +12,51 @@ use baton_model::redaction::redact_provider_response;
 use baton_model::text_id::ChannelId;
 use baton_ports::clock::{Clock, MachineTime};
 use baton_providers::ProviderCourier;
-use baton_telemetry::{Metrics, ProviderState};
+use baton_telemetry::{Metrics, ProviderGauges};
 use jiff::Timestamp;
 use tokio::time::sleep;
 
-use crate::delivery_health::NationalNumbers;
+use crate::delivery_health::NationalNumberCounter;
 use crate::providers::RecipeAccount;
-use crate::reputation::Reputation;
+use crate::reputation::ReputationTracker;
 
-/// Between two looks at the providers.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Between two lines of the log about one provider that fails.
-const TELL_EVERY: Duration = Duration::from_mins(1);
+/// The minimum time between two log lines about the same failing provider.
+const LOG_INTERVAL: Duration = Duration::from_mins(1);
 
-/// What follows the answer of a provider that refuses the account.
-const PAUSED: &str = " (paused until the account is fixed)";
+/// Appended to the response of a provider that rejects the account.
+const PAUSED_SUFFIX: &str = " (paused until the account is fixed)";
 
-/// A provider that takes no messages.
+/// A provider that currently accepts no messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailingProvider {
     /// Its name in the configuration.
     pub provider: String,
     /// When it began to fail.
     pub since: Timestamp,
-    /// What it answered last, or why there is no answer: one line of a bounded length, without secrets.
-    pub answer: String,
-    /// When that was.
-    pub answered_at: Timestamp,
-    /// The messages that were tried in vain and wait for it.
+    /// The last response or connection error, as one line of bounded length without secrets.
+    pub last_response: String,
+    /// The time of the last failure.
+    pub last_response_at: Timestamp,
+    /// The number of messages that are waiting for the provider.
     pub waiting: u64,
 }
 
-/// The providers of this node, and who waits for them.
+/// This node's providers, and the state from which their health is reported.
 pub struct ProviderHealth {
     /// Calls the providers.
     pub courier: Arc<ProviderCourier>,
-    /// Of those with a recipe, by name.
+    /// The accounts of recipe providers, by provider name.
     pub accounts: BTreeMap<String, Arc<RecipeAccount>>,
     /// Bounce and complaint rates by channel.
-    pub reputation: Reputation,
+    pub reputation: ReputationTracker,
     /// The sends that wait for a provider.
     pub waiting: Arc<WaitingSends>,
     /// The rules that are too expensive to evaluate.
     pub rules: Arc<FailingRules>,
     /// Counts phone numbers that lack a country code.
-    pub national_numbers: NationalNumbers,
+    pub national_numbers: NationalNumberCounter,
     /// The node's clock.
     pub clock: Arc<dyn Clock>,
     /// The node's metrics.
@@ -65,16 +64,16 @@ pub struct ProviderHealth {
 }
 
 impl ProviderHealth {
-    /// The mailbox from which mails come that name none.
+    /// Returns the default sender of emails on this channel.
     pub fn sender(&self, channel: &ChannelId, providers: &[String]) -> Option<String> {
         self.courier.sender(channel, providers)
     }
 
-    /// Those that are asked in vain.
+    /// Returns the providers that are currently failing.
     pub fn failing(&self) -> Vec<FailingProvider> {
         let now = self.clock.wall_now();
         let machine_now = self.clock.machine_now();
-        // To the second: nobody wants more, and two clocks are read.
+        // Truncated to seconds, because the value is derived from two clock readings and more precision is not needed.
         let at = |at: MachineTime| {
             let at = now.checked_sub(machine_now.since(at)).unwrap_or(now);
             Timestamp::from_second(at.as_second()).unwrap_or(at)
@@ -82,43 +81,47 @@ impl ProviderHealth {
         let failing = self.courier.failing().into_iter();
         let failing = failing.map(|(provider, failing)| FailingProvider {
             since: at(failing.since),
-            answered_at: at(failing.last),
-            answer: if failing.is_our_fault { format!("{}{PAUSED}", failing.answer) } else { failing.answer },
+            last_response_at: at(failing.last),
+            last_response: if failing.is_account_problem {
+                format!("{}{PAUSED_SUFFIX}", failing.last_response)
+            } else {
+                failing.last_response
+            },
             waiting: self.waiting.count_for_provider(&provider),
             provider,
         });
         failing.collect()
     }
 
-    /// Tells of them until the node stops.
-    pub async fn tell(self: Arc<Self>, list: Arc<SuppressionList>) {
-        let mut told = Told::default();
+    /// Updates the metrics and logs failing providers until the node stops.
+    pub async fn run_reporter(self: Arc<Self>, list: Arc<SuppressionList>) {
+        let mut throttle = LogThrottle::default();
         loop {
             let failing = self.failing();
-            self.measure(&failing);
+            self.update_metrics(&failing);
             self.measure_delays(&list);
             self.rules.expire();
-            for line in told.lines(&failing, self.clock.machine_now()) {
+            for line in throttle.lines(&failing, self.clock.machine_now()) {
                 match line {
-                    Line::Fails(FailingProvider { provider, since, answer, waiting, .. }) => {
-                        let paused = answer.ends_with(PAUSED);
-                        let answer = redact_provider_response(&answer);
-                        tracing::warn!(provider, %since, answer, waiting, paused, "a provider is failing");
+                    LogLine::Failing(FailingProvider { provider, since, last_response: response, waiting, .. }) => {
+                        let paused = response.ends_with(PAUSED_SUFFIX);
+                        let response = redact_provider_response(&response);
+                        tracing::warn!(provider, %since, answer = response, waiting, paused, "a provider is failing");
                     }
-                    Line::Works(provider) => tracing::info!(provider, "a provider has recovered"),
+                    LogLine::Recovered(provider) => tracing::info!(provider, "a provider has recovered"),
                 }
             }
-            sleep(LOOK_EVERY).await;
+            sleep(CHECK_INTERVAL).await;
         }
     }
 
-    fn measure(&self, failing: &[FailingProvider]) {
+    fn update_metrics(&self, failing: &[FailingProvider]) {
         let now = self.clock.wall_now();
         for provider in self.courier.names() {
             let failing = failing.iter().find(|failing| failing.provider == provider);
-            let state = failing.map_or_else(ProviderState::default, |failing| ProviderState {
+            let state = failing.map_or_else(ProviderGauges::default, |failing| ProviderGauges {
                 failing_seconds: now.duration_since(failing.since).as_secs_f64().max(0.0),
-                answer_code: code(&failing.answer),
+                response_code: status_code(&failing.last_response),
                 waiting: failing.waiting,
             });
             self.metrics.set_provider(provider, &state);
@@ -127,11 +130,12 @@ impl ProviderHealth {
             self.metrics.set_refused_calls(provider, total);
         }
         let paused = self.courier.failing();
-        for (provider, total) in self.courier.unread_answers() {
-            self.metrics
-                .recipes
-                .set_paused(provider, paused.iter().any(|(name, failing)| name == provider && failing.is_our_fault));
-            let answers = self.metrics.recipes.set_unread(provider, total);
+        for (provider, total) in self.courier.unmatched_responses() {
+            self.metrics.recipes.set_paused(
+                provider,
+                paused.iter().any(|(name, failing)| name == provider && failing.is_account_problem),
+            );
+            let answers = self.metrics.recipes.set_unmatched(provider, total);
             if answers > 0 {
                 tracing::warn!(
                     provider,
@@ -143,45 +147,45 @@ impl ProviderHealth {
     }
 }
 
-/// The code with which an answer begins, maybe after a word; 0 if there is none.
-fn code(answer: &str) -> u16 {
-    let words = answer.split(|c: char| !c.is_ascii_alphanumeric()).take(2);
+/// Returns the three-digit status code among the first two words of a response, or 0.
+fn status_code(response: &str) -> u16 {
+    let words = response.split(|c: char| !c.is_ascii_alphanumeric()).take(2);
     words.filter(|word| word.len() == 3).find_map(|word| word.parse().ok()).unwrap_or_default()
 }
 
-/// What the log has to say.
+/// A provider's state that is due to be logged.
 #[derive(Debug, PartialEq, Eq)]
-enum Line {
-    Fails(FailingProvider),
-    Works(String),
+enum LogLine {
+    Failing(FailingProvider),
+    Recovered(String),
 }
 
-/// What the log has said.
+/// Remembers the last log line about each provider.
 #[derive(Debug, Default)]
-struct Told(BTreeMap<String, Last>);
+struct LogThrottle(BTreeMap<String, LastLogged>);
 
 /// The last line about a provider that fails.
 #[derive(Debug)]
-struct Last {
+struct LastLogged {
     at: MachineTime,
-    /// Nobody has said since that it works.
-    fails: bool,
+    /// Whether no recovery has been logged since.
+    is_failing: bool,
 }
 
-impl Told {
-    /// The lines that are due. One that fails and works by turns has a line of each kind a minute at most.
-    fn lines(&mut self, failing: &[FailingProvider], now: MachineTime) -> Vec<Line> {
+impl LogThrottle {
+    /// Returns the lines that are due. A flapping provider gets at most one line of each kind a minute.
+    fn lines(&mut self, failing: &[FailingProvider], now: MachineTime) -> Vec<LogLine> {
         let mut lines = Vec::new();
         for (provider, last) in &mut self.0 {
-            if last.fails && !failing.iter().any(|failing| failing.provider == *provider) {
-                last.fails = false;
-                lines.push(Line::Works(provider.clone()));
+            if last.is_failing && !failing.iter().any(|failing| failing.provider == *provider) {
+                last.is_failing = false;
+                lines.push(LogLine::Recovered(provider.clone()));
             }
         }
         for failing in failing {
-            if self.0.get(&failing.provider).is_none_or(|last| now.since(last.at) >= TELL_EVERY) {
-                self.0.insert(failing.provider.clone(), Last { at: now, fails: true });
-                lines.push(Line::Fails(failing.clone()));
+            if self.0.get(&failing.provider).is_none_or(|last| now.since(last.at) >= LOG_INTERVAL) {
+                self.0.insert(failing.provider.clone(), LastLogged { at: now, is_failing: true });
+                lines.push(LogLine::Failing(failing.clone()));
             }
         }
         lines
@@ -196,13 +200,19 @@ mod tests {
 
     fn failing(provider: &str) -> FailingProvider {
         let since = Timestamp::UNIX_EPOCH;
-        let answer = "535 no".to_owned();
-        FailingProvider { provider: provider.to_owned(), since, answer, answered_at: since, waiting: 3 }
+        let response = "535 no".to_owned();
+        FailingProvider {
+            provider: provider.to_owned(),
+            since,
+            last_response: response,
+            last_response_at: since,
+            waiting: 3,
+        }
     }
 
     #[test]
     fn a_failing_provider_has_one_line_a_minute_and_one_when_it_works_again() {
-        let mut told = Told::default();
+        let mut throttle = LogThrottle::default();
         let steps: [(u64, &[&str], &[&str]); 9] = [
             (0, &[], &[]),
             (1, &["a"], &["fails a"]),
@@ -216,12 +226,12 @@ mod tests {
         ];
         for (second, providers, expected) in steps {
             let failing: Vec<_> = providers.iter().map(|provider| failing(provider)).collect();
-            let lines = told.lines(&failing, MachineTime(Duration::from_secs(second)));
+            let lines = throttle.lines(&failing, MachineTime(Duration::from_secs(second)));
             let lines: Vec<String> = lines
                 .into_iter()
                 .map(|line| match line {
-                    Line::Fails(failing) => format!("fails {}", failing.provider),
-                    Line::Works(provider) => format!("works {provider}"),
+                    LogLine::Failing(failing) => format!("fails {}", failing.provider),
+                    LogLine::Recovered(provider) => format!("works {provider}"),
                 })
                 .collect();
             assert_eq!(lines, expected, "at {second} s");
@@ -229,15 +239,15 @@ mod tests {
     }
 
     #[test]
-    fn the_code_of_an_answer_is_told() {
-        for (answer, expected) in [
+    fn status_code_is_extracted_from_a_response() {
+        for (response, expected) in [
             ("535 5.7.8 authentication failed", 535),
             ("answered 503: down", 503),
             ("connection refused", 0),
             ("no connection within 500 ms", 0),
             ("", 0),
         ] {
-            assert_eq!(code(answer), expected, "{answer}");
+            assert_eq!(status_code(response), expected, "{response}");
         }
     }
 }

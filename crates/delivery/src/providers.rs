@@ -1,4 +1,4 @@
-//! The providers that a node's configuration names, made ready.
+//! Builds the providers from a node's configuration.
 
 mod recipes;
 mod trial;
@@ -15,86 +15,86 @@ use baton_ports::callbacks::CallbackReferences;
 use baton_ports::channel::Provider;
 use baton_ports::clock::Clock;
 use baton_providers::call::{CallConfig, CallConfigError, CallProvider};
-use baton_providers::delivery::{BreakerConfig, GateConfig, Rate};
+use baton_providers::delivery::{BreakerConfig, GateConfig, ProviderRate};
 use baton_providers::file::{FileSink, OpenFileError};
 use baton_providers::http::HttpProvider;
-use baton_providers::smtp::{Security, SmtpConfig, SmtpConfigError, SmtpProvider};
+use baton_providers::smtp::{SmtpConfig, SmtpConfigError, SmtpProvider, SmtpTlsMode};
 use baton_providers::webhook::{WebhookConfig, WebhookConfigError, WebhookProvider};
-use baton_providers::{ProviderConfig as CourierProvider, ProviderCourier, Secret, UnknownProvider};
+use baton_providers::{ProviderCourier, ProviderRegistration as CourierProvider, Secret, UnknownProviderError};
 
 pub use recipes::RecipeAccount;
 pub use trial::standalone_delivery;
-pub use trial::{Trial, Tried};
+pub use trial::{ProviderTrial, ProviderTrialResult};
 
 /// How long connecting to a provider may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The attempts a second of each node at a provider whose rate is not configured.
-const PER_SECOND: f64 = 1_000.0;
+/// The attempts per second and node for a provider without a configured rate.
+const PER_SECOND_DEFAULT: f64 = 1_000.0;
 
-/// Failures in a row after which a provider is left alone for a while.
+/// The number of consecutive failures that open a provider's circuit breaker.
 const FAILURES_MAX: u32 = 5;
 
-/// How long it is left alone.
+/// How long the circuit breaker stays open.
 const OPEN_FOR: Duration = Duration::from_secs(10);
 
 /// Why a provider cannot be used. It names the key and never shows a secret.
 #[derive(Debug, thiserror::Error)]
-pub enum ProviderError {
-    /// A channel's name is none.
+pub enum ProviderSetupError {
+    /// A channel's name is invalid.
     #[error("delivery.channels.{channel}: {reason}")]
     Channel {
-        /// As configured.
+        /// The configured name.
         channel: String,
         /// What is wrong.
         reason: String,
     },
-    /// A key has a value that cannot be.
+    /// A key has an invalid value.
     #[error("delivery.providers.{name}.{key} {reason}")]
     Key {
         /// The provider.
         name: String,
         /// Its key.
         key: String,
-        /// What is wrong and what to write, as it follows the key.
+        /// The problem and its fix, worded to follow the key in a sentence.
         reason: String,
     },
-    /// Somebody asks for one that is not there.
+    /// The requested provider is not configured.
     #[error("delivery.providers.{name} is not configured: {advice}")]
-    Absent {
-        /// As it was asked for.
+    NotConfigured {
+        /// The requested name.
         name: String,
-        /// What to do, with the providers that are configured.
+        /// A suggested fix, which lists the configured providers.
         advice: String,
     },
-    /// A channel names a provider that is not there.
+    /// A channel refers to a provider that is not configured.
     #[error(transparent)]
-    Unknown(#[from] UnknownProvider),
+    Unknown(#[from] UnknownProviderError),
     /// A file cannot be opened.
     #[error("delivery.providers.{name}.path")]
     File {
         /// The provider.
         name: String,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: OpenFileError,
     },
-    /// What it needs of this machine is not there.
+    /// This machine lacks something that the provider needs.
     #[error("delivery.providers.{name} cannot be used")]
     Machine {
         /// The provider.
         name: String,
-        /// Why.
+        /// The underlying error.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
 }
 
-/// Providers that are configured right. No file is open yet, and no connection.
-pub struct Providers {
+/// Providers with a validated configuration. No file or connection is open yet.
+pub struct ConfiguredProviders {
     transports: Vec<(Transport, Limits, Vec<Secret>)>,
     channels: BTreeMap<ChannelId, Vec<String>>,
-    /// Of those with a recipe, by name.
+    /// The accounts of recipe providers, by provider name.
     pub accounts: BTreeMap<String, Arc<RecipeAccount>>,
 }
 
@@ -105,21 +105,21 @@ struct Limits {
 
 /// How a provider is reached.
 enum Transport {
-    /// Through a file that has still to be opened.
+    /// A file that is not open yet.
     File {
         name: String,
         path: PathBuf,
     },
-    /// By a recipe, which has still to learn how sends are named.
+    /// A recipe provider that has no source of send references yet.
     Http(Box<HttpProvider>),
     Ready(Arc<dyn Provider>),
 }
 
-impl Providers {
-    /// Makes everything of them that needs no file and no connection.
-    pub fn of(config: &DeliveryConfig) -> Result<Self, ProviderError> {
+impl ConfiguredProviders {
+    /// Validates the configuration and builds the providers, without opening their files or connections.
+    pub fn from_config(config: &DeliveryConfig) -> Result<Self, ProviderSetupError> {
         let mut accounts = BTreeMap::new();
-        let ready = |(name, provider): (&String, &ProviderSection)| -> Result<_, ProviderError> {
+        let ready = |(name, provider): (&String, &ProviderSection)| -> Result<_, ProviderSetupError> {
             let transport = transport(name, provider, &mut accounts)?;
             let secrets =
                 if let Transport::Http(provider) = &transport { provider.secrets() } else { secrets(&provider.kind) };
@@ -127,13 +127,13 @@ impl Providers {
         };
         let channels = config.channels.iter().map(|(channel, served)| match ChannelId::new(channel) {
             Ok(id) => Ok((id, served.providers.clone())),
-            Err(error) => Err(ProviderError::Channel { channel: channel.clone(), reason: error.to_string() }),
+            Err(error) => Err(ProviderSetupError::Channel { channel: channel.clone(), reason: error.to_string() }),
         });
         let transports = config.providers.iter().map(ready).collect::<Result<_, _>>()?;
         Ok(Self { transports, channels: channels.collect::<Result<_, _>>()?, accounts })
     }
 
-    /// What decisions need to know about them. Only providers with a recipe have such limits.
+    /// Returns the provider limits that decisions take into account. Only recipe providers have any.
     pub fn capabilities(&self) -> Capabilities {
         let key_lifetime = |(name, known): (&String, &Arc<RecipeAccount>)| {
             let recipe = &known.account.recipe;
@@ -150,12 +150,12 @@ impl Providers {
         }
     }
 
-    /// Opens the files, and gives the courier over all of them.
-    pub fn courier(
+    /// Opens the files, and creates a courier for all providers.
+    pub fn into_courier(
         self,
         clock: Arc<dyn Clock>,
         references: Option<&Arc<dyn CallbackReferences>>,
-    ) -> Result<Arc<ProviderCourier>, ProviderError> {
+    ) -> Result<Arc<ProviderCourier>, ProviderSetupError> {
         let mut providers = Vec::new();
         for (transport, Limits { gate, is_rate_shared }, secrets) in self.transports {
             let provider = match transport {
@@ -163,7 +163,7 @@ impl Providers {
                 Transport::Http(provider) => Arc::new(provider.with_references(references.cloned())),
                 Transport::File { name, path } => match FileSink::open(&name, &path) {
                     Ok(file) => Arc::new(file),
-                    Err(source) => return Err(ProviderError::File { name, source }),
+                    Err(source) => return Err(ProviderSetupError::File { name, source }),
                 },
             };
             providers.push(CourierProvider { provider, gate, is_rate_shared, secrets });
@@ -172,9 +172,11 @@ impl Providers {
     }
 }
 
-fn limits(name: &str, config: &ProviderSection) -> Result<Limits, ProviderError> {
-    let rate = config.per_second.map_or_else(|| Rate::new(PER_SECOND, config.in_flight_max), Rate::strict);
-    let rate = rate.map_err(|error| wrong(name, "per_second", format!("is not a valid rate: {error}")))?;
+fn limits(name: &str, config: &ProviderSection) -> Result<Limits, ProviderSetupError> {
+    let rate = config
+        .per_second
+        .map_or_else(|| ProviderRate::new(PER_SECOND_DEFAULT, config.in_flight_max), ProviderRate::strict);
+    let rate = rate.map_err(|error| key_error(name, "per_second", format!("is not a valid rate: {error}")))?;
     let breaker = BreakerConfig { failures_max: FAILURES_MAX, open_for: OPEN_FOR };
     Ok(Limits {
         gate: GateConfig { breaker, in_flight_max: config.in_flight_max, rate },
@@ -182,14 +184,14 @@ fn limits(name: &str, config: &ProviderSection) -> Result<Limits, ProviderError>
     })
 }
 
-/// What a provider is told and nobody else: some repeat it when they complain.
+/// Returns the credentials to redact, because some providers echo them in errors.
 fn secrets(kind: &ProviderKind) -> Vec<Secret> {
     match kind {
         ProviderKind::File { .. } | ProviderKind::Http(_) => Vec::new(),
-        // Where the URL is all that a receiver asks for, it is a secret, too.
+        // The URL is a secret too, because some receivers require nothing else.
         ProviderKind::Webhook { url, secret } => vec![secret.clone(), Secret::new(url)],
         ProviderKind::Call { authorization, .. } => {
-            // `Bearer …` and what follows it.
+            // Redact both `Bearer TOKEN` and the token alone.
             let alone = authorization.iter().filter_map(|secret| secret.expose().split_once(' '));
             let alone: Vec<Secret> = alone.map(|(_, token)| Secret::new(token)).collect();
             authorization.iter().cloned().chain(alone).collect()
@@ -201,17 +203,17 @@ fn secrets(kind: &ProviderKind) -> Vec<Secret> {
     }
 }
 
-/// An account with a recipe is added to `accounts`.
+/// Builds one provider, and adds its account to `accounts` if it has a recipe.
 fn transport(
     name: &str,
     config: &ProviderSection,
     accounts: &mut BTreeMap<String, Arc<RecipeAccount>>,
-) -> Result<Transport, ProviderError> {
+) -> Result<Transport, ProviderSetupError> {
     let timeout = Duration::from_secs(config.timeout_seconds);
     Ok(Transport::Ready(match &config.kind {
         ProviderKind::File { path } => return Ok(Transport::File { name: name.to_owned(), path: path.clone() }),
         ProviderKind::Http(config) => {
-            let (account, provider) = RecipeAccount::of(name, config, timeout)?;
+            let (account, provider) = RecipeAccount::from_config(name, config, timeout)?;
             accounts.insert(name.to_owned(), Arc::new(account));
             return Ok(Transport::Http(Box::new(provider)));
         }
@@ -223,7 +225,7 @@ fn transport(
                 connect_timeout: CONNECT_TIMEOUT,
                 timeout,
             };
-            Arc::new(WebhookProvider::new(config).map_err(|error| wrong_webhook(name, error))?)
+            Arc::new(WebhookProvider::new(config).map_err(|error| webhook_config_error(name, error))?)
         }
         ProviderKind::Call { hosts, authorization } => {
             let config = CallConfig {
@@ -233,7 +235,7 @@ fn transport(
                 connect_timeout: CONNECT_TIMEOUT,
                 timeout,
             };
-            Arc::new(CallProvider::new(config).map_err(|error| wrong_call(name, error))?)
+            Arc::new(CallProvider::new(config).map_err(|error| call_config_error(name, error))?)
         }
         ProviderKind::Smtp { host, port, security, user, password, from, hello_name } => {
             let config = SmtpConfig {
@@ -241,9 +243,9 @@ fn transport(
                 host: host.clone(),
                 port: *port,
                 security: match security {
-                    SmtpSecurity::Tls => Security::Tls,
-                    SmtpSecurity::StartTls => Security::StartTls,
-                    SmtpSecurity::Plaintext => Security::Plaintext,
+                    SmtpSecurity::Tls => SmtpTlsMode::Tls,
+                    SmtpSecurity::StartTls => SmtpTlsMode::StartTls,
+                    SmtpSecurity::Plaintext => SmtpTlsMode::Plaintext,
                 },
                 credentials: user.clone().zip(password.clone()),
                 from: from.clone(),
@@ -251,53 +253,57 @@ fn transport(
                 connect_timeout: CONNECT_TIMEOUT,
                 timeout,
             };
-            Arc::new(SmtpProvider::new(config).map_err(|error| wrong_relay(name, error))?)
+            Arc::new(SmtpProvider::new(config).map_err(|error| smtp_config_error(name, error))?)
         }
     }))
 }
 
-fn wrong(name: &str, key: &str, reason: impl Into<String>) -> ProviderError {
-    ProviderError::Key { name: name.to_owned(), key: key.to_owned(), reason: reason.into() }
+fn key_error(name: &str, key: &str, reason: impl Into<String>) -> ProviderSetupError {
+    ProviderSetupError::Key { name: name.to_owned(), key: key.to_owned(), reason: reason.into() }
 }
 
-fn wrong_webhook(name: &str, error: WebhookConfigError) -> ProviderError {
+fn webhook_config_error(name: &str, error: WebhookConfigError) -> ProviderSetupError {
     match error {
         // A URL with a login in it is a secret.
         WebhookConfigError::Url { url } if url.contains('@') => {
-            wrong(name, "url", "is not a valid URL: expected `https://…`")
+            key_error(name, "url", "is not a valid URL: expected `https://…`")
         }
         WebhookConfigError::Url { url } if url.contains("://") => {
-            wrong(name, "url", format!("is `{url}`: expected a URL that begins with `https://` or `http://`"))
+            key_error(name, "url", format!("is `{url}`: expected a URL that begins with `https://` or `http://`"))
         }
         WebhookConfigError::Url { url } => {
-            wrong(name, "url", format!("is `{url}`: add a scheme, as in `https://{url}` or `http://{url}`"))
+            key_error(name, "url", format!("is `{url}`: add a scheme, as in `https://{url}` or `http://{url}`"))
         }
         WebhookConfigError::Secret => {
-            wrong(name, "secret", "is not a valid signing secret: expected `whsec_` followed by base64")
+            key_error(name, "secret", "is not a valid signing secret: expected `whsec_` followed by base64")
         }
-        WebhookConfigError::Client(source) => ProviderError::Machine { name: name.to_owned(), source: source.into() },
+        WebhookConfigError::Client(source) => {
+            ProviderSetupError::Machine { name: name.to_owned(), source: source.into() }
+        }
     }
 }
 
-fn wrong_call(name: &str, error: CallConfigError) -> ProviderError {
+fn call_config_error(name: &str, error: CallConfigError) -> ProviderSetupError {
     match error {
-        CallConfigError::Authorization => wrong(
+        CallConfigError::Authorization => key_error(
             name,
             "authorization",
             "contains characters that are not allowed in an HTTP header, such as a line break: remove them",
         ),
-        CallConfigError::Client(source) => ProviderError::Machine { name: name.to_owned(), source: source.into() },
+        CallConfigError::Client(source) => ProviderSetupError::Machine { name: name.to_owned(), source: source.into() },
     }
 }
 
-fn wrong_relay(name: &str, error: SmtpConfigError) -> ProviderError {
+fn smtp_config_error(name: &str, error: SmtpConfigError) -> ProviderSetupError {
     match error {
-        SmtpConfigError::From { from } => {
-            wrong(name, "from", format!("is `{from}`: expected an email address such as `Shop <hello@shop.example>`"))
-        }
+        SmtpConfigError::From { from } => key_error(
+            name,
+            "from",
+            format!("is `{from}`: expected an email address such as `Shop <hello@shop.example>`"),
+        ),
         SmtpConfigError::Tls { host, source } => {
             let reason = std::error::Error::source(&source).map_or_else(|| source.to_string(), ToString::to_string);
-            wrong(name, "host", format!("is `{host}`, for which TLS cannot be set up: {reason}"))
+            key_error(name, "host", format!("is `{host}`, for which TLS cannot be set up: {reason}"))
         }
     }
 }

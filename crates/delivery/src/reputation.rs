@@ -1,8 +1,8 @@
-//! A channel pauses by itself when too many of its messages bounce or are complained about: providers close accounts for that.
+//! Pauses a channel automatically when its bounce or complaint rate is too high, because providers close such accounts.
 //! Transactional messages are counted separately, and only their own rates pause them.
 //!
-//! Each node counts what it has sent in the last day, in memory. A report counts only where this node sent to that shard in that hour, so
-//! those about the messages of an earlier leader weigh on nobody.
+//! Each node counts the messages that it sent in the last day, in memory. A report counts only if this node sent for
+//! that shard in that hour, so reports about an earlier leader's messages are ignored.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,40 +21,40 @@ use tokio::time::sleep;
 
 use crate::provider_health::ProviderHealth;
 
-/// Who pauses a whole channel, because of the rates of its transactional messages.
+/// The author recorded on a kill switch that pauses a whole channel because of its transactional messages.
 const BY_TRANSACTIONAL: &str = "reputation of transactional messages";
 
-/// For how long, unless somebody turns it off.
+/// How long a channel stays paused, unless an operator resumes it.
 const PAUSE: Duration = Duration::from_hours(24);
 
-/// The hours that count.
-const HOURS: i64 = 24;
+/// The window over which rates are computed.
+const WINDOW_HOURS: i64 = 24;
 
-/// Fewer messages, or fewer reports, say nothing of a rate.
+/// With fewer messages or reports than these, a rate is not meaningful.
 const SENT_MIN: u32 = 200;
 const REPORTS_MIN: u32 = 5;
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What became of the messages of this node, by channel, hour and shard.
+/// Counts this node's messages, bounces and complaints by channel, hour and shard.
 #[derive(Debug, Default)]
-pub struct Reputation(Mutex<BTreeMap<Stream, Hours>>);
+pub struct ReputationTracker(Mutex<BTreeMap<ReputationStream, HourlyCounts>>);
 
-/// The messages that have one rate: a channel's transactional ones, or its others.
+/// A group of messages that are rated together: either the transactional or the other messages of a channel.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Stream {
+pub struct ReputationStream {
     channel: ChannelId,
     is_transactional: bool,
 }
 
-impl Stream {
-    /// That of a message from a journey of that category.
-    pub fn of(channel: ChannelId, category: Category) -> Self {
+impl ReputationStream {
+    /// Returns the stream of a message with this channel and category.
+    pub fn new(channel: ChannelId, category: Category) -> Self {
         Self { channel, is_transactional: category == Category::Transactional }
     }
 }
 
-type Hours = BTreeMap<(i64, ShardId), Counts>;
+type HourlyCounts = BTreeMap<(i64, ShardId), Counts>;
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Counts {
@@ -63,23 +63,24 @@ struct Counts {
     complained: u32,
 }
 
-impl Reputation {
-    /// Counts a message that a provider took, or refused for its address.
-    pub(crate) fn sent(&self, stream: &Stream, shard: ShardId, now: Timestamp) {
-        let mut all = self.all();
+impl ReputationTracker {
+    /// Counts a message that a provider accepted, or refused because of its address.
+    pub(crate) fn record_sent(&self, stream: &ReputationStream, shard: ShardId, now: Timestamp) {
+        let mut all = self.lock();
         let counts = all.entry(stream.clone()).or_default().entry((hour(now), shard)).or_default();
         counts.sent = counts.sent.saturating_add(1);
     }
 
-    /// Counts the first report of a kind about a message. `lineage` is the customer's shard, and those that it was split from.
-    pub fn reported(
+    /// Counts the first report of a kind about a message. `lineage` is the customer's shard, and those that it was
+    /// split from.
+    pub fn record_report(
         &self,
-        stream: &Stream,
+        stream: &ReputationStream,
         lineage: impl IntoIterator<Item = ShardId>,
         sent_at: Timestamp,
         status: MessageStatus,
     ) {
-        let mut all = self.all();
+        let mut all = self.lock();
         for shard in lineage {
             let Some(counts) = all.get_mut(stream).and_then(|hours| hours.get_mut(&(hour(sent_at), shard))) else {
                 continue;
@@ -96,10 +97,10 @@ impl Reputation {
         }
     }
 
-    /// The channels that have passed a limit, and which.
-    fn beyond(&self, limits: &DeliveryConfig, now: Timestamp) -> Vec<(Stream, String)> {
-        let judge = |(stream, hours): (&Stream, &mut Hours)| {
-            hours.retain(|(sent_in, _), _| hour(now) - sent_in < HOURS);
+    /// Returns the streams that exceed a limit, each with a description, and drops expired counts.
+    fn over_limit(&self, limits: &DeliveryConfig, now: Timestamp) -> Vec<(ReputationStream, String)> {
+        let judge = |(stream, hours): (&ReputationStream, &mut HourlyCounts)| {
+            hours.retain(|(sent_in, _), _| hour(now) - sent_in < WINDOW_HOURS);
             let sum = |count: fn(&Counts) -> u32| hours.values().map(count).fold(0, u32::saturating_add);
             let sent = sum(|counts| counts.sent);
             let reports = [
@@ -112,21 +113,22 @@ impl Reputation {
             let (count, what, percent) = reports.into_iter().find(is_beyond).filter(|_| sent >= SENT_MIN)?;
             Some((stream.clone(), format!("{count} of {sent} messages {what}, more than {percent} %")))
         };
-        self.all().iter_mut().filter_map(judge).collect()
+        self.lock().iter_mut().filter_map(judge).collect()
     }
 
-    fn all(&self) -> MutexGuard<'_, BTreeMap<Stream, Hours>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<ReputationStream, HourlyCounts>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Pauses channels until the node stops. `hold` turns the kill switch of a channel on: by whom, why, and for how long.
+/// Pauses channels that exceed a limit, until the node stops. `pause` turns on a channel's kill switch with an author,
+/// a reason and a duration.
 pub async fn watch<F, E>(
     providers: Arc<ProviderHealth>,
     system: Arc<SystemGroup>,
     definitions: Arc<DefinitionStore>,
     limits: DeliveryConfig,
-    hold: impl Fn(ChannelId, &'static str, String, Duration) -> F,
+    pause: impl Fn(ChannelId, &'static str, String, Duration) -> F,
 ) where
     F: Future<Output = Result<(), E>>,
     E: std::fmt::Display,
@@ -150,22 +152,22 @@ pub async fn watch<F, E>(
                 // The person who resumes the channel has seen these reports.
                 let is_partial = !switch.hold.applies_to(Category::Transactional);
                 reputation
-                    .all()
+                    .lock()
                     .retain(|stream, _| stream.channel != *channel || (is_partial && stream.is_transactional));
             }
         }
-        for (stream, reason) in reputation.beyond(&limits, now) {
+        for (stream, reason) in reputation.over_limit(&limits, now) {
             let channel = &stream.channel;
             let by = if stream.is_transactional { BY_TRANSACTIONAL } else { SendingPause::BY_REPUTATION };
-            match hold(channel.clone(), by, reason.clone(), PAUSE).await {
+            match pause(channel.clone(), by, reason.clone(), PAUSE).await {
                 Ok(()) => {
-                    reputation.all().remove(&stream);
+                    reputation.lock().remove(&stream);
                     tracing::error!(%channel, reason, "paused a channel because of its bounce or complaint rate");
                 }
                 Err(error) => tracing::debug!(%channel, %error, "cannot pause a channel yet"),
             }
         }
-        sleep(LOOK_EVERY).await;
+        sleep(CHECK_INTERVAL).await;
     }
 }
 
@@ -178,15 +180,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_channel_is_beyond_its_limit_by_the_messages_that_this_node_sent_within_a_day() {
+    fn rates_cover_the_messages_that_this_node_sent_within_a_day() {
         let channel = ChannelId::new("email").unwrap();
         let at = |hour: i64| Timestamp::from_second(hour * 3_600).unwrap();
         let judged = |sent, (reports, status), shard, now| {
-            let reputation = Reputation::default();
-            let stream = Stream::of(channel.clone(), Category::Marketing);
-            (0..sent).for_each(|_| reputation.sent(&stream, ShardId(0), at(1)));
-            (0..reports).for_each(|_| reputation.reported(&stream, [ShardId(9), ShardId(shard)], at(1), status));
-            reputation.beyond(&DeliveryConfig::default(), at(now)).pop().map(|(_, reason)| reason).unwrap_or_default()
+            let reputation = ReputationTracker::default();
+            let stream = ReputationStream::new(channel.clone(), Category::Marketing);
+            (0..sent).for_each(|_| reputation.record_sent(&stream, ShardId(0), at(1)));
+            (0..reports).for_each(|_| reputation.record_report(&stream, [ShardId(9), ShardId(shard)], at(1), status));
+            reputation
+                .over_limit(&DeliveryConfig::default(), at(now))
+                .pop()
+                .map(|(_, reason)| reason)
+                .unwrap_or_default()
         };
         let bounced = MessageStatus::Bounced;
         let complained = MessageStatus::Complained;

@@ -1,25 +1,25 @@
-//! The links in a mail that report opens and clicks.
+//! Adds open and click tracking to emails.
 //!
-//! A link seals the send, the customer, the purpose and the page, none for the image. So it leads to that page or nowhere, and it does
-//! while no shard answers.
+//! A tracked link contains the send id, customer, consent purpose and target URL (empty for the tracking pixel), signed
+//! and encrypted. It therefore cannot redirect anywhere else, and works even while no shard is available.
 
 use baton_ports::channel::{DeliveryAttempt, RenderedMessage};
 use baton_ports::public_paths::{CONFIRM, SURVEY, TRACK};
 
-use crate::links::Links;
+use crate::links::MessageLinks;
 
-/// What the links are sealed as.
+/// The token kind from which the keys of tracked links are derived.
 pub const TRACKED: &str = "tracked links";
 
-/// Makes the links of a mail tracked ones, as far as it is to be tracked and the world reaches the cluster.
-pub(crate) fn track(links: &Links, delivery: &mut DeliveryAttempt) {
+/// Rewrites an email's links and adds the pixel, if the message has tracking enabled and the cluster has a public URL.
+pub(crate) fn track(links: &MessageLinks, delivery: &mut DeliveryAttempt) {
     let DeliveryAttempt {
-        send_id, customer_id, tracking: Some(tracking), message: RenderedMessage::Email(mail), ..
+        send_id, customer_id, tracking: Some(tracking), message: RenderedMessage::Email(email), ..
     } = delivery
     else {
         return;
     };
-    let (Some(html), Some(url), Some(signer)) = (&mut mail.html, &links.url, links.signer(TRACKED)) else { return };
+    let (Some(html), Some(url), Some(signer)) = (&mut email.html, &links.url, links.signer(TRACKED)) else { return };
     let link = |page: &str| {
         let texts = [customer_id.as_str(), tracking.consent.as_str(), page].join("\0");
         format!("{url}{TRACK}{}", signer.seal(&[&send_id.0.to_be_bytes(), texts.as_bytes()].concat()))

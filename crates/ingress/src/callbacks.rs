@@ -1,4 +1,4 @@
-//! What providers call back with: reports find their send, replies their customers.
+//! Handles provider webhooks: applies delivery reports to their sends, and passes replies to their customers.
 
 mod replies;
 
@@ -10,7 +10,7 @@ use baton_api::internal_client::{InternalCallError, InternalClient};
 use baton_api::messages::reports::OutcomeReport;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
-use baton_delivery::links::Links;
+use baton_delivery::links::MessageLinks;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_delivery::providers::RecipeAccount;
 use baton_model::ids::SendId;
@@ -18,30 +18,32 @@ use baton_model::printable::one_line;
 use baton_model::text_id::CustomerId;
 use baton_ports::callbacks::{CallbackReceiver, CallbackRequest, CallbackResponse};
 use baton_ports::webhooks::WebhookError;
-use baton_provider_recipe::{Disbelief, Named, Report, Webhook, WebhookReport};
-use baton_source::Signed;
+use baton_provider_recipe::{
+    ProviderStatusReport, ProviderWebhook, ReportedMessageRef, VerificationError, WebhookReport,
+};
+use baton_source::SignedRequest;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use tokio::time::sleep;
 
-use crate::persist::retry;
+use crate::retries::retry;
 
-/// A report may overtake the record of the acceptance that it is about; not by more than this.
-const OVERTAKES_BY: Duration = Duration::from_secs(1);
+/// How long a report may arrive before its message's acceptance has been recorded.
+const REPORT_LEAD_MAX: Duration = Duration::from_secs(1);
 
-/// Reports of one request that are taken at once: they are written in few batches.
-const REPORTS_AT_ONCE: usize = 128;
+/// The reports of one request are applied concurrently, so that they are written in few batches.
+const CONCURRENT_REPORTS_MAX: usize = 128;
 
 /// The webhooks of this node's providers.
 pub struct ProviderCallbacks {
-    /// The providers, and how they are doing.
+    /// The providers and their health.
     pub providers: Arc<ProviderHealth>,
     /// The suppression list.
     pub list: Arc<SuppressionList>,
     /// The published documents.
     pub definitions: Arc<DefinitionStore>,
     /// Signs and reads the links in messages.
-    pub links: Links,
+    pub links: MessageLinks,
     /// Calls the API, which routes to the leader.
     pub calls: InternalClient,
 }
@@ -58,10 +60,10 @@ impl CallbackReceiver for ProviderCallbacks {
             let count = |result, count| self.providers.metrics.recipes.count(&provider, result, count);
             let WebhookReport { reports, replies, ignored, without_sender, subscribe_url } =
                 match self.read(known, callback).await.inspect_err(|_| count("refused", 1))? {
-                    Told::Challenge(body) => {
+                    ParsedCallback::Challenge(body) => {
                         return Ok(CallbackResponse { content_type: "text/plain".to_owned(), body });
                     }
-                    Told::WebhookReport(report) => report,
+                    ParsedCallback::WebhookReport(report) => report,
                 };
             if let Some(url) = subscribe_url {
                 tracing::warn!(
@@ -78,65 +80,70 @@ impl CallbackReceiver for ProviderCallbacks {
                 );
             }
             let not_yet = |error: InternalCallError| WebhookError::Unavailable(error.reason);
-            let told = reports.len();
-            self.take_replies(&provider, known, &replies).await.map_err(not_yet)?;
-            let taken = self.take_reports(&provider, reports).await.map_err(not_yet)?;
+            let parsed = reports.len();
+            self.apply_replies(&provider, known, &replies).await.map_err(not_yet)?;
+            let taken = self.apply_reports(&provider, reports).await.map_err(not_yet)?;
             count("report", taken);
             count("reply", replies.len());
-            count("ignored", ignored + told - taken);
-            let (content_type, body) = known.account.receipt().unwrap_or(("application/json", "{\"success\":true}\n"));
+            count("ignored", ignored + parsed - taken);
+            let (content_type, body) =
+                known.account.webhook_response().unwrap_or(("application/json", "{\"success\":true}\n"));
             Ok(CallbackResponse { content_type: content_type.to_owned(), body: body.to_owned() })
         };
         take.boxed()
     }
 }
 
-/// What a request is.
-enum Told {
-    /// The provider asks whether its address is served, and wants this answer.
+/// The contents of a verified webhook request.
+enum ParsedCallback {
+    /// A handshake with which the provider checks the URL. Contains the expected response.
     Challenge(String),
     WebhookReport(WebhookReport),
 }
 
 impl ProviderCallbacks {
-    /// Verifies and reads a request, away from the threads that answer others: it may have a thousand items.
-    async fn read(&self, known: &RecipeAccount, mut callback: CallbackRequest) -> Result<Told, WebhookError> {
-        callback.reference.take_if(|reference| self.links.referred(reference).is_none());
+    /// Verifies and parses a request off the async threads, because it may have a thousand items.
+    async fn read(&self, known: &RecipeAccount, mut callback: CallbackRequest) -> Result<ParsedCallback, WebhookError> {
+        callback.reference.take_if(|reference| self.links.open_reference(reference).is_none());
         let account = Arc::clone(&known.account);
         let now = self.providers.clock.wall_now();
         let read = tokio::task::spawn_blocking(move || {
             let CallbackRequest { reference, url, headers, password, body, .. } = &callback;
-            let webhook = Webhook {
-                signed: Signed { url, headers, body },
+            let webhook = ProviderWebhook {
+                signed: SignedRequest { url, headers, body },
                 reference: reference.as_deref(),
                 password: password.as_deref(),
             };
             account.challenge(&webhook).map_or_else(
-                || account.news(&webhook, now).map(Told::WebhookReport),
-                |answer| Ok(Told::Challenge(answer)),
+                || account.parse_webhook(&webhook, now).map(ParsedCallback::WebhookReport),
+                |answer| Ok(ParsedCallback::Challenge(answer)),
             )
         });
         read.await.map_err(|error| WebhookError::Unavailable(error.to_string()))?.map_err(|disbelief| match disbelief {
-            Disbelief::NoWebhook => WebhookError::NoSource,
-            Disbelief::Unproven(reason) => WebhookError::Unauthenticated(reason),
-            Disbelief::Unreadable(reason) => WebhookError::Malformed(reason),
+            VerificationError::NoWebhook => WebhookError::NoSource,
+            VerificationError::Unauthenticated(reason) => WebhookError::Unauthenticated(reason),
+            VerificationError::Malformed(reason) => WebhookError::Malformed(reason),
         })
     }
 
-    /// How many were about a message of this cluster.
-    async fn take_reports(&self, provider: &str, reports: Vec<Report>) -> Result<usize, InternalCallError> {
+    /// Applies the reports, and returns how many concerned a message of this cluster.
+    async fn apply_reports(
+        &self,
+        provider: &str,
+        reports: Vec<ProviderStatusReport>,
+    ) -> Result<usize, InternalCallError> {
         let by_id = self.sends_by_id(provider, &reports).await?;
-        let found = |Report { message, status, at, detail, origin }| {
+        let found = |ProviderStatusReport { message, status, at, detail, origin }| {
             let (customer, send) = match &message {
-                Named::Reference(reference) => self.links.referred(reference)?,
-                Named::Id(id) => by_id.get(id)?.clone(),
+                ReportedMessageRef::Reference(reference) => self.links.open_reference(reference)?,
+                ReportedMessageRef::Id(id) => by_id.get(id)?.clone(),
             };
             Some(OutcomeReport { customer, send, status, at, detail, origin })
         };
         let reports: Vec<OutcomeReport> = reports.into_iter().filter_map(found).collect();
         let taken = stream::iter(reports).map(|report| retry(move || self.calls.report(report.clone())));
         taken
-            .buffer_unordered(REPORTS_AT_ONCE)
+            .buffer_unordered(CONCURRENT_REPORTS_MAX)
             .try_fold(0, async |count, is_known| Ok(count + usize::from(is_known)))
             .await
     }
@@ -144,15 +151,17 @@ impl ProviderCallbacks {
     async fn sends_by_id(
         &self,
         provider: &str,
-        reports: &[Report],
+        reports: &[ProviderStatusReport],
     ) -> Result<BTreeMap<String, (CustomerId, SendId)>, InternalCallError> {
-        let id = |report: &Report| if let Named::Id(id) = &report.message { Some(id.clone()) } else { None };
+        let id = |report: &ProviderStatusReport| {
+            if let ReportedMessageRef::Id(id) = &report.message { Some(id.clone()) } else { None }
+        };
         let ids: Vec<String> = reports.iter().filter_map(id).collect();
         let found = retry(|| self.calls.sends_of(provider, &ids)).await?;
         if ids.iter().all(|id| found.contains_key(id)) {
             return Ok(found);
         }
-        sleep(OVERTAKES_BY).await;
+        sleep(REPORT_LEAD_MAX).await;
         retry(|| self.calls.sends_of(provider, &ids)).await
     }
 }

@@ -1,4 +1,5 @@
-//! The customers who have an address, and the events that tell them of changes in the suppression list.
+//! Finds the *holders* of an address (the customers who have it), and sends them events about changes in the
+//! suppression list.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,26 +19,27 @@ use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_storage::records::suppression_list::{SuppressionChange, SuppressionEffect, TokenOwner};
 use jiff::Timestamp;
 
-use crate::persist::{persist, retry};
+use crate::retries::{ingest_with_retries, retry};
 
 /// How long one call about a customer may take.
-const CALL_MAX: Duration = Duration::from_secs(3);
+const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Tells customers of the changes that concern them, until the node stops.
-pub async fn keep_telling(list: Arc<SuppressionList>, calls: InternalClient, definitions: Arc<DefinitionStore>) {
+/// Sends customers events about the list changes that concern them, until the node stops.
+pub async fn run_notifier(list: Arc<SuppressionList>, calls: InternalClient, definitions: Arc<DefinitionStore>) {
     list.run_notices(|notice| deliver(&list, notice, &calls, &definitions)).await;
 }
 
-/// Who loses a token that was registered at `at`, and when. The list knows only when its owner first registered it, so a late event of
-/// another customer can seem newer. The owner's profile knows better, and then the owner takes the token back.
-async fn loser(
+/// Returns who loses a device token that was registered at `at`, and when. The list knows only when `former` first
+/// registered it, so a late event of another customer can seem newer. If the profile of `former` shows a later use,
+/// `former` reclaims the token.
+async fn token_loser(
     list: &SuppressionList,
     calls: &InternalClient,
     former: CustomerId,
     token: &str,
     at: Timestamp,
 ) -> Result<(CustomerId, Timestamp), InternalCallError> {
-    let CustomerContactState { devices, .. } = retry(|| calls.customer(&former, CALL_MAX)).await?;
+    let CustomerContactState { devices, .. } = retry(|| calls.customer(&former, CALL_TIMEOUT)).await?;
     let Some(&seen_at) = devices.get(token).filter(|seen_at| **seen_at > at) else { return Ok((former, at)) };
     let failed = |error: SuppressionError| InternalCallError { reason: error.to_string() };
     let claim = SuppressionChange::Claim(
@@ -58,7 +60,7 @@ async fn deliver(
 ) -> Result<(), InternalCallError> {
     let events = match notice {
         CustomerNotice::TokenLost(customer, token, at) => {
-            let (loser, at) = loser(list, calls, customer, &token, at).await?;
+            let (loser, at) = token_loser(list, calls, customer, &token, at).await?;
             vec![event(loser, baton_customer::DEVICE_REMOVED, ("token", Value::String(token)), Some(at))]
         }
         CustomerNotice::Lifted(address, named) => {
@@ -72,7 +74,7 @@ async fn deliver(
             let channels: Vec<&str> = channels.map(|channel| channel.id.as_str()).collect();
             let mut events = Vec::new();
             for customer in holders(list, calls, &address).await?.into_iter().chain(named) {
-                let CustomerContactState { suppressed, .. } = retry(|| calls.customer(&customer, CALL_MAX)).await?;
+                let CustomerContactState { suppressed, .. } = retry(|| calls.customer(&customer, CALL_TIMEOUT)).await?;
                 if suppressed.iter().any(|channel| channels.contains(&channel.as_str())) {
                     let channels = Value::List(channels.iter().copied().map(Value::from).collect());
                     events.push(event(customer, LIFTED, (LIFTED_CHANNELS, channels), None));
@@ -81,7 +83,7 @@ async fn deliver(
             events
         }
     };
-    let answers = persist(calls, &events.iter().collect::<Vec<_>>()).await;
+    let answers = ingest_with_retries(calls, &events.iter().collect::<Vec<_>>()).await;
     if answers.iter().any(|answer| matches!(answer, EventOutcome::Retry { .. } | EventOutcome::Unknown)) {
         return Err(InternalCallError { reason: "cannot update a customer who has this address".to_owned() });
     }
@@ -107,7 +109,7 @@ pub(crate) async fn holders(
         for customer in customers {
             // The same national digits are another number in another country.
             if address.kind != ChannelKind::Email && Some(spelling) != exact.as_ref() {
-                let CustomerContactState { traits, .. } = retry(|| calls.customer(&customer, CALL_MAX)).await?;
+                let CustomerContactState { traits, .. } = retry(|| calls.customer(&customer, CALL_TIMEOUT)).await?;
                 let stored =
                     traits.get("phone").map(|phone| phone.as_str().map_or_else(|| phone.to_string(), str::to_owned));
                 let theirs = stored.and_then(|stored| list.destination(address.kind, &stored, &traits));

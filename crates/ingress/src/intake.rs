@@ -1,5 +1,5 @@
-//! Events of the libraries of Segment and their relatives, on their way to the shards. These libraries send a whole batch again or
-//! nothing, and show nobody what was refused: so the node waits and tries again for them, and tells the operator.
+//! Ingests events from Segment-compatible analytics libraries. These libraries retry either a whole batch or nothing,
+//! and do not surface rejections. The node therefore retries on their behalf, and reports rejections to the operator.
 
 mod browser;
 
@@ -18,9 +18,9 @@ use baton_ports::intake::{AnalyticsIntake, InvalidCall, PostedEvent};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
-use crate::persist::persist;
+use crate::retries::ingest_with_retries;
 
-/// The intake of a node.
+/// Routes the events of analytics libraries to their shards.
 pub struct LibraryIntake {
     /// The published documents.
     pub definitions: Arc<DefinitionStore>,
@@ -39,26 +39,26 @@ impl AnalyticsIntake for LibraryIntake {
         calls: Vec<Result<PostedEvent, InvalidCall>>,
     ) -> BoxFuture<'_, Vec<EventOutcome>> {
         let take = async move {
-            let mut answers = vec![EventOutcome::Unknown; calls.len()];
+            let mut outcomes = vec![EventOutcome::Unknown; calls.len()];
             let mut waiting = Vec::new();
             for (place, call) in calls.into_iter().enumerate() {
                 let customer = call.as_ref().ok().map(|posted| posted.event.customer.clone());
-                match call.and_then(|posted| self.as_trusted(&key, posted)) {
+                match call.and_then(|posted| self.apply_key_trust(&key, posted)) {
                     Ok(event) => waiting.push((place, event)),
                     Err(InvalidCall { field, message }) => {
-                        answers[place] =
+                        outcomes[place] =
                             EventOutcome::Rejected { reason: Reason::new(ReasonCode::InvalidEvent, message), field };
-                        self.calls.count(&answers[place]);
-                        self.note_rejection(&key, &answers[place], customer.as_ref());
+                        self.calls.count(&outcomes[place]);
+                        self.record_rejection(&key, &outcomes[place], customer.as_ref());
                     }
                 }
             }
             let events: Vec<&IngestEvent> = waiting.iter().map(|(_, event)| event).collect();
-            for ((place, event), answer) in waiting.iter().zip(persist(&self.calls, &events).await) {
-                self.note_rejection(&key, &answer, Some(&event.customer));
-                answers[*place] = answer;
+            for ((place, event), outcome) in waiting.iter().zip(ingest_with_retries(&self.calls, &events).await) {
+                self.record_rejection(&key, &outcome, Some(&event.customer));
+                outcomes[*place] = outcome;
             }
-            answers
+            outcomes
         };
         take.boxed()
     }
@@ -77,22 +77,22 @@ impl AnalyticsIntake for LibraryIntake {
 }
 
 impl LibraryIntake {
-    /// The event as far as its key vouches for it.
-    fn as_trusted(&self, key: &ApiKey, posted: PostedEvent) -> Result<IngestEvent, InvalidCall> {
+    /// Restricts the event to what its API key is trusted to send.
+    fn apply_key_trust(&self, key: &ApiKey, posted: PostedEvent) -> Result<IngestEvent, InvalidCall> {
         if key.browser.is_none() {
             return Ok(posted.event);
         }
         let library = self.definitions.newest();
         let now = self.clock.wall_now();
-        let (event, warning) = browser::as_trusted(key, posted, &library.current().taxonomy, now)?;
+        let (event, warning) = browser::apply_key_trust(key, posted, &library.current().taxonomy, now)?;
         if let Some(warning) = warning {
             self.warnings.record(&warning, Some(&event.customer));
         }
         Ok(event)
     }
 
-    fn note_rejection(&self, key: &ApiKey, answer: &EventOutcome, customer: Option<&CustomerId>) {
-        let EventOutcome::Rejected { reason, field } = answer else { return };
+    fn record_rejection(&self, key: &ApiKey, outcome: &EventOutcome, customer: Option<&CustomerId>) {
+        let EventOutcome::Rejected { reason, field } = outcome else { return };
         let customer = customer.filter(|_| reason.code != ReasonCode::Erased);
         let message = format!("a call with API key `{}` was rejected: {}", key.name, reason.detail);
         self.warnings.record(&EventWarning::new("rejected", field.as_deref().unwrap_or("call"), message), customer);

@@ -11,8 +11,8 @@
 pub mod callbacks;
 pub mod holders;
 pub mod intake;
-mod persist;
 pub mod preferences;
+mod retries;
 pub mod sources;
 pub mod surveys;
 pub mod tracking;

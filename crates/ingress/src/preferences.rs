@@ -1,10 +1,13 @@
-//! What customers say who follow a link. It goes to the suppression list for the address that had the link, which needs no decision, and
-//! becomes events of the customer, as if a service had sent them, which apply on all their channels.
+//! Applies the choices that customers make through unsubscribe links and the preference page. A *statement* is an
+//! explicit choice about one topic.
+//!
+//! A change is written to the suppression list for the address that received the link, which does not need the
+//! customer's shard. It also becomes ordinary events of the customer, which apply on all their channels.
 
 mod choices;
-mod list;
 mod opt_in;
 mod sign_up;
+mod suppression;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +17,7 @@ use baton_api::internal_client::{CustomerContactState, InternalClient};
 use baton_api::messages::reports::OutcomeReport;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::{BY_LINK, BY_PAGE, SuppressionList};
-use baton_delivery::links::{Links, Named};
+use baton_delivery::links::{MessageLinks, UnsubscribeTarget};
 use baton_journey::definitions::Definitions;
 use baton_model::brand::Brand;
 use baton_model::event::{Event, EventKind};
@@ -34,32 +37,32 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use self::choices::{choices, default_of, gets, recipient};
+use self::choices::{choices, default_of, is_subscribed, recipient};
 
 pub use self::sign_up::SignUpRate;
 
-/// How long a customer waits at most. It outlives an election, and mail providers wait for so long.
-const ANSWER_MAX: Duration = Duration::from_secs(8);
+/// The timeout of a customer's request. It outlasts an election, and email providers wait this long.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// How long one call to the node that leads may take.
-const CALL_MAX: Duration = Duration::from_secs(3);
+/// The timeout of one call to the shard's leader.
+const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long an opt-out waits to learn whether its customer was erased, so that the address must not be stored.
-const FIRST_LOOK_MAX: Duration = Duration::from_secs(1);
+const ERASURE_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The wait before it is asked again.
-const ASK_AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// The wait before a call to the leader is retried.
+const RETRY_WAIT: Duration = Duration::from_millis(100);
 
-/// When a customer, or their mail provider, may come back.
-const COME_BACK_AFTER: Duration = Duration::from_secs(10);
+/// How long a customer or their email provider is asked to wait before retrying.
+const CLIENT_RETRY_AFTER: Duration = Duration::from_secs(10);
 
-/// How often statements are made again that seem to have changed nothing. More would only fill the customer's history.
+/// How often statements that seem to have had no effect are repeated. More would only fill the customer's history.
 const ROUNDS_MAX: u32 = 3;
 
-/// The pages of a node.
+/// Implements the preference, double opt-in and sign-up pages.
 pub struct CustomerPreferences {
     /// Signs and reads the links in messages.
-    pub links: Links,
+    pub links: MessageLinks,
     /// The suppression list.
     pub list: Arc<SuppressionList>,
     /// The published documents.
@@ -72,16 +75,16 @@ pub struct CustomerPreferences {
     pub sign_ups: SignUpRate,
 }
 
-/// What the customer has stated about topics.
-type Statements = BTreeMap<TopicId, StatedFact<Subscription>>;
+/// The customer's explicit subscription choices, by topic.
+type TopicStatements = BTreeMap<TopicId, StatedFact<Subscription>>;
 
 impl PreferenceService for CustomerPreferences {
     fn read(&self, link: String) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>> {
         let read = async move {
-            let named = self.named(&link)?;
-            let known = self.customer(&named, Instant::now() + ANSWER_MAX).await?;
-            let choices = self.shown(&named, &known, &self.in_effect(&named, &known).await?);
-            Ok(TopicPreferences { why: self.why(&named).await, ..choices })
+            let target = self.open_link(&link)?;
+            let known = self.customer(&target, Instant::now() + REQUEST_TIMEOUT).await?;
+            let choices = self.page_choices(&target, &known, &self.effective_statements(&target, &known).await?);
+            Ok(TopicPreferences { why: self.send_explanation(&target).await, ..choices })
         };
         read.boxed()
     }
@@ -92,17 +95,17 @@ impl PreferenceService for CustomerPreferences {
         wish: PreferenceChange,
     ) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>> {
         let change = async move {
-            let named = self.named(&link)?;
-            // A call to another node may hang for longer than the customer does.
-            let end = Instant::now() + ANSWER_MAX;
-            let done = timeout_at(end, self.carry_out(&named, &wish, end)).await;
+            let target = self.open_link(&link)?;
+            // A call to another node may hang for longer than the customer waits.
+            let end = Instant::now() + REQUEST_TIMEOUT;
+            let done = timeout_at(end, self.apply_change(&target, &wish, end)).await;
             done.unwrap_or_else(|_| Err(unavailable("the leader of the customer's shard did not respond")))
         };
         change.boxed()
     }
 
     fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<PendingOptIn>, PreferencesError>> {
-        async move { Ok(self.pending(&link).await?.map(|pending| pending.shown(self.definitions.newest().current()))) }
+        async move { Ok(self.pending(&link).await?.map(|pending| pending.to_page(self.definitions.newest().current()))) }
             .boxed()
     }
 
@@ -113,7 +116,7 @@ impl PreferenceService for CustomerPreferences {
     fn sign_up_form(&self, topic: &str) -> Option<TopicChoice> {
         let topic = topic.parse().ok()?;
         self.journey_of_form(&topic)?;
-        Some(choices::choice(&topic, &Statements::new(), self.definitions.newest().current()))
+        Some(choices::choice(&topic, &TopicStatements::new(), self.definitions.newest().current()))
     }
 
     fn sign_up(&self, topic: TopicId, email: String) -> BoxFuture<'_, Result<(), PreferencesError>> {
@@ -131,89 +134,101 @@ impl PreferenceService for CustomerPreferences {
 }
 
 impl CustomerPreferences {
-    fn named(&self, link: &str) -> Result<Named, PreferencesError> {
-        self.links.named(link).ok_or(PreferencesError::InvalidLink)
+    fn open_link(&self, link: &str) -> Result<UnsubscribeTarget, PreferencesError> {
+        self.links.open_unsubscribe_link(link).ok_or(PreferencesError::InvalidLink)
     }
 
-    fn shown(&self, named: &Named, known: &CustomerContactState, in_effect: &Statements) -> TopicPreferences {
-        let mut shown = choices(&named.topic, in_effect, self.definitions.newest().current());
+    fn page_choices(
+        &self,
+        target: &UnsubscribeTarget,
+        known: &CustomerContactState,
+        in_effect: &TopicStatements,
+    ) -> TopicPreferences {
+        let mut shown = choices(&target.topic, in_effect, self.definitions.newest().current());
         // Nodes from before the suppression list would ignore a choice of channels.
         for topic in shown.topics.iter_mut().filter(|_| !self.list.exists()) {
             topic.channels.clear();
         }
-        TopicPreferences { recipient: recipient(named.address.as_ref(), &known.traits), ..shown }
+        TopicPreferences { recipient: recipient(target.address.as_ref(), &known.traits), ..shown }
     }
 
-    /// Why the link's message was sent, as its journey says now. The page does without it if the message cannot be found.
-    async fn why(&self, named: &Named) -> Option<String> {
+    /// Returns the journey's current explanation of why the link's message was sent, or `None` if the message cannot be
+    /// found.
+    async fn send_explanation(&self, target: &UnsubscribeTarget) -> Option<String> {
         let library = self.definitions.newest();
         let journeys = &library.current().journeys;
-        let send = named.send.filter(|_| journeys.values().any(|journey| journey.why.is_some()))?;
-        let message = self.calls.sent_message(&named.customer, send).await.ok()??;
+        let send = target.send.filter(|_| journeys.values().any(|journey| journey.why.is_some()))?;
+        let message = self.calls.sent_message(&target.customer, send).await.ok()??;
         journeys.get(&message.journey)?.why.clone()
     }
 
-    /// What is known of the customer, as soon as a node can say so.
-    async fn customer(&self, named: &Named, end: Instant) -> Result<CustomerContactState, PreferencesError> {
+    /// Reads the customer, retrying until `end`.
+    async fn customer(
+        &self,
+        target: &UnsubscribeTarget,
+        end: Instant,
+    ) -> Result<CustomerContactState, PreferencesError> {
         loop {
-            match self.calls.customer(&named.customer, CALL_MAX).await {
+            match self.calls.customer(&target.customer, CALL_TIMEOUT).await {
                 Ok(known) => return Ok(known),
-                Err(error) if Instant::now() + ASK_AGAIN_AFTER >= end => return Err(unavailable(error.reason)),
-                Err(_) => sleep(ASK_AGAIN_AFTER).await,
+                Err(error) if Instant::now() + RETRY_WAIT >= end => return Err(unavailable(error.reason)),
+                Err(_) => sleep(RETRY_WAIT).await,
             }
         }
     }
 
-    /// States what is missing until nothing is.
-    async fn carry_out(
+    /// Applies a change by recording the missing statements until none remain.
+    async fn apply_change(
         &self,
-        named: &Named,
-        wish: &PreferenceChange,
+        target: &UnsubscribeTarget,
+        change: &PreferenceChange,
         end: Instant,
     ) -> Result<TopicPreferences, PreferencesError> {
-        let is_gone = self.calls.customer(&named.customer, FIRST_LOOK_MAX).await.is_ok_and(|known| known.id.is_none());
-        // First, so that it holds even if the customer's shard does not answer.
-        self.tell_list(named.address.clone(), named, wish, &[], is_gone).await?;
+        let is_gone =
+            self.calls.customer(&target.customer, ERASURE_CHECK_TIMEOUT).await.is_ok_and(|known| known.id.is_none());
+        // Write to the list first, so that the change applies even if the customer's shard is unavailable.
+        self.write_to_list(target.address.clone(), target, change, &[], is_gone).await?;
         let mut rounds = 0;
         let mut salt = String::new();
         loop {
-            let known = self.customer(named, end).await?;
-            let mut in_effect = self.in_effect(named, &known).await?;
-            let missing = self.missing(named, wish, &known, &in_effect);
-            if named.address.is_none() || matches!(wish, PreferenceChange::Choose(_)) {
-                self.tell_list(self.address(named, &known), named, wish, &missing, known.id.is_none()).await?;
-                self.tell_list_of_channels(named, &known, &missing).await?;
+            let known = self.customer(target, end).await?;
+            let mut in_effect = self.effective_statements(target, &known).await?;
+            let missing = self.missing_statements(target, change, &known, &in_effect);
+            if target.address.is_none() || matches!(change, PreferenceChange::Choose(_)) {
+                self.write_to_list(self.address(target, &known), target, change, &missing, known.id.is_none()).await?;
+                self.write_channel_choices(target, &known, &missing).await?;
             }
             if known.is_parked {
                 salt = self.salt();
             }
             let event = |(topic, value): &(TopicId, Subscription)| {
-                let event = statement(topic, *value, known.subscriptions.get(topic), wish, &salt);
-                IngestEvent { customer: named.customer.clone(), event }
+                let event = subscription_event(topic, *value, known.subscriptions.get(topic), change, &salt);
+                IngestEvent { customer: target.customer.clone(), event }
             };
-            let answers =
-                self.calls.ingest(missing.iter().map(event).collect(), ParkedEventPolicy::Store, CALL_MAX).await;
-            let rejection = answers.iter().find_map(|answer| match answer {
+            let outcomes =
+                self.calls.ingest(missing.iter().map(event).collect(), ParkedEventPolicy::Store, CALL_TIMEOUT).await;
+            let rejection = outcomes.iter().find_map(|outcome| match outcome {
                 EventOutcome::Rejected { reason, .. } => Some(reason),
                 _ => None,
             });
-            // After an erasure the list has the wish, and applies it if the address is ever used again.
+            // For an erased customer, the list has the change, and applies it if the address is ever used again.
             if let Some(reason) = rejection.filter(|reason| reason.code != ReasonCode::Erased) {
                 return Err(unavailable(format!("the customer's preference change was rejected: {reason}")));
             }
-            if rejection.is_some() || answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))) {
-                self.count(named, wish).await;
+            if rejection.is_some() || outcomes.iter().all(|outcome| matches!(outcome, EventOutcome::Accepted(_))) {
+                self.count_unsubscribe(target, change).await;
                 let at = self.clock.now();
-                let source = source(wish);
+                let source = source(change);
                 in_effect.extend(missing.into_iter().map(|(topic, value)| (topic, StatedFact::new(value, at, source))));
-                return Ok(self.shown(named, &known, &in_effect));
+                return Ok(self.page_choices(target, &known, &in_effect));
             }
-            if !answers.contains(&EventOutcome::Duplicate) {
-                sleep(ASK_AGAIN_AFTER).await;
+            if !outcomes.contains(&EventOutcome::Duplicate) {
+                sleep(RETRY_WAIT).await;
             } else if rounds == ROUNDS_MAX {
                 return Err(unavailable("the customer's preference changes did not take effect"));
             } else {
-                // It was made before, and taken back within the same instant, as may be while customer time stands still.
+                // The same statement was made and reverted at the same instant, which can happen while customer time is
+                // stopped.
                 rounds = rounds + 1;
                 salt = self.salt();
             }
@@ -224,17 +239,18 @@ impl CustomerPreferences {
         format!(" {}", self.clock.wall_now().as_nanosecond())
     }
 
-    /// What the customer has still to state. Events may be stored for a parked customer, who therefore states everything.
-    fn missing(
+    /// Returns the statements that the change still requires. A parked (suspended) customer may have unprocessed
+    /// events, so all statements are made for them.
+    fn missing_statements(
         &self,
-        named: &Named,
-        wish: &PreferenceChange,
+        target: &UnsubscribeTarget,
+        change: &PreferenceChange,
         known: &CustomerContactState,
-        in_effect: &Statements,
+        in_effect: &TopicStatements,
     ) -> Vec<(TopicId, Subscription)> {
         let library = self.definitions.newest();
-        let nothing = Statements::new();
-        let stated = match wish {
+        let nothing = TopicStatements::new();
+        let stated = match change {
             PreferenceChange::Choose(chosen) if known.is_parked => {
                 let published =
                     chosen.iter().filter(|(topic, wanted)| default_of(topic, **wanted, library.current()).is_some());
@@ -245,11 +261,11 @@ impl CustomerPreferences {
             _ => &known.subscriptions,
         };
         // An earlier try may have reached the list and not the profile.
-        let mut of_profile = missing(&named.topic, wish, &known.subscriptions, library.current());
-        let mut missing = missing(&named.topic, wish, stated, library.current());
-        of_profile.retain(|one| one.1 == Subscription::Unsubscribed && !missing.contains(one));
-        missing.extend(of_profile);
-        if *wish == PreferenceChange::UnsubscribeFromAll
+        let mut missing_in_profile = missing_statements(&target.topic, change, &known.subscriptions, library.current());
+        let mut missing = missing_statements(&target.topic, change, stated, library.current());
+        missing_in_profile.retain(|one| one.1 == Subscription::Unsubscribed && !missing.contains(one));
+        missing.extend(missing_in_profile);
+        if *change == PreferenceChange::UnsubscribeFromAll
             && self.list.exists()
             && (!missing.is_empty() || stated.get(ALL_TOPICS).is_none_or(|all| all.value == Subscription::Subscribed))
         {
@@ -258,13 +274,17 @@ impl CustomerPreferences {
         missing
     }
 
-    /// Counts the unsubscribe for the message that had the link. The customer is unsubscribed whether or not that succeeds.
-    async fn count(&self, named: &Named, wish: &PreferenceChange) {
-        let leaves =
-            if let PreferenceChange::Choose(chosen) = wish { chosen.get(&named.topic) == Some(&false) } else { true };
-        let Some(send) = named.send.filter(|_| leaves) else { return };
-        let customer = named.customer.clone();
-        let detail = source(wish).to_owned();
+    /// Counts the unsubscribe for the message that had the link. The customer is unsubscribed whether or not that
+    /// succeeds.
+    async fn count_unsubscribe(&self, target: &UnsubscribeTarget, change: &PreferenceChange) {
+        let leaves = if let PreferenceChange::Choose(chosen) = change {
+            chosen.get(&target.topic) == Some(&false)
+        } else {
+            true
+        };
+        let Some(send) = target.send.filter(|_| leaves) else { return };
+        let customer = target.customer.clone();
+        let detail = source(change).to_owned();
         let report = OutcomeReport { detail, ..OutcomeReport::new(customer, send, MessageStatus::Unsubscribed) };
         if let Err(error) = self.calls.report(report).await {
             tracing::warn!(%error, "cannot attribute an unsubscribe to its message");
@@ -272,8 +292,8 @@ impl CustomerPreferences {
     }
 }
 
-fn source(wish: &PreferenceChange) -> &'static str {
-    if *wish == PreferenceChange::OneClick { BY_LINK } else { BY_PAGE }
+fn source(change: &PreferenceChange) -> &'static str {
+    if *change == PreferenceChange::OneClick { BY_LINK } else { BY_PAGE }
 }
 
 fn subscription(is_wanted: bool) -> Subscription {
@@ -281,30 +301,31 @@ fn subscription(is_wanted: bool) -> Subscription {
 }
 
 fn unavailable(reason: impl std::fmt::Display) -> PreferencesError {
-    PreferencesError::Unavailable { reason: format!("{reason}"), after: COME_BACK_AFTER }
+    PreferencesError::Unavailable { reason: format!("{reason}"), after: CLIENT_RETRY_AFTER }
 }
 
-/// What has still to be stated. Who wants no more of something says so, also where silence means the same today.
-fn missing(
-    of_link: &TopicId,
-    wish: &PreferenceChange,
-    stated: &Statements,
+/// Returns the statements that `change` requires in addition to `stated`. An unsubscribe is recorded even if the
+/// topic's current default has the same effect.
+fn missing_statements(
+    link_topic: &TopicId,
+    change: &PreferenceChange,
+    stated: &TopicStatements,
     definitions: &Definitions,
 ) -> Vec<(TopicId, Subscription)> {
     let topics = &definitions.taxonomy.topics;
     let refused = |topic: &&TopicId| stated.get(*topic).is_none_or(|known| known.value != Subscription::Unsubscribed);
     let refuse = |topic: &TopicId| (topic.clone(), Subscription::Unsubscribed);
-    match wish {
+    match change {
         PreferenceChange::OneClick | PreferenceChange::Unsubscribe => {
-            Some(of_link).filter(refused).map(refuse).into_iter().collect()
+            Some(link_topic).filter(refused).map(refuse).into_iter().collect()
         }
         PreferenceChange::UnsubscribeFromAll => {
-            let unpublished = Some(of_link).filter(|topic| !topics.contains_key(*topic));
+            let unpublished = Some(link_topic).filter(|topic| !topics.contains_key(*topic));
             topics.keys().chain(unpublished).filter(refused).map(refuse).collect()
         }
         PreferenceChange::Choose(chosen) => {
             let differs = |(topic, wanted): (&TopicId, &bool)| {
-                let gets = gets(topic, stated, Some(default_of(topic, *wanted, definitions)?));
+                let gets = is_subscribed(topic, stated, Some(default_of(topic, *wanted, definitions)?));
                 (gets != *wanted).then(|| (topic.clone(), subscription(*wanted)))
             };
             chosen.iter().filter_map(differs).collect()
@@ -312,20 +333,20 @@ fn missing(
     }
 }
 
-/// The event that states it. Its id follows from what was stated before: the same wish that comes again meanwhile is a duplicate, and one
-/// after another statement is not.
-fn statement(
+/// Builds the event for one statement. Its id is derived from the previous statement, so a repeated request is a
+/// duplicate unless another statement came in between.
+fn subscription_event(
     topic: &TopicId,
     value: Subscription,
     before: Option<&StatedFact<Subscription>>,
-    wish: &PreferenceChange,
+    change: &PreferenceChange,
     salt: &str,
 ) -> Event {
     let status = if value == Subscription::Subscribed { "subscribed" } else { "unsubscribed" };
 
     let before = before.map_or_else(|| "first".to_owned(), |before| before.at.as_millisecond().to_string());
     let id = format!("{status} {topic} {before}{salt}");
-    let properties = [("topic", topic.as_str()), ("status", status), ("source", source(wish))];
+    let properties = [("topic", topic.as_str()), ("status", status), ("source", source(change))];
     event(&id, "Subscription Changed", &properties)
 }
 

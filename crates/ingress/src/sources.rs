@@ -1,11 +1,13 @@
-//! Sources on a node: requests to webhooks, and the partitions of the shards that it leads, on their way to the shards of their customers.
+//! Runs event sources on a node. Webhook requests, and the broker partitions assigned to the shards that the node
+//! leads, are mapped to events and routed to their customers' shards.
 //!
 //! ```text
 //! request ──webhook: verify──┐
-//!                            ├──▶ batch: map ─▶ look customers up ─▶ send, as every other event
-//! broker ──topics ─▶ reader──┘                                 ▲
-//!                      └─ writes offset, version and who was found before it sends
+//!                            ├──▶ batch: map ─▶ look up customers ─▶ send like any other event
+//! broker ──topics ─▶ reader──┘
 //! ```
+//!
+//! Before a reader sends a batch, it stores the offset, the version of the documents and the customers that it found.
 
 mod reader;
 mod recreation;
@@ -24,19 +26,21 @@ use baton_telemetry::Metrics;
 use baton_worker::customers::LocalCustomers;
 use tokio::sync::Semaphore;
 
-use crate::persist::persist;
+use crate::retries::ingest_with_retries;
 
-/// Payloads that are mapped at once, each on a thread. As a value a payload may take sixteen times its size.
-const MAPPED_AT_ONCE: usize = 4;
+/// How many payloads are mapped concurrently, each on a thread. A parsed payload may take sixteen times its size in
+/// memory.
+const CONCURRENT_MAPPINGS_MAX: usize = 4;
 
-/// What the events of all requests in flight may take beyond [`SMALL_BYTES`] each. Further requests are told to come back.
-const HELD_BYTES_MAX: usize = 64 << 20;
+/// The memory limit for the events of all requests in flight, beyond [`SMALL_BYTES`] each. Further requests are asked
+/// to retry.
+const BUFFERED_BYTES_MAX: usize = 64 << 20;
 
-/// A request whose events take no more never waits for large ones.
+/// A request whose events fit in this size never waits for larger requests.
 const SMALL_BYTES: usize = 32 << 10;
 
-/// What webhooks and readers work with.
-pub struct Sources {
+/// The state that a node's source webhooks and partition readers share.
+pub struct SourceRuntime {
     customers: Arc<LocalCustomers>,
     credentials: Arc<SourceCredentials>,
     activity: Arc<SourceActivity>,
@@ -44,11 +48,11 @@ pub struct Sources {
     metrics: Arc<Metrics>,
     calls: InternalClient,
     mappers: Arc<Semaphore>,
-    held_bytes: Semaphore,
+    buffered_bytes: Semaphore,
 }
 
-impl Sources {
-    /// Shares what it sees of sources with the API, which reports on them.
+impl SourceRuntime {
+    /// Creates the runtime. It shares its record of source activity with the API, which reports on it.
     pub fn new(api: &NodeApi) -> Arc<Self> {
         Arc::new(Self {
             customers: Arc::clone(&api.customers),
@@ -57,29 +61,31 @@ impl Sources {
             warnings: Arc::clone(&api.warnings),
             metrics: Arc::clone(&api.metrics),
             calls: api.internal_client(),
-            mappers: Arc::new(Semaphore::new(MAPPED_AT_ONCE)),
-            held_bytes: Semaphore::new(HELD_BYTES_MAX),
+            mappers: Arc::new(Semaphore::new(CONCURRENT_MAPPINGS_MAX)),
+            buffered_bytes: Semaphore::new(BUFFERED_BYTES_MAX),
         })
     }
 
-    /// What the names of this cluster's readers have of its id.
+    /// Returns the last eight characters of the cluster id, for the names of this cluster's readers.
     fn short_cluster_id(&self) -> String {
         let id = self.customers.cluster.to_string();
         id[id.len().saturating_sub(8)..].to_owned()
     }
 
-    /// Sends the events of a batch for some seconds. The error says what those wait for that are left.
+    /// Ingests the events of a batch, retrying for a few seconds. The error describes what the remaining events wait
+    /// for.
     async fn send(&self, batch: &mut SourceBatch) -> Result<(), String> {
         let began = self.customers.clock.machine_now();
-        let answers = persist(&self.calls, &batch.unsent()).await;
-        if !answers.is_empty() {
-            self.activity.with(&batch.source.id, |seen| seen.latency = self.customers.clock.machine_now().since(began));
+        let outcomes = ingest_with_retries(&self.calls, &batch.unsent()).await;
+        if !outcomes.is_empty() {
+            self.activity
+                .with(&batch.source.id, |activity| activity.latency = self.customers.clock.machine_now().since(began));
         }
-        batch.apply_results(answers, &self.warnings)
+        batch.apply_results(outcomes, &self.warnings)
     }
 
-    /// Does what may take half a second, off the threads that answer calls.
-    async fn aside<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
+    /// Runs work that may take half a second off the async threads.
+    async fn run_blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
         let turn = Arc::clone(&self.mappers).acquire_owned().await;
         let done = tokio::task::spawn_blocking(move || {
             let _turn = turn;

@@ -1,11 +1,12 @@
-//! Answers to surveys, by link or in a reply. Each becomes an event whose id names the message, so only the first one counts.
+//! Answers to surveys, by link or in a reply. Each becomes an event whose id names the message, so only the first one
+//! counts.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use baton_api::internal_client::{InternalCallError, InternalClient, SentMessage};
 use baton_control::definitions::DefinitionStore;
-use baton_delivery::links::Links;
+use baton_delivery::links::MessageLinks;
 use baton_model::event::{Event, EventKind};
 use baton_model::survey::{SURVEY_ANSWERED, SurveyQuestion, answer_id};
 use baton_model::text_id::{CustomerId, MessageId};
@@ -16,18 +17,18 @@ use baton_ports::surveys::{SubmissionOutcome, SurveyService};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
-use crate::persist::{persist, retry};
+use crate::retries::{ingest_with_retries, retry};
 
 /// How much of a comment is kept.
 const COMMENT_BYTES_MAX: usize = 8_000;
 
-/// When a customer may try again.
-const COME_BACK_AFTER: Duration = Duration::from_secs(10);
+/// How long a customer is asked to wait before retrying.
+const CLIENT_RETRY_AFTER: Duration = Duration::from_secs(10);
 
 /// The survey pages of a node.
 pub struct SurveyAnswers {
     /// Reads the links in messages.
-    pub links: Links,
+    pub links: MessageLinks,
     /// The published documents.
     pub definitions: Arc<DefinitionStore>,
     /// Calls the API, which routes to the leader.
@@ -36,12 +37,12 @@ pub struct SurveyAnswers {
 
 impl SurveyService for SurveyAnswers {
     fn read(&self, link: &str) -> Option<u8> {
-        self.links.answered(link).map(|(.., answer)| answer)
+        self.links.open_survey_link(link).map(|(.., answer)| answer)
     }
 
     fn answer(&self, link: String, comment: String) -> BoxFuture<'_, Result<SubmissionOutcome, PreferencesError>> {
         let answer = async move {
-            let (customer, send, answer) = self.links.answered(&link).ok_or(PreferencesError::InvalidLink)?;
+            let (customer, send, answer) = self.links.open_survey_link(&link).ok_or(PreferencesError::InvalidLink)?;
             let taken = async {
                 let message = retry(|| self.calls.sent_message(&customer, send)).await?;
                 let Some(message) = &message else { return Ok(SubmissionOutcome::TooLate) };
@@ -52,17 +53,17 @@ impl SurveyService for SurveyAnswers {
             };
             taken.await.map_err(|InternalCallError { reason }| PreferencesError::Unavailable {
                 reason,
-                after: COME_BACK_AFTER,
+                after: CLIENT_RETRY_AFTER,
             })
         };
         answer.boxed()
     }
 }
 
-/// Takes a reply to a message as an answer, if the message asks a question and the reply answers it. Call this before the reply is stored.
-/// A provider's retry can then complete it, while a reply that is stored already cannot answer a later question.
-/// Returns whether the reply is nothing but that answer.
-pub(crate) async fn take_reply(
+/// Takes a reply to a message as an answer, if the message asks a question and the reply answers it. Call this before
+/// the reply is stored. A provider's retry can then complete it, while a reply that is stored already cannot answer a
+/// later question. Returns whether the reply is nothing but that answer.
+pub(crate) async fn record_reply(
     (definitions, calls): (&DefinitionStore, &InternalClient),
     customer: &CustomerId,
     message: &SentMessage,
@@ -121,7 +122,7 @@ async fn record(
         context: EncodedFields::default(),
         traits: Fields::new(),
     };
-    match persist(calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
+    match ingest_with_retries(calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
         Some(EventOutcome::Accepted(_)) => Ok(SubmissionOutcome::Recorded),
         Some(EventOutcome::Duplicate) => Ok(SubmissionOutcome::AlreadyRecorded),
         Some(EventOutcome::Rejected { .. }) => Ok(SubmissionOutcome::TooLate),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, Slot};
-use baton_providers::{Demand, LOAN_ROUND, RATE_PARTS};
+use baton_providers::{LOAN_ROUND, RATE_PARTS, RateDemand};
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_worker::customers::LocalCustomers;
@@ -22,7 +22,7 @@ pub async fn share(providers: Arc<ProviderHealth>, customers: Arc<LocalCustomers
         let topology = system.topology();
         let can_borrow = system.format() >= DataFormat::RATE_LOANS;
         let demands =
-            providers.courier.demands().into_iter().map(|(provider, demand)| (provider, demand == Demand::Urgent));
+            providers.courier.demands().into_iter().map(|(provider, demand)| (provider, demand == RateDemand::Urgent));
         let request = pb::BorrowRatesRequest { node: system.node().0, is_urgent: demands.collect() };
         let lenders = topology
             .current_nodes()
@@ -47,7 +47,9 @@ pub async fn share(providers: Arc<ProviderHealth>, customers: Arc<LocalCustomers
         let own: u32 =
             led.map(|slots| u32::from(slots.end.0 - slots.start.0) * (RATE_PARTS / u32::from(Slot::COUNT))).sum();
         // A node that leads nothing still runs syncs and test messages.
-        providers.courier.share(if can_borrow { own } else { own.max(RATE_PARTS / topology.slots.count()) }, &borrowed);
+        providers
+            .courier
+            .set_shares(if can_borrow { own } else { own.max(RATE_PARTS / topology.slots.count()) }, &borrowed);
         sleep_until(end).await;
     }
 }
@@ -58,7 +60,7 @@ pub fn lend(providers: &ProviderHealth, request: pb::BorrowRatesRequest) -> pb::
         let parts = providers.courier.lend(
             &provider,
             NodeId(request.node),
-            if is_urgent { Demand::Urgent } else { Demand::Waiting },
+            if is_urgent { RateDemand::Urgent } else { RateDemand::Waiting },
         );
         (provider, parts)
     });

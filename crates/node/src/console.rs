@@ -5,7 +5,7 @@ use std::sync::Arc;
 use baton_config::OidcConfig;
 use baton_console::{Call, Node, Reply, Session, SingleSignOn};
 use baton_control::system::SystemGroup;
-use baton_delivery::links::Links;
+use baton_delivery::links::MessageLinks;
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
 use baton_ports::gatekeeper::Gatekeeper;
@@ -17,7 +17,7 @@ use jiff::Timestamp;
 pub(crate) struct ConsoleNode {
     pub(crate) api: InProcessApi,
     pub(crate) gatekeeper: Arc<dyn Gatekeeper>,
-    pub(crate) links: Links,
+    pub(crate) links: MessageLinks,
     pub(crate) system: Arc<SystemGroup>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) jobs: JobRunner,

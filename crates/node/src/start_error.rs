@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use baton_control::definitions::LoadDefinitionsError;
 use baton_control::membership::bootstrap::BootstrapError;
 use baton_control::membership::identity::IdentityError;
-use baton_delivery::providers::ProviderError;
+use baton_delivery::providers::ProviderSetupError;
 use baton_model::format::DataFormat;
 
 /// Why a node does not start. Nothing is served, and the disk is as it was.
@@ -88,7 +88,7 @@ pub enum StartError {
     Actors(#[from] baton_actors::StartArbitersError),
     /// A provider cannot be used.
     #[error(transparent)]
-    Provider(#[from] ProviderError),
+    Provider(#[from] ProviderSetupError),
     /// A connection to a broker cannot be used.
     #[error(transparent)]
     Connection(#[from] baton_control::source_credentials::SourceConnectionError),

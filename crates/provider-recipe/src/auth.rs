@@ -1,20 +1,21 @@
-//! The ways to authenticate. Each names the keys of the account that have its credentials.
+//! The authentication methods of recipes. They contain no credentials, only the *keys* (setting names) under which an
+//! account has them.
 
 use serde::Deserialize;
 
-/// How a request shows whose it is.
+/// How requests to a provider are authenticated.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-pub enum Auth {
+pub enum RecipeAuth {
     /// A token (RFC 6750).
     Bearer(String),
     /// A user and a password (RFC 7617).
     Basic([String; 2]),
-    /// A header of the provider's own.
+    /// A provider-specific header.
     Header {
         /// The header.
         name: String,
-        /// What stands before the secret.
+        /// The string that precedes the secret.
         #[serde(default)]
         prefix: String,
         /// The key with the secret.
@@ -28,14 +29,14 @@ pub enum Auth {
         id: String,
         /// The key with its secret.
         secret: String,
-        /// What is asked for.
+        /// The requested scope.
         scope: Option<String>,
     },
     /// A token that is fetched as a service account of Google (RFC 7523).
     Google {
         /// The key with the account's JSON.
         key: String,
-        /// What is asked for.
+        /// The requested scope.
         scope: String,
     },
     /// AWS signature version 4.
@@ -60,19 +61,19 @@ pub enum Auth {
         /// The key with the team's id.
         team_id: String,
     },
-    /// A token of our own key (RFC 8292), and a body that only the browser reads (RFC 8291).
+    /// Web Push: a self-signed token (RFC 8292), and a body encrypted for the browser (RFC 8291).
     Vapid {
         /// The key with the public key.
         public_key: String,
         /// The key with the private one.
         private_key: String,
-        /// The key with whom push services can contact.
+        /// The key with a contact address for push services.
         subject: String,
     },
 }
 
-impl Auth {
-    /// The keys that it names: the secret ones, and the others.
+impl RecipeAuth {
+    /// Returns the account keys that this method reads, as `(secret, not secret)`.
     pub(crate) fn keys(&self) -> (Vec<&String>, Vec<&String>) {
         match self {
             Self::Bearer(secret) | Self::Header { value: secret, .. } | Self::Google { key: secret, .. } => {

@@ -1,10 +1,10 @@
-//! The recipes that the binary has.
+//! The provider recipes that are embedded in the binary.
 
 macro_rules! recipes {
     ($($name:literal),*) => { [$(($name, include_str!(concat!("../../../providers/", $name, ".yaml")))),*] };
 }
 
-/// The name and the text of each.
+/// Returns the name and YAML of each built-in recipe.
 pub fn built_in() -> [(&'static str, &'static str); 19] {
     recipes![
         "apns",

@@ -1,4 +1,4 @@
-//! From the text of a recipe to one that works, or to all that is wrong with it.
+//! Compiles the YAML of a provider recipe, and reports all errors in it.
 
 mod outcomes;
 
@@ -15,16 +15,16 @@ use baton_model::span::CalendarSpan;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::value::Value;
 
-use crate::answers::{AnswerLine, Meaning};
-use crate::document::{AnswerDocument, RecipeDocument, RequestDocument};
-use crate::expression::{Expression, text};
-use crate::recipe::{Key, ListRecipe, Recipe};
-use crate::request::{Encoding, RequestShape};
-use crate::template::{EACH, ENTRY, Shape, Text, WHEN};
-use crate::variables::{EXTRAS, OF_ANSWERS, OF_LISTS, variables};
+use crate::document::{RecipeDocument, RequestDocument, ResponseRuleDocument};
+use crate::expression::{RecipeExpression, text};
+use crate::recipe::{AccountKeySpec, ListRecipe, Recipe};
+use crate::request::{BodyEncoding, RequestTemplate};
+use crate::responses::{ResponseClass, ResponseRule};
+use crate::template::{EACH, ENTRY, StringTemplate, ValueTemplate, WHEN};
+use crate::variables::{EXTRAS, LIST_VARIABLES, RESPONSE_VARIABLES, variables};
 
-/// The keys that every provider's table may have.
-const OF_THE_TABLE: [&str; 13] = [
+/// The configuration keys that every provider may have, and that a recipe therefore cannot define.
+const RESERVED_KEYS: [&str; 13] = [
     "type",
     "recipe",
     "endpoint",
@@ -44,7 +44,7 @@ const OF_THE_TABLE: [&str; 13] = [
 const BATCH_MAX: usize = 10_000;
 
 impl Recipe {
-    /// Reads a recipe; errors call it `name`.
+    /// Parses and compiles a recipe. `name` identifies it in errors.
     pub fn read(name: &str, text: &str) -> Result<Self, Vec<DocumentError>> {
         let source = SourceText::new(name, text.trim_start_matches('\u{feff}'));
         let fault = |at, path, message| DocumentError {
@@ -55,7 +55,7 @@ impl Recipe {
             message,
         };
         let tree = yaml::parse(&source).map_err(|error| vec![fault(error.at, DocumentPath::root(), error.message)])?;
-        let mut compiler = Compiler { tree: &tree, faults: Vec::new() };
+        let mut compiler = RecipeCompiler { tree: &tree, errors: Vec::new() };
         let recipe = match read_fields::<RecipeDocument>(&tree) {
             Ok(document) => compiler.recipe(document),
             Err(errors) => {
@@ -65,7 +65,7 @@ impl Recipe {
             }
         };
         let faults: Vec<_> =
-            compiler.faults.into_iter().map(|(path, message)| fault(tree.locate(&path), path, message)).collect();
+            compiler.errors.into_iter().map(|(path, message)| fault(tree.locate(&path), path, message)).collect();
         recipe.filter(|_| faults.is_empty()).ok_or(faults)
     }
 }
@@ -85,30 +85,33 @@ fn idempotency(written: &Value) -> Result<(bool, Option<Duration>), String> {
     }
 }
 
-/// Collects what is wrong. What returns `None` has said why.
-struct Compiler<'t> {
+/// Compiles a recipe and collects errors. A method that fails records the error and returns `None`.
+struct RecipeCompiler<'t> {
     tree: &'t YamlNode,
-    faults: Vec<(DocumentPath, String)>,
+    errors: Vec<(DocumentPath, String)>,
 }
 
-impl Compiler<'_> {
+impl RecipeCompiler<'_> {
     fn recipe(&mut self, mut document: RecipeDocument) -> Option<Recipe> {
         let (field, main) = self.main_request(&mut document)?;
         let channel = document.channel.unwrap_or(ChannelKind::Webhook);
         let RecipeDocument { needs_country_code, ref platforms, ref hosts, .. } = document;
-        let of_message = document.channel.map_or(OF_LISTS.to_vec(), |channel| variables(channel).collect());
-        let (mut keys, mut secrets) = self.keys(&document, (field, &main), &of_message);
-        let of_account = keys.keys().map(String::as_str).filter(|key| !of_message.contains(key));
-        let names: Vec<&str> = of_message.iter().copied().chain(of_account).collect();
+        let message_variables =
+            document.channel.map_or(LIST_VARIABLES.to_vec(), |channel| variables(channel).collect());
+        let (mut keys, mut secrets) = self.keys(&document, (field, &main), &message_variables);
+        let account_variables = keys.keys().map(String::as_str).filter(|key| !message_variables.contains(key));
+        let names: Vec<&str> = message_variables.iter().copied().chain(account_variables).collect();
         let request = self.request(field, &main, &names);
         let list = self.list(&document, &main, &names);
-        let of_request = names.iter().copied().filter(|name| !OF_ANSWERS.contains(name));
-        let of_answers: Vec<&str> = OF_ANSWERS.into_iter().chain(of_request).collect();
+        let request_variables = names.iter().copied().filter(|name| !RESPONSE_VARIABLES.contains(name));
+        let response_variables: Vec<&str> = RESPONSE_VARIABLES.into_iter().chain(request_variables).collect();
         let path = DocumentPath::root().field("answers");
         let lines = document.answers.iter().enumerate();
-        let answers: Vec<_> = lines.filter_map(|(at, line)| self.answer(line, &path.item(at), &of_answers)).collect();
+        let answers: Vec<_> =
+            lines.filter_map(|(at, line)| self.response_rule(line, &path.item(at), &response_variables)).collect();
         let variables = names.into_iter().map(str::to_owned).collect();
-        let idempotency = self.take(&DocumentPath::root().field("idempotent"), idempotency(&document.idempotent));
+        let idempotency =
+            self.ok_or_report(&DocumentPath::root().field("idempotent"), idempotency(&document.idempotent));
         self.require(
             document.answers.iter().any(|line| line.accepted.is_some()),
             "answers",
@@ -121,13 +124,17 @@ impl Compiler<'_> {
             "is required for `channel: push`, as in `[android]`, and not allowed for other channels",
         );
         let outcomes = document.outcomes.and_then(|outcomes| self.outcomes(outcomes, channel, &keys));
-        for key in outcomes.iter().flat_map(|outcomes| &outcomes.proofs).flat_map(crate::verify::Proof::keys) {
-            keys.entry((*key).to_owned()).or_insert(Key::Optional(Value::Null));
+        for key in outcomes
+            .iter()
+            .flat_map(|outcomes| &outcomes.verification_methods)
+            .flat_map(crate::verify::VerificationMethod::keys)
+        {
+            keys.entry((*key).to_owned()).or_insert(AccountKeySpec::Optional(Value::Null));
             secrets.insert((*key).to_owned());
         }
         let request = request?;
         let has_open_host =
-            |request: &RequestShape| request.url.of_origin().any(|part| !keys.contains_key(part.source()));
+            |request: &RequestTemplate| request.url.origin_expressions().any(|part| !keys.contains_key(part.source()));
         let is_open = has_open_host(&request) || list.as_ref().is_some_and(|list| has_open_host(&list.remove));
         self.require(
             is_open != hosts.is_empty(),
@@ -151,7 +158,7 @@ impl Compiler<'_> {
             secrets,
             variables,
             request,
-            answers,
+            response_rules: answers,
             outcomes,
         })
     }
@@ -161,7 +168,7 @@ impl Compiler<'_> {
         match (document.channel, document.request.take(), document.add.take(), &document.remove) {
             (Some(_), Some(request), None, None) => Some(("request", request)),
             (None, None, Some(add), Some(_)) => Some(("add", add)),
-            _ => self.refuse(
+            _ => self.report(
                 &DocumentPath::root(),
                 "expected either `channel` and `request`, or for a sync `add` and `remove`",
             ),
@@ -175,7 +182,7 @@ impl Compiler<'_> {
             self.require(is_plain, "request", "sends one message: remove `batch`, `member_keys` and `both_addresses`");
             return None;
         };
-        let is_about_address = |line: &AnswerDocument| line.address_is_bad.is_some() || line.opted_out.is_some();
+        let is_about_address = |line: &ResponseRuleDocument| line.address_is_bad.is_some() || line.opted_out.is_some();
         self.require(
             !document.answers.iter().any(is_about_address),
             "answers",
@@ -201,21 +208,23 @@ impl Compiler<'_> {
         })
     }
 
-    /// What the operator gives, and which of it is secret.
+    /// Returns the account settings that the recipe declares, and the names of the secret ones.
     fn keys(
         &mut self,
         document: &RecipeDocument,
         (request, main): (&str, &RequestDocument),
         variables: &[&str],
-    ) -> (BTreeMap<String, Key>, BTreeSet<String>) {
-        let needed = document.needs.iter().map(|name| ("needs", name, Key::Needed));
-        let optional = document.optional.iter().map(|(name, value)| ("optional", name, Key::Optional(value.clone())));
+    ) -> (BTreeMap<String, AccountKeySpec>, BTreeSet<String>) {
+        let needed = document.needs.iter().map(|name| ("needs", name, AccountKeySpec::Required));
+        let optional =
+            document.optional.iter().map(|(name, value)| ("optional", name, AccountKeySpec::Optional(value.clone())));
         let mut keys = BTreeMap::new();
         for (field, name, key) in needed.chain(optional) {
             let is_name = name.starts_with(|first: char| first.is_ascii_lowercase())
                 && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
-            // A mail's own sender wins over the account's. Earlier releases allowed a key named `extras`.
-            let is_taken = OF_THE_TABLE.contains(&name.as_str())
+            // `from` may be a key too: an email's own sender overrides the account's. Earlier releases allowed a key
+            // named `extras`.
+            let is_taken = RESERVED_KEYS.contains(&name.as_str())
                 || variables.iter().any(|taken| taken == name && name != "from" && name != EXTRAS);
             let message = format!(
                 "invalid key name `{name}`: expected a lower-case name that does not end in `_file` and is not already \
@@ -224,7 +233,7 @@ impl Compiler<'_> {
             self.require(is_name && !is_taken && !name.ends_with("_file"), field, &message);
             keys.insert(name.clone(), key);
         }
-        let (hidden, shown) = main.auth.as_ref().map(crate::Auth::keys).unwrap_or_default();
+        let (hidden, shown) = main.auth.as_ref().map(crate::RecipeAuth::keys).unwrap_or_default();
         let auth = format!("{request}.auth");
         let of_auth = hidden.iter().chain(&shown).map(|name| (auth.as_str(), *name));
         for (field, name) in of_auth.chain(document.secrets.iter().map(|name| ("secrets", name))) {
@@ -237,22 +246,22 @@ impl Compiler<'_> {
         (keys, hidden.into_iter().chain(&document.secrets).cloned().collect())
     }
 
-    fn request(&mut self, field: &str, document: &RequestDocument, names: &[&str]) -> Option<RequestShape> {
+    fn request(&mut self, field: &str, document: &RequestDocument, names: &[&str]) -> Option<RequestTemplate> {
         let RequestDocument { post, put, get, patch, delete, headers, json, form, .. } = document;
         let path = DocumentPath::root().field(field);
         let mut header = |(name, value): (&String, &Value)| {
             let path = path.field("headers").field(name);
-            let lower = self.take(&path, baton_source::header_name(name))?;
+            let lower = self.ok_or_report(&path, baton_source::header_name(name))?;
             Some((lower, self.shape(value, &path, names)?))
         };
         let headers = headers.iter().filter_map(&mut header).collect();
         let body = match (json, form) {
-            (Some(json), None) => self.shape(json, &path.field("json"), names).map(|shape| (Encoding::Json, shape)),
+            (Some(json), None) => self.shape(json, &path.field("json"), names).map(|shape| (BodyEncoding::Json, shape)),
             (None, Some(form @ Value::Map(_))) => {
-                self.shape(form, &path.field("form"), names).map(|shape| (Encoding::Form, shape))
+                self.shape(form, &path.field("form"), names).map(|shape| (BodyEncoding::Form, shape))
             }
             (None, None) => None,
-            _ => self.refuse(&path.field("form"), "must be a map of fields, and cannot be combined with `json`"),
+            _ => self.report(&path.field("form"), "must be a map of fields, and cannot be combined with `json`"),
         };
         self.require(
             document.files.is_none() || form.is_some(),
@@ -262,88 +271,100 @@ impl Compiler<'_> {
         let methods = [("POST", post), ("PUT", put), ("GET", get), ("PATCH", patch), ("DELETE", delete)];
         let urls: Vec<_> = methods.into_iter().filter_map(|(method, url)| Some((method, url.as_ref()?))).collect();
         let [(method, url)] = urls[..] else {
-            return self.refuse(&path, "must have exactly one URL, under `post`, `put`, `get`, `patch` or `delete`");
+            return self.report(&path, "must have exactly one URL, under `post`, `put`, `get`, `patch` or `delete`");
         };
         let path = path.field(&method.to_ascii_lowercase());
         if !["https://", "http://", "{{"].iter().any(|start| url.starts_with(start)) {
-            return self.refuse(&path, "is not a URL: expected `https://…`");
+            return self.report(&path, "is not a URL: expected `https://…`");
         }
-        Some(RequestShape { method, url: self.take(&path, Text::compile(url, names))?, headers, body })
+        Some(RequestTemplate {
+            method,
+            url: self.ok_or_report(&path, StringTemplate::compile(url, names))?,
+            headers,
+            body,
+        })
     }
 
-    fn shape(&mut self, value: &Value, path: &DocumentPath, names: &[&str]) -> Option<Shape> {
+    fn shape(&mut self, value: &Value, path: &DocumentPath, names: &[&str]) -> Option<ValueTemplate> {
         Some(match value {
-            Value::String(source) => Shape::Text(self.take(path, Text::compile(source, names))?),
-            Value::List(items) => Shape::List(
+            Value::String(source) => {
+                ValueTemplate::Text(self.ok_or_report(path, StringTemplate::compile(source, names))?)
+            }
+            Value::List(items) => ValueTemplate::List(
                 items.iter().enumerate().filter_map(|(at, item)| self.shape(item, &path.item(at), names)).collect(),
             ),
             Value::Map(fields) if fields.contains_key(EACH) => {
                 let mut fields = fields.clone();
                 let list = self.expression(&text(&fields.remove(EACH)?), &path.field(EACH), names);
                 let shape = self.shape(&Value::Map(fields), path, &[names, &[ENTRY]].concat());
-                Shape::Each(list?, Box::new(shape?))
+                ValueTemplate::Each(list?, Box::new(shape?))
             }
             Value::Map(fields) => {
                 if fields.iter().any(|(name, _)| name.starts_with('{')) {
-                    return self.refuse(path, "is parsed as a YAML map: put it in quotes, as in `\"{{ to }}\"`");
+                    return self.report(path, "is parsed as a YAML map: put it in quotes, as in `\"{{ to }}\"`");
                 }
                 let when = fields.get(WHEN).and_then(|when| self.expression(&text(when), &path.field(WHEN), names));
                 let fields = fields.iter().filter(|(name, _)| *name != WHEN);
                 let field = |(name, value): (&String, &Value)| {
                     Some((name.clone(), self.shape(value, &path.field(name), names)?))
                 };
-                Shape::Object { when, fields: fields.filter_map(field).collect() }
+                ValueTemplate::Object { when, fields: fields.filter_map(field).collect() }
             }
-            literal => Shape::Literal(literal.clone()),
+            literal => ValueTemplate::Literal(literal.clone()),
         })
     }
 
-    fn answer(&mut self, line: &AnswerDocument, path: &DocumentPath, names: &[&str]) -> Option<AnswerLine> {
+    fn response_rule(
+        &mut self,
+        line: &ResponseRuleDocument,
+        path: &DocumentPath,
+        names: &[&str],
+    ) -> Option<ResponseRule> {
         let meanings = [
-            ("accepted", Meaning::Accepted, &line.accepted),
-            ("refused", Meaning::Refused, &line.refused),
-            ("address_is_bad", Meaning::AddressIsBad, &line.address_is_bad),
-            ("opted_out", Meaning::OptedOut, &line.opted_out),
-            ("our_fault", Meaning::OurFault, &line.our_fault),
-            ("throttled", Meaning::Throttled, &line.throttled),
-            ("postponed", Meaning::Postponed, &line.postponed),
-            ("retry", Meaning::Retry, &line.retry),
-            ("unknown", Meaning::Unknown, &line.unknown),
+            ("accepted", ResponseClass::Accepted, &line.accepted),
+            ("refused", ResponseClass::Refused, &line.refused),
+            ("address_is_bad", ResponseClass::InvalidAddress, &line.address_is_bad),
+            ("opted_out", ResponseClass::OptedOut, &line.opted_out),
+            ("our_fault", ResponseClass::AccountProblem, &line.our_fault),
+            ("throttled", ResponseClass::Throttled, &line.throttled),
+            ("postponed", ResponseClass::Postponed, &line.postponed),
+            ("retry", ResponseClass::Retry, &line.retry),
+            ("unknown", ResponseClass::Unknown, &line.unknown),
         ];
         let when = self.expression(&line.when, &path.field("when"), names);
         let written: Vec<_> =
             meanings.iter().filter_map(|(name, meaning, said)| Some((name, *meaning, said.as_ref()?))).collect();
         let [(name, meaning, said)] = written[..] else {
             let names = baton_journey::suggestions::one_of(&meanings.map(|(name, ..)| name));
-            return self.refuse(path, &format!("must have exactly one of {names}"));
+            return self.report(path, &format!("must have exactly one of {names}"));
         };
         let said = match said {
             Value::Bool(true) => None,
             Value::String(source) => self.expression(source, &path.field(name), names),
-            _ => self.refuse(
+            _ => self.report(
                 &path.field(name),
                 "must be `true`, or an expression that selects what to keep from the response",
             ),
         };
         let after = line.after.as_ref().and_then(|after| self.expression(&text(after), &path.field("after"), names));
-        Some(AnswerLine { when: when?, meaning, said, after })
+        Some(ResponseRule { when: when?, class: meaning, detail: said, after })
     }
 
-    fn expression(&mut self, source: &str, path: &DocumentPath, names: &[&str]) -> Option<Expression> {
-        self.take(path, Expression::compile(source, names))
+    fn expression(&mut self, source: &str, path: &DocumentPath, names: &[&str]) -> Option<RecipeExpression> {
+        self.ok_or_report(path, RecipeExpression::compile(source, names))
     }
 
-    fn take<T>(&mut self, path: &DocumentPath, result: Result<T, String>) -> Option<T> {
-        result.map_err(|message| self.faults.push((path.clone(), message))).ok()
+    fn ok_or_report<T>(&mut self, path: &DocumentPath, result: Result<T, String>) -> Option<T> {
+        result.map_err(|message| self.errors.push((path.clone(), message))).ok()
     }
 
-    fn refuse<T>(&mut self, path: &DocumentPath, message: &str) -> Option<T> {
-        self.take(path, Err(message.to_owned()))
+    fn report<T>(&mut self, path: &DocumentPath, message: &str) -> Option<T> {
+        self.ok_or_report(path, Err(message.to_owned()))
     }
 
     fn require(&mut self, holds: bool, field: &str, message: &str) {
         if !holds {
-            self.faults.push((DocumentPath::root().join(field), message.to_owned()));
+            self.errors.push((DocumentPath::root().join(field), message.to_owned()));
         }
     }
 }

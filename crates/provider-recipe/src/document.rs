@@ -1,4 +1,4 @@
-//! A recipe as its author writes it.
+//! The YAML structure of a provider recipe.
 
 use std::collections::BTreeMap;
 
@@ -8,19 +8,19 @@ use baton_model::value::Value;
 use baton_rules::OneOrMany;
 use serde::Deserialize;
 
-use crate::auth::Auth;
+use crate::auth::RecipeAuth;
 
-/// A recipe of the right form.
+/// A recipe that is deserialised but not yet compiled.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RecipeDocument {
     pub channel: Option<ChannelKind>,
     #[serde(default)]
     pub needs: Vec<String>,
-    /// Keys that may be left out, with what holds then.
+    /// The optional account settings, with their defaults.
     #[serde(default)]
     pub optional: BTreeMap<String, Value>,
-    /// Beside those that `auth` names.
+    /// The secret settings, in addition to those that `auth` refers to.
     #[serde(default)]
     pub secrets: Vec<String>,
     /// A boolean, or how long the provider keeps a key.
@@ -43,7 +43,7 @@ pub(crate) struct RecipeDocument {
     pub member_keys: Vec<String>,
     #[serde(default)]
     pub both_addresses: bool,
-    pub answers: Vec<AnswerDocument>,
+    pub answers: Vec<ResponseRuleDocument>,
     pub outcomes: Option<OutcomesDocument>,
 }
 
@@ -56,7 +56,7 @@ pub(crate) struct RequestDocument {
     pub patch: Option<String>,
     pub delete: Option<String>,
     pub batch: Option<usize>,
-    pub auth: Option<Auth>,
+    pub auth: Option<RecipeAuth>,
     #[serde(default)]
     pub headers: BTreeMap<String, Value>,
     pub json: Option<Value>,
@@ -64,10 +64,11 @@ pub(crate) struct RequestDocument {
     pub files: Option<String>,
 }
 
-/// `when`, and one meaning with what is kept of the answer: an expression, or `true`.
+/// An entry of `answers`: a condition, and one classification. Its value is an expression for the message id or reason,
+/// or `true`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct AnswerDocument {
+pub(crate) struct ResponseRuleDocument {
     pub when: String,
     pub accepted: Option<Value>,
     pub refused: Option<Value>,
@@ -78,14 +79,15 @@ pub(crate) struct AnswerDocument {
     pub postponed: Option<Value>,
     pub retry: Option<Value>,
     pub unknown: Option<Value>,
-    /// Seconds.
+    /// The wait before a retry, in seconds.
     pub after: Option<Value>,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct OutcomesDocument {
-    /// Names, and schemes as sources write them: they are read from the tree, one by one.
+    /// Names of verification methods, or signature schemes as in sources. The compiler reads each from the YAML tree
+    /// instead.
     #[serde(rename = "verify")]
     pub _verify: Value,
     pub each: Option<String>,
@@ -93,21 +95,21 @@ pub(crate) struct OutcomesDocument {
     pub id: Option<String>,
     pub at: Option<String>,
     pub detail: Option<String>,
-    /// The first that has a value.
+    /// Expressions for the recipient. The first that has a value applies.
     pub recipient: Option<OneOrMany<String>>,
     pub user_agent: Option<String>,
     pub machine: Option<String>,
     #[serde(default)]
-    pub events: Vec<EventDocument>,
+    pub events: Vec<ReportRuleDocument>,
     pub replies: Option<RepliesDocument>,
     pub subscribe_url: Option<String>,
-    pub answer: Option<ReceiptDocument>,
+    pub answer: Option<WebhookResponseDocument>,
 }
 
-/// What it leaves out is as `outcomes` says.
+/// An entry of `outcomes.events`. Omitted fields default to those of `outcomes`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct EventDocument {
+pub(crate) struct ReportRuleDocument {
     pub when: String,
     pub is: MessageStatus,
     pub r#ref: Option<OneOrMany<String>>,
@@ -123,24 +125,24 @@ pub(crate) struct RepliesDocument {
     pub when: Option<String>,
     pub from: String,
     pub id: Option<String>,
-    /// The first that has a value.
+    /// Expressions for the text. The first that has a value applies.
     pub text: Option<OneOrMany<String>>,
     pub subject: Option<String>,
     pub payload: Option<String>,
     pub email_id: Option<String>,
     pub at: Option<String>,
-    /// The provider has answered the keyword itself.
+    /// A condition that is true if the provider has replied to the keyword itself.
     pub confirmed: Option<String>,
-    /// The provider's own verdict on the text.
+    /// The keyword that the provider detected in the text.
     pub keyword: Option<String>,
-    /// A condition, or the headers of a mail.
+    /// Detects automatic replies: a condition, or the headers of an email.
     pub automatic: Option<String>,
 }
 
-/// What a webhook is answered.
+/// The response to send to a webhook request.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ReceiptDocument {
+pub(crate) struct WebhookResponseDocument {
     pub content_type: String,
     pub body: String,
 }

@@ -1,31 +1,32 @@
-//! The words by which people stop messages to their number, start them again, or ask who writes.
+//! The STOP, START and HELP keywords with which people control messages to their phone number.
 
-/// What a reply asks for that is nothing but such a word.
+/// The meaning of a reply that consists of a single keyword.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Keyword {
-    /// No more messages.
+pub enum ReplyKeyword {
+    /// Opts out of messages.
     Stop,
-    /// Messages again.
+    /// Opts back in.
     Start,
-    /// Who writes, and how to stop it.
+    /// Asks who the sender is and how to opt out.
     Help,
 }
 
-/// Those of the FCC (47 CFR 64.1200) and of Canada's short codes, then of other languages. `yes` starts nothing: it answers questions.
+/// The keywords of the FCC (47 CFR 64.1200) and of Canada's short codes, then those of other languages. `yes` is not an
+/// opt-in, because it may answer a question.
 #[rustfmt::skip]
-const WORDS: [(Keyword, &[&str]); 3] = [
-    (Keyword::Stop, &[
+const WORDS: [(ReplyKeyword, &[&str]); 3] = [
+    (ReplyKeyword::Stop, &[
         "stop", "stopall", "quit", "end", "revoke", "optout", "cancel", "unsubscribe", "unsub", "arret", "arrêt",
         "stopp", "halt", "abmelden", "baja", "alto", "detener", "cancelar", "parar", "sair", "ferma", "afmelden", "zatrzymaj", "стоп", "остановить",
     ]),
-    (Keyword::Start, &["start", "unstop", "resume", "nonarret", "nonarrêt", "debut", "début", "anmelden", "alta", "iniciar", "aanmelden", "старт"]),
-    (Keyword::Help, &["help", "info", "aide", "hilfe", "ayuda", "ajuda", "aiuto", "hulp", "pomocy", "помощь"]),
+    (ReplyKeyword::Start, &["start", "unstop", "resume", "nonarret", "nonarrêt", "debut", "début", "anmelden", "alta", "iniciar", "aanmelden", "старт"]),
+    (ReplyKeyword::Help, &["help", "info", "aide", "hilfe", "ayuda", "ajuda", "aiuto", "hulp", "pomocy", "помощь"]),
 ];
 
-impl Keyword {
-    /// The keyword that a text is. Case, spaces and punctuation do not count.
-    pub fn of(text: &str) -> Option<Self> {
-        // An accent that comes as a letter of its own is left out with the punctuation.
+impl ReplyKeyword {
+    /// Parses the whole text as a keyword, ignoring case, spaces and punctuation.
+    pub fn parse(text: &str) -> Option<Self> {
+        // Combining accents are dropped along with the punctuation.
         let word: String =
             text.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect();
         WORDS.into_iter().find_map(|(keyword, words)| words.contains(&word.as_str()).then_some(keyword))

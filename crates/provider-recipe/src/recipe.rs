@@ -1,4 +1,4 @@
-//! A recipe that is compiled.
+//! A compiled provider recipe.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,46 +6,46 @@ use std::time::Duration;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::value::Value;
 
-use crate::answers::{AnswerLine, Meaning};
-use crate::auth::Auth;
-use crate::request::RequestShape;
-use crate::verify::Proof;
-use crate::webhook_report::{EventLine, Outcomes};
+use crate::auth::RecipeAuth;
+use crate::request::RequestTemplate;
+use crate::responses::{ResponseClass, ResponseRule};
+use crate::verify::VerificationMethod;
+use crate::webhook_report::{ReportRule, WebhookMapping};
 
-/// How a provider is asked, for any account at it.
+/// Describes a provider's HTTP API, independently of any account.
 #[derive(Debug, Clone)]
 pub struct Recipe {
-    /// What it carries; `Webhook` if it changes lists.
+    /// The channel type that the provider serves, or `Webhook` if it changes lists.
     pub channel: ChannelKind,
     /// Set if it changes lists instead of sending messages. Its request then adds members.
     pub list: Option<ListRecipe>,
-    /// The provider delivers once what is asked twice under one id.
+    /// Whether the provider deduplicates requests with the same id.
     pub is_idempotent: bool,
     /// How long the provider keeps an idempotency key; `None` if it has no keys, or the recipe states no limit.
     pub idempotency_window: Option<Duration>,
-    /// The provider would take a national phone number for one of another country.
+    /// Whether the provider would misread a national phone number as an international one.
     pub needs_country_code: bool,
-    /// Whose devices it reaches.
+    /// The supported device platforms.
     pub platforms: Vec<String>,
-    /// Where it may go if messages say where; empty if they do not.
+    /// The allowed hosts if the host comes from the message, and otherwise empty.
     pub hosts: Vec<String>,
-    /// What of the provider's own tracking a request cannot turn off.
+    /// Describes any tracking by the provider that a request cannot turn off.
     pub own_tracking: Option<String>,
     /// How requests are authenticated.
-    pub auth: Option<Auth>,
+    pub auth: Option<RecipeAuth>,
     /// The field of a multipart form that takes attachments.
     pub file_field: Option<String>,
     pub(crate) reserved_data: Vec<String>,
-    pub(crate) keys: BTreeMap<String, Key>,
+    pub(crate) keys: BTreeMap<String, AccountKeySpec>,
     pub(crate) secrets: BTreeSet<String>,
-    /// Those of the request, in the order of their values.
+    /// The names of the request's variables, in the order in which their values are passed.
     pub(crate) variables: Vec<String>,
-    pub(crate) request: RequestShape,
-    pub(crate) answers: Vec<AnswerLine>,
-    pub(crate) outcomes: Option<Outcomes>,
+    pub(crate) request: RequestTemplate,
+    pub(crate) response_rules: Vec<ResponseRule>,
+    pub(crate) outcomes: Option<WebhookMapping>,
 }
 
-/// What only a recipe for syncs has.
+/// The parts of a recipe that only syncs to external lists need.
 #[derive(Debug, Clone)]
 pub struct ListRecipe {
     /// The fields by which the provider can identify members; empty means any.
@@ -56,13 +56,13 @@ pub struct ListRecipe {
     pub add_batch: usize,
     /// The most members that one request removes.
     pub remove_batch: usize,
-    pub(crate) remove: RequestShape,
+    pub(crate) remove: RequestTemplate,
 }
 
 impl Recipe {
     /// Whether its request has that field of the variable `extras`.
     pub fn sends_extra(&self, field: &str) -> bool {
-        self.request.names(&format!("{}.{field}", crate::variables::EXTRAS))
+        self.request.mentions(&format!("{}.{field}", crate::variables::EXTRAS))
     }
 
     /// Whether the provider refuses a message whose `data` has this key.
@@ -70,18 +70,21 @@ impl Recipe {
         self.reserved_data.iter().any(|name| name.strip_suffix('*').map_or(name == key, |start| key.starts_with(start)))
     }
 
-    /// The parts of `outcomes` that can never have an effect. They are not errors, because a node must start with any recipe that an
-    /// earlier release accepted.
+    /// The parts of `outcomes` that can never have an effect. They are not errors, because a node must start with any
+    /// recipe that an earlier release accepted.
     pub fn warnings(&self) -> Vec<&'static str> {
-        let Some(Outcomes { proofs, events, replies, .. }) = &self.outcomes else { return Vec::new() };
-        let sends_callback = self.request.names("callback");
-        let sends_ref = self.request.names("ref") || self.request.names("ref_parts");
-        let keeps_id = self.answers.iter().any(|line| line.meaning == Meaning::Accepted && line.said.is_some());
-        let finds_message = |line: &EventLine| {
+        let Some(WebhookMapping { verification_methods: proofs, events, replies, .. }) = &self.outcomes else {
+            return Vec::new();
+        };
+        let sends_callback = self.request.mentions("callback");
+        let sends_ref = self.request.mentions("ref") || self.request.mentions("ref_parts");
+        let keeps_id =
+            self.response_rules.iter().any(|line| line.class == ResponseClass::Accepted && line.detail.is_some());
+        let finds_message = |line: &ReportRule| {
             let reads_ref = line.reference.iter().any(|part| part.source() != "ref");
             sends_callback || (sends_ref && reads_ref) || (keeps_id && line.id.is_some())
         };
-        let has_only_callback = proofs.iter().all(|proof| *proof == Proof::Callback);
+        let has_only_callback = proofs.iter().all(|proof| *proof == VerificationMethod::Callback);
         let checks = [
             (
                 events.is_empty() && replies.is_none(),
@@ -105,10 +108,10 @@ impl Recipe {
     }
 }
 
-/// Something that the operator gives.
+/// Whether the operator must configure an account setting.
 #[derive(Debug, Clone)]
-pub(crate) enum Key {
-    Needed,
-    /// With what holds without it, which may be null.
+pub(crate) enum AccountKeySpec {
+    Required,
+    /// Contains the default, which may be null.
     Optional(Value),
 }

@@ -7,21 +7,21 @@ use baton_model::value::Value;
 use jiff::Timestamp;
 use ring::digest::{SHA256, digest};
 
-use crate::expression::Expression;
-use crate::keyword::Keyword;
-use crate::mail_headers::is_automatic;
-use crate::webhook_report::{Each, time};
+use crate::email_headers::is_automatic;
+use crate::expression::RecipeExpression;
+use crate::keyword::ReplyKeyword;
+use crate::webhook_report::{ItemsPath, time};
 
-/// What somebody wrote.
+/// A message that a person sent to us through a provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reply {
-    /// Who.
+pub struct InboundReply {
+    /// The sender's address.
     pub from: LookupAddress,
-    /// The same each time that the provider tells of it.
+    /// An id that stays the same when the provider repeats the webhook.
     pub id: String,
-    /// Empty if it has none, as a picture.
+    /// The text, which may be empty, as for a picture.
     pub text: String,
-    /// Of a mail.
+    /// The subject of an email.
     pub subject: Option<String>,
     /// The id of the button that was pressed.
     pub payload: Option<String>,
@@ -29,40 +29,42 @@ pub struct Reply {
     pub email_id: Option<String>,
     /// The ids of the earlier emails in its thread.
     pub references: Option<String>,
-    /// When, if the provider says.
+    /// The time of the reply, if the provider reports it.
     pub at: Option<Timestamp>,
-    /// The provider's own verdict, or else the keyword that the text of an SMS or a chat message is. The text of a mail is never one.
-    pub keyword: Option<Keyword>,
-    /// If it is a keyword, the provider has answered it.
+    /// The keyword that the provider detected, or else the one that an SMS or chat message consists of. The text of an
+    /// email is never parsed as one.
+    pub keyword: Option<ReplyKeyword>,
+    /// Whether the provider has already replied to the keyword.
     pub is_confirmed: bool,
-    /// A program wrote it, as with an out-of-office notice.
+    /// Whether a program wrote the reply, as with an out-of-office notice.
     pub is_automatic: bool,
 }
 
 /// The compiled `replies` of a recipe.
 #[derive(Debug, Clone)]
-pub(crate) struct Replies {
+pub(crate) struct ReplyMapping {
     pub kind: AddressKind,
-    pub each: Option<Each>,
-    pub when: Option<Expression>,
-    pub from: Expression,
-    pub id: Option<Expression>,
-    pub text: Vec<Expression>,
-    pub subject: Option<Expression>,
-    pub payload: Option<Expression>,
-    pub email_id: Option<Expression>,
-    pub at: Option<Expression>,
-    pub confirmed: Option<Expression>,
-    pub keyword: Option<Expression>,
-    pub automatic: Option<Expression>,
+    pub each: Option<ItemsPath>,
+    pub when: Option<RecipeExpression>,
+    pub from: RecipeExpression,
+    pub id: Option<RecipeExpression>,
+    pub text: Vec<RecipeExpression>,
+    pub subject: Option<RecipeExpression>,
+    pub payload: Option<RecipeExpression>,
+    pub email_id: Option<RecipeExpression>,
+    pub at: Option<RecipeExpression>,
+    pub confirmed: Option<RecipeExpression>,
+    pub keyword: Option<RecipeExpression>,
+    pub automatic: Option<RecipeExpression>,
 }
 
-impl Replies {
-    /// `None` if the item has no sender address.
-    pub(crate) fn reply(&self, values: [&Value; 4]) -> Option<Reply> {
-        let text = |expression: &Option<Expression>| expression.as_ref()?.text(&values);
+impl ReplyMapping {
+    /// Reads a reply from the values of `body`, `headers`, `ref` and `item`. Returns `None` if it has no sender
+    /// address.
+    pub(crate) fn reply(&self, values: [&Value; 4]) -> Option<InboundReply> {
+        let text = |expression: &Option<RecipeExpression>| expression.as_ref()?.text(&values);
         let from = self.from.text(&values)?;
-        // `Ada <ada@example.org>`
+        // Take the address out of `Ada <ada@example.org>`.
         let from = from.rsplit_once('<').map_or(from.as_str(), |(_, address)| address.trim_end().trim_end_matches('>'));
         let [body, headers, reference, item] = values;
         let written = self.text(&values);
@@ -70,35 +72,35 @@ impl Replies {
         let word = Value::String(written.trim().to_lowercase());
         // Sender, time and text may come from outside the item.
         let contents = || format!("{item}\n{from}\n{}\n{written}", text(&self.at).unwrap_or_default());
-        let verdict = text(&self.keyword).and_then(|verdict| Keyword::of(&verdict));
+        let verdict = text(&self.keyword).and_then(|verdict| ReplyKeyword::parse(&verdict));
         let automatic = self.automatic.as_ref().and_then(|automatic| automatic.value(&values));
-        let header = |name| crate::mail_headers::header(automatic.as_ref()?, name);
+        let header = |name| crate::email_headers::header(automatic.as_ref()?, name);
         let valid = |ids: Option<String>| Some(message_ids(&ids?)).filter(|ids| !ids.is_empty());
-        Some(Reply {
+        Some(InboundReply {
             from: LookupAddress::new(self.kind, from)?,
-            id: name(&text(&self.id).filter(|id| !id.trim().is_empty()).unwrap_or_else(contents)),
+            id: hash_id(&text(&self.id).filter(|id| !id.trim().is_empty()).unwrap_or_else(contents)),
             subject: text(&self.subject),
             payload: text(&self.payload),
             email_id: valid(text(&self.email_id).or_else(|| header("message-id"))),
             references: valid(header("references").or_else(|| header("in-reply-to"))),
             at,
-            keyword: verdict.or_else(|| Keyword::of(&written).filter(|_| self.kind == AddressKind::Phone)),
+            keyword: verdict.or_else(|| ReplyKeyword::parse(&written).filter(|_| self.kind == AddressKind::Phone)),
             is_confirmed: self
                 .confirmed
                 .as_ref()
-                .is_some_and(|confirmed| confirmed.holds(&[body, headers, reference, item, &word])),
+                .is_some_and(|confirmed| confirmed.is_true(&[body, headers, reference, item, &word])),
             is_automatic: automatic.is_some_and(|value| is_automatic(&value)),
             text: written,
         })
     }
 
-    /// The first of the texts that is not empty.
+    /// Returns the first non-empty value of the `text` expressions.
     pub(crate) fn text(&self, values: &[&Value]) -> String {
         self.text.iter().filter_map(|text| text.text(values)).find(|text| !text.is_empty()).unwrap_or_default()
     }
 }
 
-/// Short, whatever the provider's ids are like.
-fn name(id: &str) -> String {
+/// Hashes a provider's id to a short, fixed length.
+fn hash_id(id: &str) -> String {
     BASE64_URL_SAFE_NO_PAD.encode(&digest(&SHA256, id.as_bytes()).as_ref()[..18])
 }

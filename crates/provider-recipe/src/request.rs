@@ -1,4 +1,4 @@
-//! The request for one message.
+//! Renders a recipe's request template for one message.
 
 use std::borrow::Cow;
 
@@ -6,55 +6,57 @@ use baton_model::value::Value;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::expression::text;
-use crate::template::{Shape, Text};
+use crate::template::{StringTemplate, ValueTemplate};
 
-/// What means nothing in a path or a query (RFC 3986 §3.3).
+/// All characters except those without special meaning in a path or query (RFC 3986 §3.3).
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b':');
 
-/// A request before it is authenticated. It has no `Debug`, for the sake of what it says.
+/// A request before authentication. It does not implement `Debug`, because its content is sensitive.
 #[derive(Clone, PartialEq, Eq)]
 pub struct HttpRequest {
     /// Such as `POST`.
     pub method: &'static str,
-    /// Where to.
+    /// The target URL.
     pub url: String,
-    /// By their names in lower case.
+    /// The headers, with lower-case names.
     pub headers: Vec<(String, String)>,
     /// JSON, a form, or nothing.
     pub body: String,
 }
 
-/// How a request is made.
+/// The compiled template of a request.
 #[derive(Debug, Clone)]
-pub(crate) struct RequestShape {
+pub(crate) struct RequestTemplate {
     pub method: &'static str,
-    pub url: Text,
-    pub headers: Vec<(String, Shape)>,
-    pub body: Option<(Encoding, Shape)>,
+    pub url: StringTemplate,
+    pub headers: Vec<(String, ValueTemplate)>,
+    pub body: Option<(BodyEncoding, ValueTemplate)>,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Encoding {
+pub(crate) enum BodyEncoding {
     Json,
     Form,
 }
 
-impl RequestShape {
+impl RequestTemplate {
     /// Whether the URL, a header or the body mentions that variable.
-    pub(crate) fn names(&self, variable: &str) -> bool {
+    pub(crate) fn mentions(&self, variable: &str) -> bool {
         let mut shapes = self.headers.iter().map(|(_, shape)| shape).chain(self.body.iter().map(|(_, shape)| shape));
-        self.url.names(variable) || shapes.any(|shape| shape.names(variable))
+        self.url.mentions(variable) || shapes.any(|shape| shape.mentions(variable))
     }
 
-    /// The request; the error says what this message lacks.
-    pub(crate) fn fill(&self, values: &[&Value]) -> Result<HttpRequest, String> {
-        let url = self.url.text(values, in_url).ok_or("a value in the URL is missing, or is `.` or `..`")?;
-        let header = |(name, shape): &(String, Shape)| Some((name.clone(), in_header(&text(&shape.value(values)?))));
+    /// Builds the request. The error describes what the message lacks.
+    pub(crate) fn render(&self, values: &[&Value]) -> Result<HttpRequest, String> {
+        let url = self.url.render(values, escape_for_url).ok_or("a value in the URL is missing, or is `.` or `..`")?;
+        let header = |(name, shape): &(String, ValueTemplate)| {
+            Some((name.clone(), escape_for_header(&text(&shape.value(values)?))))
+        };
         let mut headers: Vec<_> = self.headers.iter().filter_map(header).collect();
         let mut body = String::new();
         if let Some((encoding, shape)) = &self.body {
-            if let Shape::Object { when: Some(when), .. } = shape
-                && !when.holds(values)
+            if let ValueTemplate::Object { when: Some(when), .. } = shape
+                && !when.is_true(values)
             {
                 return Err(format!("the provider's recipe requires `{}`", when.source()));
             }
@@ -62,8 +64,8 @@ impl RequestShape {
                 shape.value(values).ok_or("the request body is empty because none of its fields has a value")?;
             let media_type;
             (media_type, body) = match encoding {
-                Encoding::Json => ("application/json", value.to_string()),
-                Encoding::Form => ("application/x-www-form-urlencoded", form(&value)),
+                BodyEncoding::Json => ("application/json", value.to_string()),
+                BodyEncoding::Form => ("application/x-www-form-urlencoded", encode_form(&value)),
             };
             if !headers.iter().any(|(name, _)| name == "content-type") {
                 headers.push(("content-type".to_owned(), media_type.to_owned()));
@@ -73,18 +75,18 @@ impl RequestShape {
     }
 }
 
-/// No escape keeps dots from leading to another path.
-fn in_url(text: &str) -> Option<Cow<'_, str>> {
+/// Percent-encodes a value. Returns `None` for `.` and `..`, which change the path however they are escaped.
+fn escape_for_url(text: &str) -> Option<Cow<'_, str>> {
     (!matches!(text, "." | "..")).then(|| utf8_percent_encode(text, ESCAPED).into())
 }
 
-/// A line break would end the header.
-fn in_header(text: &str) -> String {
+/// Replaces control characters, because a line break would end the header.
+fn escape_for_header(text: &str) -> String {
     text.replace(char::is_control, " ")
 }
 
-/// A list repeats its name.
-fn form(fields: &Value) -> String {
+/// URL-encodes a form. A list becomes a repeated field.
+fn encode_form(fields: &Value) -> String {
     let mut form = form_urlencoded::Serializer::new(String::new());
     if let Value::Map(fields) = fields {
         for (name, value) in fields.iter() {

@@ -1,13 +1,13 @@
-//! Values with `{{ expression }}` in them. One that is nothing but an expression keeps its type; where an expression has no value, there is
-//! none.
+//! Templates of values that contain `{{ expression }}`. A string that consists of one expression keeps that
+//! expression's type. If an expression has no value, neither has the string.
 
 use std::borrow::Cow;
 
 use baton_model::value::{Fields, Value};
 
-use crate::expression::{Expression, text};
+use crate::expression::{RecipeExpression, text};
 
-/// The field of an object that says when it is there.
+/// The field with the condition under which its object is included.
 pub(crate) const WHEN: &str = "$when";
 
 /// The field of an object in a list that repeats it for each entry of a list or map.
@@ -19,39 +19,39 @@ pub(crate) const ENTRY: &str = "entry";
 /// A field whose name ends with this becomes one field for each entry of its map.
 const NAME: &str = "$name";
 
-/// A text with expressions.
+/// A string with embedded expressions.
 #[derive(Debug, Clone)]
-pub(crate) struct Text(Vec<Piece>);
+pub(crate) struct StringTemplate(Vec<Piece>);
 
 #[derive(Debug, Clone)]
 enum Piece {
-    Written(String),
-    Computed(Expression),
+    Literal(String),
+    Computed(RecipeExpression),
 }
 
-impl Text {
-    /// The error says what to write.
+impl StringTemplate {
+    /// Compiles a template. The error is a message for the recipe's author.
     pub(crate) fn compile(source: &str, variables: &[&str]) -> Result<Self, String> {
         let mut pieces = Vec::new();
         let mut rest = source;
         while let Some((before, opened)) = rest.split_once("{{") {
-            let end = closing(opened)
+            let end = find_closing_braces(opened)
                 .ok_or("has a `{{` without a closing `}}`: expected a placeholder such as `{{ to }}`")?;
-            pieces.extend((!before.is_empty()).then(|| Piece::Written(before.to_owned())));
-            pieces.push(Piece::Computed(Expression::compile(&opened[..end], variables)?));
+            pieces.extend((!before.is_empty()).then(|| Piece::Literal(before.to_owned())));
+            pieces.push(Piece::Computed(RecipeExpression::compile(&opened[..end], variables)?));
             rest = &opened[end + 2..];
         }
-        pieces.extend((!rest.is_empty()).then(|| Piece::Written(rest.to_owned())));
+        pieces.extend((!rest.is_empty()).then(|| Piece::Literal(rest.to_owned())));
         Ok(Self(pieces))
     }
 
-    /// The text, with each value as `escape` writes it, unless one value is all there is.
-    pub(crate) fn text(&self, values: &[&Value], escape: impl Fn(&str) -> Option<Cow<'_, str>>) -> Option<String> {
+    /// Renders the string, applying `escape` to each value. A template that consists of one expression is not escaped.
+    pub(crate) fn render(&self, values: &[&Value], escape: impl Fn(&str) -> Option<Cow<'_, str>>) -> Option<String> {
         if let [Piece::Computed(only)] = self.0.as_slice() {
             return only.text(values);
         }
         self.0.iter().try_fold(String::new(), |all, piece| match piece {
-            Piece::Written(written) => Some(all + written),
+            Piece::Literal(written) => Some(all + written),
             Piece::Computed(expression) => Some(all + &escape(&text(&*expression.value(values)?))?),
         })
     }
@@ -59,27 +59,27 @@ impl Text {
     fn value(&self, values: &[&Value]) -> Option<Value> {
         match self.0.as_slice() {
             [Piece::Computed(only)] => only.value(values).map(Cow::into_owned),
-            _ => self.text(values, |text| Some(text.into())).map(Value::String),
+            _ => self.render(values, |text| Some(text.into())).map(Value::String),
         }
     }
 
-    pub(crate) fn names(&self, variable: &str) -> bool {
-        self.0.iter().any(|piece| matches!(piece, Piece::Computed(expression) if expression.names(variable)))
+    pub(crate) fn mentions(&self, variable: &str) -> bool {
+        self.0.iter().any(|piece| matches!(piece, Piece::Computed(expression) if expression.mentions(variable)))
     }
 
     /// The expressions before the path of a URL.
-    pub(crate) fn of_origin(&self) -> impl Iterator<Item = &Expression> {
+    pub(crate) fn origin_expressions(&self) -> impl Iterator<Item = &RecipeExpression> {
         let before_path =
-            |piece: &&Piece| !matches!(piece, Piece::Written(text) if text.replacen("://", "", 1).contains('/'));
+            |piece: &&Piece| !matches!(piece, Piece::Literal(text) if text.replacen("://", "", 1).contains('/'));
         self.0.iter().take_while(before_path).filter_map(|piece| match piece {
-            Piece::Written(_) => None,
+            Piece::Literal(_) => None,
             Piece::Computed(expression) => Some(expression),
         })
     }
 }
 
-/// Where the `}}` stands that ends an expression, which may have braces and texts of its own.
-fn closing(opened: &str) -> Option<usize> {
+/// Finds the `}}` that ends an expression, skipping the expression's own braces and string literals.
+fn find_closing_braces(opened: &str) -> Option<usize> {
     let mut depth = 0_usize;
     let mut quote = None;
     let mut is_escaped = false;
@@ -98,29 +98,29 @@ fn closing(opened: &str) -> Option<usize> {
     None
 }
 
-/// How a value is made.
+/// The template of a JSON-like value.
 #[derive(Debug, Clone)]
-pub(crate) enum Shape {
+pub(crate) enum ValueTemplate {
     Literal(Value),
-    Text(Text),
-    List(Vec<Shape>),
-    Each(Expression, Box<Shape>),
-    Object { when: Option<Expression>, fields: Vec<(String, Shape)> },
+    Text(StringTemplate),
+    List(Vec<ValueTemplate>),
+    Each(RecipeExpression, Box<ValueTemplate>),
+    Object { when: Option<RecipeExpression>, fields: Vec<(String, ValueTemplate)> },
 }
 
-impl Shape {
+impl ValueTemplate {
     /// Whether one of its values mentions that variable.
-    pub(crate) fn names(&self, variable: &str) -> bool {
+    pub(crate) fn mentions(&self, variable: &str) -> bool {
         match self {
             Self::Literal(_) => false,
-            Self::Text(text) => text.names(variable),
-            Self::List(shapes) => shapes.iter().any(|shape| shape.names(variable)),
-            Self::Each(list, shape) => list.names(variable) || shape.names(variable),
-            Self::Object { fields, .. } => fields.iter().any(|(_, shape)| shape.names(variable)),
+            Self::Text(text) => text.mentions(variable),
+            Self::List(shapes) => shapes.iter().any(|shape| shape.mentions(variable)),
+            Self::Each(list, shape) => list.mentions(variable) || shape.mentions(variable),
+            Self::Object { fields, .. } => fields.iter().any(|(_, shape)| shape.mentions(variable)),
         }
     }
 
-    /// Its value. A list or an object of which nothing is left is none.
+    /// Evaluates the template. Returns `None` for a list or object whose entries were all omitted.
     pub(crate) fn value(&self, values: &[&Value]) -> Option<Value> {
         match self {
             Self::Literal(value) => Some(value.clone()),
@@ -149,7 +149,7 @@ impl Shape {
                     _ => None,
                 }
             }
-            Self::Object { when: Some(when), .. } if !when.holds(values) => None,
+            Self::Object { when: Some(when), .. } if !when.is_true(values) => None,
             Self::Object { fields: shapes, .. } => {
                 let mut fields = Fields::new();
                 for (name, shape) in shapes {

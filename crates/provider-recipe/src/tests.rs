@@ -1,4 +1,4 @@
-//! Small recipes, and what comes of them.
+//! Tests of compiling and evaluating small inline recipes.
 
 mod providers;
 mod replies;
@@ -8,22 +8,22 @@ use std::collections::BTreeMap;
 
 use baton_model::value::{Fields, Value};
 
-use crate::{Account, HttpAnswer, HttpRequest, Keyword, Meaning, Recipe, built_in};
+use crate::{HttpRequest, HttpResponse, ProviderAccount, Recipe, ReplyKeyword, ResponseClass, built_in};
 
 const HEAD: &str = "channel: sms\nneeds: [token]\n";
-const ANSWERS: &str = "answers: [{when: status == 200, accepted: body.id}]\n";
+const RESPONSE_RULES: &str = "answers: [{when: status == 200, accepted: body.id}]\n";
 
-fn account(text: &str, given: &[(&str, &str)]) -> Account {
-    Account::new(Recipe::read("r.yaml", text).unwrap(), &given.iter().copied().collect()).unwrap()
+fn account(text: &str, given: &[(&str, &str)]) -> ProviderAccount {
+    ProviderAccount::new(Recipe::read("r.yaml", text).unwrap(), &given.iter().copied().collect()).unwrap()
 }
 
 fn request(written: &str, message: &str) -> Result<HttpRequest, String> {
     let message: Fields = serde_json::from_str(message).unwrap();
-    account(&format!("{HEAD}{ANSWERS}request: {written}"), &[("token", "t")]).request(&message)
+    account(&format!("{HEAD}{RESPONSE_RULES}request: {written}"), &[("token", "t")]).request(&message)
 }
 
 #[test]
-fn every_recipe_that_the_binary_has_is_right() {
+fn built_in_recipes_are_valid() {
     for (name, text) in built_in() {
         let faults = Recipe::read(name, text).err().unwrap_or_default();
         assert_eq!(faults.iter().map(ToString::to_string).collect::<Vec<_>>(), [""; 0]);
@@ -32,9 +32,10 @@ fn every_recipe_that_the_binary_has_is_right() {
 }
 
 #[test]
-fn a_mistake_in_a_recipe_for_syncs_says_what_to_write() {
-    let text =
-        format!("{ANSWERS}needs: [token]\nadd: {{post: 'https://a.example'}}\nremove: {{delete: 'https://a.example'}}");
+fn errors_in_sync_recipes_suggest_a_fix() {
+    let text = format!(
+        "{RESPONSE_RULES}needs: [token]\nadd: {{post: 'https://a.example'}}\nremove: {{delete: 'https://a.example'}}"
+    );
     for (right, wrong, expected) in [
         ("remove:", "request:", "`add` and `remove`"),
         ("needs:", "channel: sms\nneeds:", "`add` and `remove`"),
@@ -52,7 +53,8 @@ fn a_mistake_in_a_recipe_for_syncs_says_what_to_write() {
 fn idempotency_keys_may_have_a_lifetime() {
     let stated = |line: &str| {
         let recipe =
-            Recipe::read("r.yaml", &format!("{HEAD}{ANSWERS}request: {{post: 'https://a.example'}}\n{line}")).unwrap();
+            Recipe::read("r.yaml", &format!("{HEAD}{RESPONSE_RULES}request: {{post: 'https://a.example'}}\n{line}"))
+                .unwrap();
         (recipe.is_idempotent, recipe.idempotency_window.map(|window| window.as_secs()))
     };
     assert_eq!([stated(""), stated("idempotent: false")], [(false, None); 2]);
@@ -76,15 +78,16 @@ fn outcomes_that_can_match_nothing_are_warned_of() {
         ("to", "verify: password".to_owned(), Some("without `events` or `replies`")),
     ] {
         let request = format!("request: {{post: 'https://a.example', json: {{a: ['{{{{ {sent} }}}}']}}}}");
-        let warnings =
-            Recipe::read("r.yaml", &format!("{HEAD}{ANSWERS}{request}\noutcomes: {{{outcomes}}}")).unwrap().warnings();
+        let warnings = Recipe::read("r.yaml", &format!("{HEAD}{RESPONSE_RULES}{request}\noutcomes: {{{outcomes}}}"))
+            .unwrap()
+            .warnings();
         assert_eq!(warnings.len(), usize::from(warning.is_some()), "{sent}, {outcomes}: {warnings:?}");
         assert!(warning.is_none_or(|part| warnings[0].contains(part)), "{sent}, {outcomes}: {warnings:?}");
     }
 }
 
 #[test]
-fn a_value_keeps_its_type_and_nothing_leaves_the_field_out() {
+fn values_keep_their_type_and_missing_ones_are_omitted() {
     let message = r#"{"body": "a \"b\"", "data": {"n": 2, "all": [1, true]}}"#;
     for (shape, json) in [
         (r#"{a: "{{ data.n }}", b: "{{ data.all }}", c: "{{ data.n }} cups"}"#, r#"{"a":2,"b":[1,true],"c":"2 cups"}"#),
@@ -98,7 +101,7 @@ fn a_value_keeps_its_type_and_nothing_leaves_the_field_out() {
 }
 
 #[test]
-fn text_stays_text_in_url_header_and_form() {
+fn strings_are_escaped_in_url_header_and_form() {
     let written = r#"{post: "https://a.example/{{ to }}/x?q={{ body }}", headers: {X-A: "<{{ body }}>"}, form: {b: "{{ body }}", l: [1, 2]}}"#;
     let made = request(written, r#"{"to": "../a?b#c", "body": "é&x=1\r\nX-B: 2"}"#).unwrap();
     assert_eq!(made.url, "https://a.example/..%2Fa%3Fb%23c/x?q=%C3%A9%26x%3D1%0D%0AX-B:%202");
@@ -108,7 +111,7 @@ fn text_stays_text_in_url_header_and_form() {
 }
 
 #[test]
-fn the_first_line_that_fits_says_what_an_answer_means() {
+fn first_matching_rule_classifies_the_response() {
     let answers = "answers:
   - {when: status == 200, accepted: body.id}
   - {when: body.code == 1, refused: body.message}
@@ -116,23 +119,23 @@ fn the_first_line_that_fits_says_what_an_answer_means() {
   - {when: status >= 400, unknown: true}";
     let account = account(&format!("{HEAD}request: {{post: 'https://a.example'}}\n{answers}"), &[("token", "t")]);
     let verdict = |status, body: &str| {
-        let answer = HttpAnswer { status, headers: Value::Null, body: serde_json::from_str(body).unwrap() };
+        let answer = HttpResponse { status, headers: Value::Null, body: serde_json::from_str(body).unwrap() };
         account
             .verdict(&answer, &Fields::new())
-            .map(|verdict| (verdict.meaning, verdict.said, verdict.after.map(|after| after.as_secs())))
+            .map(|verdict| (verdict.class, verdict.detail, verdict.after.map(|after| after.as_secs())))
     };
-    assert_eq!(verdict(200, r#"{"id": 7}"#), Some((Meaning::Accepted, Some("7".to_owned()), None)));
+    assert_eq!(verdict(200, r#"{"id": 7}"#), Some((ResponseClass::Accepted, Some("7".to_owned()), None)));
     assert_eq!(verdict(200, r#""<html>""#), None, "an acceptance without its id");
-    assert_eq!(verdict(400, r#"{"code": 1}"#), Some((Meaning::Refused, None, None)));
-    assert_eq!(verdict(429, r#"{"wait": "5"}"#), Some((Meaning::Throttled, None, Some(5))));
-    assert_eq!(verdict(429, r#"{"wait": -1}"#), Some((Meaning::Throttled, None, None)));
-    assert_eq!(verdict(502, "null"), Some((Meaning::Unknown, None, None)));
+    assert_eq!(verdict(400, r#"{"code": 1}"#), Some((ResponseClass::Refused, None, None)));
+    assert_eq!(verdict(429, r#"{"wait": "5"}"#), Some((ResponseClass::Throttled, None, Some(5))));
+    assert_eq!(verdict(429, r#"{"wait": -1}"#), Some((ResponseClass::Throttled, None, None)));
+    assert_eq!(verdict(502, "null"), Some((ResponseClass::Unknown, None, None)));
 }
 
 #[test]
-fn a_mistake_is_told_with_its_place_and_what_to_write() {
+fn errors_have_a_position_and_suggest_a_fix() {
     let right = format!(
-        "{HEAD}request:\n  post: https://a.example/\n  auth: {{bearer: token}}\n  json: {{to: '{{{{ to }}}}'}}\n{ANSWERS}"
+        "{HEAD}request:\n  post: https://a.example/\n  auth: {{bearer: token}}\n  json: {{to: '{{{{ to }}}}'}}\n{RESPONSE_RULES}"
     );
     for (from, to, told) in [
         ("{{ to }}", "{{ to", "6:14: request.json.to: has a `{{` without a closing `}}`"),
@@ -163,7 +166,7 @@ fn a_mistake_is_told_with_its_place_and_what_to_write() {
     }
     let wrong = |given: &[(&str, &str)]| {
         let given: BTreeMap<_, _> = given.iter().copied().collect();
-        Account::new(Recipe::read("r.yaml", &right).unwrap(), &given).err().unwrap().to_string()
+        ProviderAccount::new(Recipe::read("r.yaml", &right).unwrap(), &given).err().unwrap().to_string()
     };
     assert_eq!(wrong(&[("token", " ")]), "token is missing: the recipe requires it");
     assert_eq!(wrong(&[("tokn", "t")]), "tokn is not a key of this provider's recipe: expected `token`");
@@ -172,17 +175,17 @@ fn a_mistake_is_told_with_its_place_and_what_to_write() {
 #[test]
 fn a_keyword_is_the_whole_text_however_it_is_written() {
     for (text, keyword) in [
-        ("STOP", Some(Keyword::Stop)),
-        (" Opt-out. ", Some(Keyword::Stop)),
-        ("stop all", Some(Keyword::Stop)),
-        ("ARRE\u{302}T", Some(Keyword::Stop)),
-        ("Стоп", Some(Keyword::Stop)),
-        ("unstop", Some(Keyword::Start)),
-        ("Aide?", Some(Keyword::Help)),
+        ("STOP", Some(ReplyKeyword::Stop)),
+        (" Opt-out. ", Some(ReplyKeyword::Stop)),
+        ("stop all", Some(ReplyKeyword::Stop)),
+        ("ARRE\u{302}T", Some(ReplyKeyword::Stop)),
+        ("Стоп", Some(ReplyKeyword::Stop)),
+        ("unstop", Some(ReplyKeyword::Start)),
+        ("Aide?", Some(ReplyKeyword::Help)),
         ("do not stop", None),
         ("yes", None),
         ("", None),
     ] {
-        assert_eq!(Keyword::of(text), keyword, "{text}");
+        assert_eq!(ReplyKeyword::parse(text), keyword, "{text}");
     }
 }

@@ -1,91 +1,91 @@
-//! Whether a webhook is the provider's.
+//! Verifies that a webhook request comes from the provider.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::value::Value;
-use baton_source::{Scheme, Signed, media_type, read_body};
+use baton_source::{SignatureScheme, SignedRequest, media_type, read_body};
 use jiff::Timestamp;
 use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 use ring::{digest, hmac};
 
-use crate::account::{Account, AccountError};
+use crate::account::{AccountError, ProviderAccount};
 use crate::expression::text;
 
-/// The key that Twilio signs with.
+/// The account setting that Twilio signs with.
 pub(crate) const TOKEN: &str = "token";
-/// The key with what all others sign with, or with their public key.
+/// The account setting with the signing secret or public key of other providers.
 const SECRET: &str = "webhook_secret";
-/// The key with a password that the operator has chosen.
+/// The account setting with a password that the operator has chosen.
 const PASSWORD: &str = "webhook_password";
 
-/// Twilio signs its fields in sorted order, so they are collected before the sender is known. It sends some dozens; a request with more
-/// than these is refused.
+/// Twilio signs its fields in sorted order, so they are collected before the sender is known. It sends some dozens; a
+/// request with more than these is refused.
 const TWILIO_FIELDS_MAX: usize = 1_000;
 
 /// The bytes of a P-256 key as `SubjectPublicKeyInfo`, and of the point at its end.
 const PUBLIC_KEY_BYTES: usize = 91;
 const POINT_BYTES: usize = 65;
 
-/// A request to the address of a provider. It has no `Debug`, for the sake of what it says.
-pub struct Webhook<'a> {
-    /// What of it may be signed.
-    pub signed: Signed<'a>,
+/// A request to a provider's webhook URL. It does not implement `Debug`, because its content is sensitive.
+pub struct ProviderWebhook<'a> {
+    /// The parts that a signature may cover.
+    pub signed: SignedRequest<'a>,
     /// The `ref` at the end of its path, if this cluster made it.
     pub reference: Option<&'a str>,
     /// The password of basic authentication, or a bearer token.
     pub password: Option<&'a str>,
 }
 
-/// Why a webhook is not taken.
+/// Why a webhook request is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Disbelief {
-    /// The recipe has none.
+pub enum VerificationError {
+    /// The recipe defines no webhook.
     #[error("this provider has no webhook")]
     NoWebhook,
-    /// It does not prove who sent it.
+    /// No verification method accepted the request.
     #[error("{0}")]
-    Unproven(String),
-    /// It is the provider's, and cannot be read.
+    Unauthenticated(String),
+    /// The request is authentic, but cannot be parsed.
     #[error("{0}")]
-    Unreadable(String),
+    Malformed(String),
 }
 
-/// One way to prove it.
+/// A method of authenticating webhook requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Proof {
+pub(crate) enum VerificationMethod {
     /// HMAC-SHA-1 of the URL and the fields of the form.
     Twilio,
     /// ECDSA over a timestamp and the body.
     Sendgrid,
     /// HMAC-SHA-256 of two fields of the body.
     Mailgun,
-    /// HMAC-SHA-256 of the fields, among them.
+    /// HMAC-SHA-256 of the fields, sent as another field.
     Vonage,
-    /// A signature as [`Proof::Signature`], and the password in a handshake.
-    Meta(Scheme),
+    /// A signature as in [`VerificationMethod::Signature`], and the password in a handshake.
+    Meta(SignatureScheme),
     /// An HMAC or Ed25519 signature in a header.
-    Signature(Scheme),
-    /// By basic authentication, as a bearer token, or as `password` in the query.
+    Signature(SignatureScheme),
+    /// A password, sent by basic authentication, as a bearer token, or as `password` in the query.
     Password,
-    /// It came to the address that only this message was given.
+    /// The request came to a callback URL that is unique to one message.
     Callback,
 }
 
-/// What a webhook may speak of.
+/// Whether a verified request may report anything on the provider's behalf, or only on one message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Trust {
+pub(crate) enum WebhookTrust {
     Provider,
     OneMessage,
 }
 
-impl Proof {
-    pub(crate) fn named(name: &str) -> Result<Self, String> {
+impl VerificationMethod {
+    pub(crate) fn from_name(name: &str) -> Result<Self, String> {
         Ok(match name {
             "twilio" => Self::Twilio,
             "sendgrid" => Self::Sendgrid,
             "mailgun" => Self::Mailgun,
             "vonage" => Self::Vonage,
-            "meta" => Self::Meta(Scheme::named(name)?),
-            "svix" | "standard_webhooks" => Self::Signature(Scheme::named(name)?),
+            "meta" => Self::Meta(SignatureScheme::from_name(name)?),
+            "svix" | "standard_webhooks" => Self::Signature(SignatureScheme::from_name(name)?),
             "password" | "bearer" => Self::Password,
             "callback" => Self::Callback,
             _ => {
@@ -98,7 +98,7 @@ impl Proof {
         })
     }
 
-    /// The keys that it takes; it verifies with the first.
+    /// Returns the account settings that this method needs. The first is the secret that it verifies with.
     pub(crate) fn keys(&self) -> &'static [&'static str] {
         match self {
             Self::Twilio => &[TOKEN],
@@ -109,80 +109,86 @@ impl Proof {
         }
     }
 
-    /// The error says why not.
-    fn check(&self, webhook: &Webhook<'_>, secret: &str, now: Timestamp) -> Result<Trust, String> {
+    /// Verifies a request. The error is the reason for rejecting it.
+    fn check(&self, webhook: &ProviderWebhook<'_>, secret: &str, now: Timestamp) -> Result<WebhookTrust, String> {
         let unless = |holds: bool, what: &str| {
-            if holds { Ok(Trust::Provider) } else { Err(format!("{what} is missing or wrong")) }
+            if holds { Ok(WebhookTrust::Provider) } else { Err(format!("{what} is missing or wrong")) }
         };
         match self {
-            Self::Twilio => unless(twilio(webhook, secret).is_some(), "the signature of this URL and form"),
-            Self::Sendgrid => unless(sendgrid(webhook, secret).is_some(), "the signature"),
-            Self::Mailgun => unless(mailgun(webhook, secret).is_some(), "the signature"),
-            Self::Vonage => unless(vonage(webhook, secret).is_some(), "the signature"),
+            Self::Twilio => unless(verify_twilio(webhook, secret).is_some(), "the signature of this URL and form"),
+            Self::Sendgrid => unless(verify_sendgrid(webhook, secret).is_some(), "the signature"),
+            Self::Mailgun => unless(verify_mailgun(webhook, secret).is_some(), "the signature"),
+            Self::Vonage => unless(verify_vonage(webhook, secret).is_some(), "the signature"),
             Self::Meta(scheme) | Self::Signature(scheme) => scheme
                 .verify(webhook.signed, &[secret], now)
-                .map(|()| Trust::Provider)
+                .map(|()| WebhookTrust::Provider)
                 .map_err(|error| error.to_string()),
             Self::Password => {
                 // A proxy may add an `Authorization` header of its own.
                 let given = [webhook.password.map(str::to_owned), webhook.parameter("password")];
-                unless(given.iter().flatten().any(|given| is_same(given, secret)), "the password")
+                unless(given.iter().flatten().any(|given| timing_safe_eq(given, secret)), "the password")
             }
             Self::Callback => unless(webhook.reference.is_some(), "the token at the end of the callback URL")
-                .map(|_| Trust::OneMessage),
+                .map(|_| WebhookTrust::OneMessage),
         }
     }
 }
 
-impl Account {
-    /// What to answer a provider that asks whether its address is served.
-    pub fn challenge(&self, webhook: &Webhook<'_>) -> Option<String> {
-        let is_meta = self.proofs().any(|proof| matches!(proof, Proof::Meta(_)));
-        let is_known = is_same(&webhook.parameter("hub.verify_token")?, self.value(PASSWORD)?);
+impl ProviderAccount {
+    /// Returns the challenge to echo, if the request is a valid Meta handshake.
+    pub fn challenge(&self, webhook: &ProviderWebhook<'_>) -> Option<String> {
+        let is_meta = self.verification_methods().any(|method| matches!(method, VerificationMethod::Meta(_)));
+        let is_known = timing_safe_eq(&webhook.parameter("hub.verify_token")?, self.value(PASSWORD)?);
         webhook.parameter("hub.challenge").filter(|_| is_meta && is_known)
     }
 
-    /// What the first proof that holds allows. One whose secret is not configured never holds.
-    pub(crate) fn believe(&self, proofs: &[Proof], webhook: &Webhook<'_>, now: Timestamp) -> Result<Trust, Disbelief> {
+    /// Returns the trust granted by the first method that succeeds. A method whose secret is not configured always
+    /// fails.
+    pub(crate) fn verify_webhook(
+        &self,
+        methods: &[VerificationMethod],
+        webhook: &ProviderWebhook<'_>,
+        now: Timestamp,
+    ) -> Result<WebhookTrust, VerificationError> {
         let mut reasons = Vec::new();
-        for proof in proofs {
-            let secret = proof
+        for method in methods {
+            let secret = method
                 .keys()
                 .first()
                 .map_or(Ok(""), |key| self.value(key).ok_or_else(|| format!("`{key}` is not configured")));
-            match secret.and_then(|secret| proof.check(webhook, secret, now)) {
+            match secret.and_then(|secret| method.check(webhook, secret, now)) {
                 Ok(trust) => return Ok(trust),
                 Err(reason) => reasons.push(reason),
             }
         }
-        Err(Disbelief::Unproven(reasons.join("; ")))
+        Err(VerificationError::Unauthenticated(reasons.join("; ")))
     }
 
     /// Refuses a secret that could never verify.
-    pub(crate) fn check_proofs(&self) -> Result<(), AccountError> {
+    pub(crate) fn check_webhook_secrets(&self) -> Result<(), AccountError> {
         let Some(secret) = self.value(SECRET) else { return Ok(()) };
-        self.proofs().try_for_each(|proof| match proof {
-            Proof::Sendgrid if public_point(secret).is_none() => Err(AccountError::new(
+        self.verification_methods().try_for_each(|method| match method {
+            VerificationMethod::Sendgrid if public_point(secret).is_none() => Err(AccountError::new(
                 SECRET,
                 "is not a public key: expected the verification key of the signed webhook",
             )),
-            Proof::Signature(scheme) if scheme.is_ed25519() && !scheme.takes(secret) => {
+            VerificationMethod::Signature(scheme) if scheme.is_ed25519() && !scheme.is_valid_secret(secret) => {
                 Err(AccountError::new(SECRET, "is not an Ed25519 public key: expected 32 bytes in base64 or hex"))
             }
-            Proof::Signature(scheme) if !scheme.takes(secret) => {
+            VerificationMethod::Signature(scheme) if !scheme.is_valid_secret(secret) => {
                 Err(AccountError::new(SECRET, "must be `whsec_` followed by base64"))
             }
             _ => Ok(()),
         })
     }
 
-    fn proofs(&self) -> impl Iterator<Item = &Proof> {
-        self.recipe.outcomes.iter().flat_map(|outcomes| &outcomes.proofs)
+    fn verification_methods(&self) -> impl Iterator<Item = &VerificationMethod> {
+        self.recipe.outcomes.iter().flat_map(|outcomes| &outcomes.verification_methods)
     }
 }
 
-impl Webhook<'_> {
-    /// JSON or a form; without either, the fields of the query.
+impl ProviderWebhook<'_> {
+    /// Parses the body as JSON or as a form, and falls back to the query parameters.
     pub(crate) fn body(&self) -> Result<Value, String> {
         if self.signed.body.is_empty() {
             return read_body(self.query().as_bytes(), "application/x-www-form-urlencoded");
@@ -205,7 +211,7 @@ impl Webhook<'_> {
     }
 }
 
-fn twilio(webhook: &Webhook<'_>, token: &str) -> Option<()> {
+fn verify_twilio(webhook: &ProviderWebhook<'_>, token: &str) -> Option<()> {
     let signature = webhook.base64("x-twilio-signature")?;
     let mut fields: Vec<_> = form_urlencoded::parse(webhook.signed.body).take(TWILIO_FIELDS_MAX + 1).collect();
     if fields.len() > TWILIO_FIELDS_MAX {
@@ -230,7 +236,7 @@ fn with_port_toggled(url: &str) -> Option<String> {
     })
 }
 
-fn sendgrid(webhook: &Webhook<'_>, public_key: &str) -> Option<()> {
+fn verify_sendgrid(webhook: &ProviderWebhook<'_>, public_key: &str) -> Option<()> {
     let timestamp = webhook.signed.headers.get("x-twilio-email-event-webhook-timestamp")?;
     let signature = webhook.base64("x-twilio-email-event-webhook-signature")?;
     let key = UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, public_point(public_key)?);
@@ -242,31 +248,31 @@ fn public_point(public_key: &str) -> Option<Vec<u8>> {
     Some(der.split_off(PUBLIC_KEY_BYTES - POINT_BYTES))
 }
 
-/// Events have the three fields in an object, mails beside their own.
-fn mailgun(webhook: &Webhook<'_>, key: &str) -> Option<()> {
+/// Mailgun nests its three signature fields in an object for events, and puts them at the top level for inbound emails.
+fn verify_mailgun(webhook: &ProviderWebhook<'_>, key: &str) -> Option<()> {
     let body = webhook.body().ok()?;
     let fields = body.at(["signature"]).filter(|inner| matches!(inner, Value::Map(_))).unwrap_or(&body);
     let field = |name| fields.at([name]).map(text);
-    signs(key, &[field("timestamp")?, field("token")?].concat(), &field("signature")?)
+    verify_hex_hmac(key, &[field("timestamp")?, field("token")?].concat(), &field("signature")?)
 }
 
-fn vonage(webhook: &Webhook<'_>, key: &str) -> Option<()> {
+fn verify_vonage(webhook: &ProviderWebhook<'_>, key: &str) -> Option<()> {
     let Value::Map(mut fields) = webhook.body().ok()? else { return None };
     let signature = fields.remove("sig")?;
     let field =
         |signed, (name, value): (&String, &Value)| format!("{signed}&{name}={}", text(value).replace(['&', '='], "_"));
-    signs(key, &fields.iter().fold(String::new(), field), signature.as_str()?)
+    verify_hex_hmac(key, &fields.iter().fold(String::new(), field), signature.as_str()?)
 }
 
-/// Whether a signature is HMAC-SHA-256 in hexadecimal digits.
-fn signs(key: &str, signed: &str, signature: &str) -> Option<()> {
+/// Checks that `signature` is the hexadecimal HMAC-SHA-256 of `signed`.
+fn verify_hex_hmac(key: &str, signed: &str, signature: &str) -> Option<()> {
     let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key.as_bytes()), signed.as_bytes());
     let hex = tag.as_ref().iter().fold(String::new(), |hex, byte| format!("{hex}{byte:02x}"));
-    is_same(&signature.to_ascii_lowercase(), &hex).then_some(())
+    timing_safe_eq(&signature.to_ascii_lowercase(), &hex).then_some(())
 }
 
-/// Its time says nothing of where they differ.
-fn is_same(given: &str, secret: &str) -> bool {
+/// Compares hashes, so that the timing does not reveal where the strings differ.
+fn timing_safe_eq(given: &str, secret: &str) -> bool {
     let hash = |text: &str| digest::digest(&digest::SHA256, text.as_bytes());
     hash(given).as_ref() == hash(secret).as_ref()
 }

@@ -1,7 +1,7 @@
-//! Services that journeys ask: one HTTP request per attempt, to hosts that the configuration names.
+//! The provider for a journey's calls to external services: one HTTP request per attempt, only to configured hosts.
 //!
-//! `idempotency-key` is the send id, the same for every attempt. What is answered is the service's business, and the journey's; only
-//! a service that says *later*, or does not know us, is asked again.
+//! The `idempotency-key` header is the send id, which is the same for every attempt. Responses go to the journey
+//! uninterpreted. Only those that indicate a temporary failure, or reject the configured credentials, are retried.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -15,33 +15,34 @@ use futures::future::BoxFuture;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Client, Method, Response, Url};
 
-use crate::webhook::answer::later;
-use crate::webhook::{ANSWER_BYTES_MAX, client, lost};
+use crate::webhook::response::retry_later;
+use crate::webhook::{RESPONSE_BYTES_MAX, client, transport_failure};
 use crate::{Secret, payload};
-use destination::{Forbidden, Resolver};
+use destination::{FilteringResolver, ForbiddenAddressError};
 
 pub(crate) mod destination;
 mod download;
 
-/// The header by which a service knows a repeated call.
+/// The header with which a service recognises a repeated call.
 pub const HEADER_KEY: &str = "idempotency-key";
 
-/// Whom to ask, and how.
+/// The settings of a [`CallProvider`].
 #[derive(Debug, Clone)]
 pub struct CallConfig {
     /// The provider's name in configuration, logs and metrics.
     pub name: String,
-    /// The hosts that may be asked, such as `api.example.com`; those that are asked without TLS as `http://localhost:8080`.
+    /// The allowed hosts, such as `api.example.com`. A host without TLS is written with its scheme:
+    /// `http://localhost:8080`.
     pub hosts: Vec<String>,
-    /// What `authorization` says, if the services want to know who asks.
+    /// The value of the `authorization` header, if the services require one.
     pub authorization: Option<Secret>,
-    /// How long a connection may take to stand.
+    /// The timeout for establishing a connection.
     pub connect_timeout: Duration,
     /// How long the whole attempt may take.
     pub timeout: Duration,
 }
 
-/// Asks services.
+/// Calls external services on behalf of journeys.
 pub struct CallProvider {
     name: String,
     hosts: Vec<String>,
@@ -50,10 +51,10 @@ pub struct CallProvider {
     refused: AtomicU64,
 }
 
-/// Why services cannot be asked.
+/// Why a [`CallConfig`] cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum CallConfigError {
-    /// The authorization is no header. Its text is not repeated.
+    /// The authorization is not a valid header value. The error omits it, because it is a secret.
     #[error("authorization contains characters that are not allowed in an HTTP header")]
     Authorization,
     /// The HTTP client cannot be built.
@@ -64,10 +65,10 @@ pub enum CallConfigError {
 impl CallProvider {
     /// Checks the configuration and prepares a client. Opens no connection yet.
     pub fn new(config: CallConfig) -> Result<Self, CallConfigError> {
-        Self::with_resolver(config, Resolver::system())
+        Self::with_resolver(config, FilteringResolver::system())
     }
 
-    fn with_resolver(config: CallConfig, resolver: Resolver) -> Result<Self, CallConfigError> {
+    fn with_resolver(config: CallConfig, resolver: FilteringResolver) -> Result<Self, CallConfigError> {
         let header = |secret: Secret| {
             let mut header = HeaderValue::try_from(secret.expose()).map_err(|_| CallConfigError::Authorization)?;
             header.set_sensitive(true);
@@ -79,8 +80,8 @@ impl CallProvider {
         Ok(Self { name: config.name, hosts: config.hosts, authorization, client, refused: AtomicU64::new(0) })
     }
 
-    /// The URL, if it may be called.
-    fn allowed(&self, url: &str) -> Result<Url, String> {
+    /// Parses `url` and checks that it may be called.
+    fn allowed_url(&self, url: &str) -> Result<Url, String> {
         let url = Url::parse(url).map_err(|error| format!("`{url}` is not a valid URL: {error}"))?;
         let host = destination::host(&url);
         if !self.hosts.contains(&host) {
@@ -91,9 +92,9 @@ impl CallProvider {
         Ok(url)
     }
 
-    /// The request, if it may be made.
+    /// Builds the HTTP request, or returns why it must not be sent.
     fn prepare(&self, delivery: &DeliveryAttempt, request: &ServiceRequest) -> Result<reqwest::RequestBuilder, String> {
-        let url = self.allowed(&request.url)?;
+        let url = self.allowed_url(&request.url)?;
         let method = Method::from_bytes(request.method.as_bytes()).map_err(|error| error.to_string())?;
         let mut headers = HeaderMap::new();
         headers.extend(self.authorization.clone().map(|value| (AUTHORIZATION, value)));
@@ -113,8 +114,8 @@ impl CallProvider {
         Ok(prepared.header(CONTENT_TYPE, "application/json").body(body))
     }
 
-    /// Counts a call to an address that is not asked, and gives the reason.
-    fn refuse(&self, forbidden: Forbidden) -> String {
+    /// Counts a call to a forbidden address, and returns the reason for the refusal.
+    fn refuse(&self, forbidden: ForbiddenAddressError) -> String {
         self.refused.fetch_add(1, Ordering::Relaxed);
         format!("the call was refused: {forbidden}")
     }
@@ -130,7 +131,7 @@ impl Provider for CallProvider {
     }
 
     fn download<'a>(&'a self, url: &'a str) -> Option<BoxFuture<'a, Result<Bytes, ItemsError>>> {
-        Some(Box::pin(self.file(url)))
+        Some(Box::pin(self.download_file(url)))
     }
 
     fn deliver(&self, delivery: DeliveryAttempt) -> BoxFuture<'_, ProviderOutcome> {
@@ -147,32 +148,33 @@ impl Provider for CallProvider {
                 Ok(response) => {
                     let status = response.status().as_u16();
                     let headers = response.headers().clone();
-                    let body = match read_whole(response, ANSWER_BYTES_MAX).await {
+                    let body = match read_whole(response, RESPONSE_BYTES_MAX).await {
                         Ok(body) => body,
-                        Err(error) => return lost(&error),
+                        Err(error) => return transport_failure(&error),
                     };
-                    if may_pass(status, request) {
-                        return later(status, &headers, &body.unwrap_or_default(), delivery.attempted_at);
+                    if is_retryable(status, request) {
+                        return retry_later(status, &headers, &body.unwrap_or_default(), delivery.attempted_at);
                     }
-                    ProviderOutcome::Responded { status, body: body.map_or(Value::Null, |body| value(&body)) }
+                    ProviderOutcome::Responded { status, body: body.map_or(Value::Null, |body| parse_body(&body)) }
                 }
-                Err(error) => match Forbidden::behind(&error) {
+                Err(error) => match ForbiddenAddressError::find_in(&error) {
                     Some(forbidden) => ProviderOutcome::FailedPermanently { reason: self.refuse(forbidden) },
-                    None => lost(&error),
+                    None => transport_failure(&error),
                 },
             }
         })
     }
 }
 
-/// Whether the service may answer otherwise later. A refusal is an answer: of this customer it may not tell. Only a login that is not
-/// known is our trouble, which an operator mends, unless the journey brought one of its own.
-fn may_pass(status: u16, request: &ServiceRequest) -> bool {
+/// Whether a later attempt may get another status. Other refusals are results for the journey: the service may withhold
+/// data about this customer. A 401 is retried because an operator can fix the configured credentials, unless the
+/// journey supplied its own.
+fn is_retryable(status: u16, request: &ServiceRequest) -> bool {
     let own_login = || request.headers.keys().any(|name| name.eq_ignore_ascii_case(AUTHORIZATION.as_str()));
     matches!(status, 407 | 408 | 425 | 429 | 500..=599) || status == 401 && !own_login()
 }
 
-/// The whole answer; none if it is longer than what is kept.
+/// Reads the whole response body. Returns `None` if it exceeds `bytes_max`.
 async fn read_whole(mut response: Response, bytes_max: usize) -> reqwest::Result<Option<Vec<u8>>> {
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await? {
@@ -184,8 +186,9 @@ async fn read_whole(mut response: Response, bytes_max: usize) -> reqwest::Result
     Ok(Some(body))
 }
 
-/// What was answered: JSON if it is, and not nested more deeply than events may be; else the text.
-pub(crate) fn value(body: &[u8]) -> Value {
+/// Parses a response body as JSON. Returns it as a string if it is not JSON, or is nested more deeply than events may
+/// be.
+pub(crate) fn parse_body(body: &[u8]) -> Value {
     let read: Option<Value> = serde_json::from_slice(body).ok();
     let read = read.filter(|value| !value.is_deeper_than(Value::NESTING_MAX));
     read.unwrap_or_else(|| Value::String(String::from_utf8_lossy(body).into_owned()))

@@ -1,7 +1,7 @@
-//! When a provider may be asked, and which one.
+//! Decides which provider may be called, and when.
 //!
-//! Everything here is pure: machine time is an argument, so a test drives hours in microseconds. Each provider stands behind a
-//! [`Gate`]; [`Gates`] asks them in an order of preference:
+//! This module is pure: machine time is an argument, so a test can simulate hours in microseconds. Each provider is
+//! behind a [`ProviderGate`], and [`ProviderGates`] tries the gates in order of preference:
 //!
 //! ```text
 //! order ─▶ gate 1: breaker ─▶ slots ─▶ rate ─▶ permit ─▶ (attempt) ─▶ leave
@@ -9,14 +9,14 @@
 //! ```
 
 mod breaker;
-mod failing;
+mod failure_streak;
 mod gate;
 mod gates;
 pub(crate) mod lending;
 mod rate;
 
-pub use breaker::{Breaker, BreakerConfig, Pass};
-pub use failing::Failing;
-pub use gate::{Gate, GateConfig, Hold};
-pub use gates::{Gates, Permit, Wait};
-pub use rate::{Rate, RateError, RateLimit};
+pub use breaker::{BreakerConfig, BreakerPass, CircuitBreaker};
+pub use failure_streak::ProviderFailureStreak;
+pub use gate::{GateBlocker, GateConfig, ProviderGate};
+pub use gates::{GatePermit, GateWait, ProviderGates};
+pub use rate::{ProviderRate, RateError, TokenBucket};

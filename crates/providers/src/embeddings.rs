@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 use crate::Secret;
 use crate::webhook::{client, read_bounded};
 
-/// The time of one request, unless its caller gives up earlier.
-const REQUEST_MAX: Duration = Duration::from_secs(30);
+/// The timeout of one request. A caller may give up earlier.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Enough for 4,096 dimensions in indented JSON.
+/// The allowed response size per input: enough for 4,096 dimensions in indented JSON.
 const BYTES_PER_TEXT_MAX: usize = 160 << 10;
 
-/// An endpoint and a model.
+/// Requests embeddings from one endpoint and model.
 pub struct EmbeddingsClient {
     client: Client,
     url: String,
@@ -33,7 +33,7 @@ pub enum EmbeddingsError {
     /// The response has this status.
     #[error("the embeddings endpoint answered {0}: check `embeddings.url`, `model` and `api_key`, and its log")]
     Status(u16),
-    /// The response is something else.
+    /// The response does not contain one vector per input.
     #[error(
         "the embeddings endpoint did not answer with one vector for each text: check that `embeddings.url` is OpenAI-compatible, and ends with `/v1`"
     )]
@@ -57,7 +57,7 @@ struct Item {
 impl EmbeddingsClient {
     /// `url` may or may not end with `/embeddings`. An empty `model` leaves the choice to the server.
     pub fn new(url: &str, model: &str, api_key: Option<Secret>) -> Result<Self, EmbeddingsError> {
-        let client = client(REQUEST_MAX, REQUEST_MAX).build().map_err(|_| EmbeddingsError::Unreachable)?;
+        let client = client(REQUEST_TIMEOUT, REQUEST_TIMEOUT).build().map_err(|_| EmbeddingsError::Unreachable)?;
         Ok(Self {
             client,
             url: format!("{}/embeddings", url.trim_end_matches("/embeddings")),
@@ -66,7 +66,7 @@ impl EmbeddingsClient {
         })
     }
 
-    /// The name of the model that answered, and a vector for each text. No text may be empty.
+    /// Returns the name of the model that was used, and a vector for each input. No input may be empty.
     pub async fn embed(&self, texts: &[String]) -> Result<(String, Vec<Vec<f32>>), EmbeddingsError> {
         let mut body = json!({"input": texts, "encoding_format": "float"});
         if !self.model.is_empty() {

@@ -1,8 +1,8 @@
-//! A file as a channel: one JSON line per attempt, for people who try Baton and for tests that count.
+//! A provider that appends one JSON line per attempt to a file, for trying out Baton and for tests.
 //!
-//! An attempt is accepted only when its line is durable. One thread writes: it takes every line that waits, appends them
-//! and syncs once. A line that a crash tore is closed with a newline when the file is opened again, never removed; it is
-//! the trace of an attempt that nobody was told about, and [`read`] counts it apart.
+//! An attempt is accepted only when its line is durable. One thread appends all waiting lines and syncs once. A line
+//! torn by a crash is terminated with a newline when the file is reopened, and never removed: it is evidence of an
+//! unacknowledged attempt, and [`read`] counts it separately.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -15,31 +15,31 @@ use tokio::sync::{mpsc, oneshot};
 
 mod line;
 
-pub use line::{Attempt, Attempts, read};
+pub use line::{FileAttempt, FileAttempts, read};
 
-/// Attempts that wait for the writing thread. When it is full, further attempts wait with their sender, whose own bound
-/// on concurrent attempts then stops it from taking more.
+/// The capacity of the writer thread's queue. When it is full, callers wait, and their own concurrency limit stops them
+/// from starting more attempts.
 const QUEUE_CAPACITY: usize = 1024;
 
 /// Appends attempts to one file.
 #[derive(Debug)]
 pub struct FileSink {
     name: String,
-    queue: mpsc::Sender<Pending>,
+    queue: mpsc::Sender<PendingLine>,
 }
 
-/// Why a file cannot serve as a channel.
+/// The file of a [`FileSink`] cannot be opened.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot append to `{}`", path.display())]
 pub struct OpenFileError {
     /// The file.
     path: PathBuf,
-    /// What the operating system said.
+    /// The underlying I/O error.
     #[source]
     source: io::Error,
 }
 
-struct Pending {
+struct PendingLine {
     line: Vec<u8>,
     done: oneshot::Sender<ProviderOutcome>,
 }
@@ -75,7 +75,7 @@ impl Provider for FileSink {
         Box::pin(async move {
             let (done, outcome) = oneshot::channel();
             let line = line::write(&delivery);
-            if self.queue.send(Pending { line, done }).await.is_err() {
+            if self.queue.send(PendingLine { line, done }).await.is_err() {
                 return ProviderOutcome::RetryLater {
                     reason: "the file writer thread has stopped".to_owned(),
                     after: None,
@@ -88,7 +88,7 @@ impl Provider for FileSink {
     }
 }
 
-/// Opens the file and closes a line that a crash left open.
+/// Opens the file and terminates a line that a crash left incomplete.
 fn open_for_append(path: &Path) -> io::Result<File> {
     let mut file = OpenOptions::new().create(true).read(true).append(true).open(path)?;
     if file.metadata()?.is_file() && file.seek(SeekFrom::End(0))? > 0 {
@@ -102,19 +102,19 @@ fn open_for_append(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-fn write_until_closed(mut file: File, mut pending: mpsc::Receiver<Pending>) {
+fn write_until_closed(mut file: File, mut pending: mpsc::Receiver<PendingLine>) {
     let mut batch = Vec::with_capacity(QUEUE_CAPACITY);
     while pending.blocking_recv_many(&mut batch, QUEUE_CAPACITY) > 0 {
         let bytes: Vec<u8> = batch.iter().flat_map(|pending| pending.line.iter().copied()).collect();
         let outcome = append(&mut file, &bytes);
         for pending in batch.drain(..) {
-            // A sender that gave up no longer wants to know.
+            // The caller may have stopped waiting.
             let _ = pending.done.send(outcome.clone());
         }
     }
 }
 
-/// Appends and syncs; on failure takes back what was written, so that the next batch starts on a line of its own.
+/// Appends and syncs. On failure, removes the partial write so that the next batch starts on a new line.
 fn append(file: &mut File, bytes: &[u8]) -> ProviderOutcome {
     let length = file.metadata().map(|metadata| metadata.len());
     if let Err(error) = file.write_all(bytes) {

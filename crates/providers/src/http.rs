@@ -1,12 +1,12 @@
-//! A provider that is asked over HTTP as its recipe says.
+//! A provider whose HTTP API is described by a *recipe*, a YAML document of request templates and response rules.
 //!
 //! ```text
-//! message ──variables──▶ recipe ──▶ request ──auth──▶ provider ──▶ answer ──recipe──▶ outcome
+//! message ──variables──▶ recipe ──▶ request ──auth──▶ provider ──▶ response ──recipe──▶ outcome
 //! ```
 
 mod auth;
 mod extras;
-mod meaning;
+mod response;
 mod variables;
 
 use std::sync::Arc;
@@ -17,80 +17,80 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::value::Fields;
 use baton_ports::callbacks::CallbackReferences;
 use baton_ports::channel::{DeliveryAttempt, Provider, ProviderOutcome, RenderedMessage};
-use baton_provider_recipe::{Account, AccountError, Auth, HttpRequest};
+use baton_provider_recipe::{AccountError, HttpRequest, ProviderAccount, RecipeAuth};
 use baton_telemetry::trace::Trace;
 use futures::future::BoxFuture;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Client, Method, Request, StatusCode, Url};
 
 use crate::Secret;
-use crate::call::destination::{self, Forbidden, Resolver};
-use crate::courier::said::{HIDDEN, Secrets};
-use crate::webhook::{client, lost, read_bounded};
+use crate::call::destination::{self, FilteringResolver, ForbiddenAddressError};
+use crate::courier::redaction::{HIDDEN, SecretRedactor};
+use crate::webhook::{client, read_bounded, transport_failure};
 use auth::Authenticator;
 use baton_model::capabilities::includes_platform;
 
-/// The most bytes of an answer that are read. Some providers repeat the message in it.
-const ANSWER_BYTES_MAX: usize = 256 * 1024;
+/// The limit for reading a response. Some providers echo the message in it.
+const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 
-/// How often a connection that is kept is asked whether it stands, so that no message is written to a dead one.
-const PING_EVERY: Duration = Duration::from_mins(10);
+/// The interval of HTTP/2 keep-alive pings, which avoid writing a message to a dead connection.
+const PING_INTERVAL: Duration = Duration::from_mins(10);
 
-/// An account, and where it differs from its recipe.
-pub struct HttpConfig {
+/// A provider account, and its overrides of the recipe.
+pub struct HttpProviderConfig {
     /// The provider's name in configuration, logs and metrics.
     pub name: String,
-    /// How it is asked.
-    pub account: Arc<Account>,
-    /// A scheme and a host in place of the recipe's.
+    /// The recipe and credentials.
+    pub account: Arc<ProviderAccount>,
+    /// Overrides the scheme and host of the recipe's URL.
     pub endpoint: Option<String>,
-    /// In place of the recipe's.
+    /// Overrides the recipe's allowed hosts.
     pub hosts: Option<Vec<String>>,
-    /// In place of the recipe's.
+    /// Overrides the recipe's device platforms.
     pub platforms: Option<Vec<String>>,
-    /// How long a connection may take to stand.
+    /// The timeout for establishing a connection.
     pub connect_timeout: Duration,
     /// How long one request may take.
     pub timeout: Duration,
 }
 
-/// Asks one account.
+/// Delivers messages through one provider account.
 pub struct HttpProvider {
     name: String,
-    account: Arc<Account>,
+    account: Arc<ProviderAccount>,
     endpoint: Option<Url>,
-    /// `None` if messages do not say where they go.
+    /// The allowed hosts, if the recipe takes the host from the message.
     hosts: Option<Vec<String>>,
     platforms: Vec<String>,
     authenticator: Authenticator,
     client: Client,
     references: Option<Arc<dyn CallbackReferences>>,
     refused: AtomicU64,
-    unread: AtomicU64,
+    unmatched: AtomicU64,
 }
 
-/// One attempt as people may see it.
+/// The request and response of one attempt, redacted for display.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Exchange {
-    /// As HTTP writes it; `None` if none could be made.
+pub struct HttpExchange {
+    /// The request in HTTP syntax, or `None` if it could not be built.
     pub request: Option<String>,
-    /// The same; `None` if none came.
-    pub answer: Option<String>,
-    /// What that means.
+    /// The response in HTTP syntax, or `None` if none arrived.
+    pub response: Option<String>,
+    /// The outcome of the attempt.
     pub outcome: ProviderOutcome,
 }
 
-/// A request and its answer, with all secrets but those of headers.
+/// A request and its response. Only sensitive headers are redacted so far.
 #[derive(Default)]
 struct Transcript {
     request: Option<String>,
-    answer: Option<String>,
+    response: Option<String>,
 }
 
 impl HttpProvider {
     /// Checks the account and prepares a client. Opens no connection yet.
-    pub fn new(config: HttpConfig) -> Result<Self, AccountError> {
-        let HttpConfig { name, account, endpoint, hosts, platforms, connect_timeout, timeout } = config;
+    pub fn new(config: HttpProviderConfig) -> Result<Self, AccountError> {
+        let HttpProviderConfig { name, account, endpoint, hosts, platforms, connect_timeout, timeout } = config;
         let recipe = &account.recipe;
         if recipe.channel == ChannelKind::Email {
             account.value("from").map(variables::check_sender).transpose()?;
@@ -104,11 +104,11 @@ impl HttpProvider {
         let hosts = (!recipe.hosts.is_empty()).then(|| hosts.unwrap_or_else(|| recipe.hosts.clone()));
         let mut builder = client(connect_timeout, timeout);
         if hosts.is_some() {
-            builder = builder.dns_resolver(Resolver::system());
+            builder = builder.dns_resolver(FilteringResolver::system());
         }
-        if let Some(Auth::Apns { .. }) = recipe.auth {
+        if let Some(RecipeAuth::Apns { .. }) = recipe.auth {
             builder = builder.http2_prior_knowledge().pool_idle_timeout(None);
-            builder = builder.http2_keep_alive_interval(PING_EVERY).http2_keep_alive_while_idle(true);
+            builder = builder.http2_keep_alive_interval(PING_INTERVAL).http2_keep_alive_while_idle(true);
         }
         let client = builder.build().map_err(|error| {
             AccountError::new("type", format!("requires an HTTP client, which cannot be created: {error}"))
@@ -119,7 +119,7 @@ impl HttpProvider {
             authenticator: Authenticator::new(&account, &client, timeout)?,
             references: None,
             refused: AtomicU64::new(0),
-            unread: AtomicU64::new(0),
+            unmatched: AtomicU64::new(0),
             name,
             account,
             hosts,
@@ -127,21 +127,21 @@ impl HttpProvider {
         })
     }
 
-    /// The same, whose requests say how reports find their send.
+    /// Makes requests carry references, with which delivery reports identify their send.
     #[must_use]
     pub fn with_references(self, references: Option<Arc<dyn CallbackReferences>>) -> Self {
         Self { references, ..self }
     }
 
-    /// The device types that it reaches; empty means all.
+    /// Returns the supported device platforms. Empty means all.
     pub fn platforms(&self) -> &[String] {
         &self.platforms
     }
 
-    /// What it is told and nobody may read.
+    /// Returns the credentials that must be redacted from responses.
     pub fn secrets(&self) -> Vec<Secret> {
         let login = match &self.account.recipe.auth {
-            Some(Auth::Basic(keys)) => {
+            Some(RecipeAuth::Basic(keys)) => {
                 Some(keys.each_ref().map(|key| self.account.value(key).unwrap_or_default()).join(":"))
             }
             _ => None,
@@ -149,20 +149,20 @@ impl HttpProvider {
         self.account.secrets().map(str::to_owned).chain(login).map(Secret::new).collect()
     }
 
-    /// Makes one attempt, and tells all of it but the secrets.
-    pub async fn exchange(&self, delivery: &DeliveryAttempt) -> Exchange {
+    /// Makes one attempt, and returns its request and response without secrets.
+    pub async fn exchange(&self, delivery: &DeliveryAttempt) -> HttpExchange {
         let mut transcript = Transcript::default();
-        let secrets = Secrets::new(&self.secrets());
+        let secrets = SecretRedactor::new(&self.secrets());
         let outcome = self.attempt(delivery, Some(&mut transcript)).await.unwrap_or_else(|ended| ended);
-        let erase = |text: Option<String>| text.map(|text| secrets.erase(&text));
-        Exchange {
+        let erase = |text: Option<String>| text.map(|text| secrets.redact(&text));
+        HttpExchange {
             request: erase(transcript.request),
-            answer: erase(transcript.answer),
-            outcome: secrets.clean(outcome),
+            response: erase(transcript.response),
+            outcome: secrets.redact_outcome(outcome),
         }
     }
 
-    /// The error is how it ended without an answer.
+    /// Makes one attempt. `Err` is the outcome of an attempt that got no response.
     async fn attempt(
         &self,
         delivery: &DeliveryAttempt,
@@ -170,57 +170,69 @@ impl HttpProvider {
     ) -> Result<ProviderOutcome, ProviderOutcome> {
         let reference = self.references.as_ref().and_then(|references| {
             let reference = references.reference(&delivery.customer_id, delivery.send_id)?;
-            Some(variables::Reference { callback: references.callback_url(&self.name, &reference), text: reference })
+            Some(variables::SendReference {
+                callback: references.callback_url(&self.name, &reference),
+                text: reference,
+            })
         });
-        let message = variables::of(delivery, &self.account, reference)?;
-        let written = self.account.request(&message).map_err(for_good)?;
+        let message = variables::for_delivery(delivery, &self.account, reference)?;
+        let written = self.account.request(&message).map_err(permanent_failure)?;
         let plain = transcript.is_some().then(|| written.body.clone());
-        let mut request = self.request(written).map_err(for_good)?;
+        let mut request = self.request(written).map_err(permanent_failure)?;
         if let (Some(field), RenderedMessage::Email(email)) = (&self.account.recipe.file_field, &delivery.message)
             && !email.extras.attachments.is_empty()
         {
             extras::add_files(&mut request, field, &email.extras.attachments)
-                .ok_or_else(|| for_good("cannot build the multipart form".to_owned()))?;
+                .ok_or_else(|| permanent_failure("cannot build the multipart form".to_owned()))?;
         }
         let credential = self.authenticator.authenticate(&mut request, &message, delivery.attempted_at).await?;
         if let Some((transcript, plain)) = transcript.as_deref_mut().zip(plain) {
-            transcript.request =
-                Some(shown(&format!("{} {}", request.method(), request.url()), request.headers(), &plain));
+            transcript.request = Some(format_http_message(
+                &format!("{} {}", request.method(), request.url()),
+                request.headers(),
+                &plain,
+            ));
         }
         request.headers_mut().extend(Trace::current().headers());
-        let response = self.client.execute(request).await.map_err(|error| match Forbidden::behind(&error) {
-            Some(forbidden) => for_good(self.refuse(&forbidden.to_string())),
-            None => match lost(&error) {
-                // Each message names its own host, so one that is down says nothing about the others.
-                ProviderOutcome::RetryLater { reason, .. } if self.hosts.is_some() => {
-                    ProviderOutcome::Postponed { reason }
-                }
-                outcome => outcome,
-            },
-        })?;
+        let response =
+            self.client.execute(request).await.map_err(|error| match ForbiddenAddressError::find_in(&error) {
+                Some(forbidden) => permanent_failure(self.refuse(&forbidden.to_string())),
+                None => match transport_failure(&error) {
+                    // Each message names its own host, so one that is down says nothing about the others.
+                    ProviderOutcome::RetryLater { reason, .. } if self.hosts.is_some() => {
+                        ProviderOutcome::Postponed { reason }
+                    }
+                    outcome => outcome,
+                },
+            })?;
         let status = response.status();
         let headers = response.headers().clone();
-        let mut body = String::from_utf8_lossy(&read_bounded(response, ANSWER_BYTES_MAX).await).into_owned();
+        let mut body = String::from_utf8_lossy(&read_bounded(response, RESPONSE_BYTES_MAX).await).into_owned();
         if let Some(token) = credential {
             body = body.replace(&*token, HIDDEN);
         }
         if let Some(transcript) = transcript {
-            transcript.answer = Some(shown(&status.to_string(), &headers, &body));
+            transcript.response = Some(format_http_message(&status.to_string(), &headers, &body));
         }
         if status == StatusCode::UNAUTHORIZED {
-            self.authenticator.forget();
+            self.authenticator.invalidate_token();
         }
-        Ok(self.outcome(meaning::Answer { status: status.as_u16(), headers, body }, &message, delivery))
+        Ok(self.outcome(response::RawResponse { status: status.as_u16(), headers, body }, &message, delivery))
     }
 
-    fn outcome(&self, answer: meaning::Answer, message: &Fields, delivery: &DeliveryAttempt) -> ProviderOutcome {
-        answer.outcome(&self.account, message, delivery.attempted_at).unwrap_or_else(|reason| {
-            self.unread.fetch_add(1, Ordering::Relaxed);
+    fn outcome(
+        &self,
+        response: response::RawResponse,
+        message: &Fields,
+        delivery: &DeliveryAttempt,
+    ) -> ProviderOutcome {
+        response.outcome(&self.account, message, delivery.attempted_at).unwrap_or_else(|reason| {
+            self.unmatched.fetch_add(1, Ordering::Relaxed);
             ProviderOutcome::Unknown { reason }
         })
     }
 
-    /// The request, if it may be made.
+    /// Builds the request, or returns why it must not be sent.
     fn request(&self, written: HttpRequest) -> Result<Request, String> {
         let mut url =
             Url::parse(&written.url).map_err(|error| format!("the recipe produced an invalid URL: {error}"))?;
@@ -249,7 +261,7 @@ impl HttpProvider {
         Ok(request)
     }
 
-    /// Counts a request to a place that is not asked, and gives the reason.
+    /// Counts a request to a forbidden destination, and returns the reason for the refusal.
     fn refuse(&self, why: &str) -> String {
         self.refused.fetch_add(1, Ordering::Relaxed);
         format!("the request was refused: {why}")
@@ -274,7 +286,7 @@ impl Provider for HttpProvider {
     }
 
     fn unreadable_responses(&self) -> Option<u64> {
-        Some(self.unread.load(Ordering::Relaxed))
+        Some(self.unmatched.load(Ordering::Relaxed))
     }
 
     fn changes_lists(&self) -> bool {
@@ -286,7 +298,7 @@ impl Provider for HttpProvider {
     }
 }
 
-fn for_good(reason: String) -> ProviderOutcome {
+fn permanent_failure(reason: String) -> ProviderOutcome {
     ProviderOutcome::FailedPermanently { reason }
 }
 
@@ -299,7 +311,8 @@ fn origin(endpoint: &str) -> Result<Url, AccountError> {
     })
 }
 
-/// `*.push.example` allows every name below it, with TLS on its own port.
+/// Whether `host` matches the pattern `allowed`. `*.push.example` matches every subdomain, with TLS on the default
+/// port.
 fn is_allowed(host: &str, allowed: &str) -> bool {
     match allowed.strip_prefix('*') {
         Some(ending) => ending.starts_with('.') && host.ends_with(ending) && !host.contains(':'),
@@ -307,7 +320,7 @@ fn is_allowed(host: &str, allowed: &str) -> bool {
     }
 }
 
-fn shown(first_line: &str, headers: &HeaderMap, body: &str) -> String {
+fn format_http_message(first_line: &str, headers: &HeaderMap, body: &str) -> String {
     let line = |all, (name, value): (&HeaderName, &HeaderValue)| {
         let value = if value.is_sensitive() { HIDDEN.into() } else { String::from_utf8_lossy(value.as_bytes()) };
         format!("{all}{name}: {value}\n")

@@ -25,6 +25,6 @@ pub mod smtp;
 mod testing;
 pub mod webhook;
 
-pub use courier::{Activity, ProviderConfig, ProviderCourier, Slot, UnknownProvider};
-pub use delivery::lending::{Demand, LOAN_ROUND, RATE_PARTS};
+pub use courier::{ProviderActivity, ProviderCourier, ProviderRegistration, ProviderSlot, UnknownProviderError};
+pub use delivery::lending::{LOAN_ROUND, RATE_PARTS, RateDemand};
 pub use secret::Secret;

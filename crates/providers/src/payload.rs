@@ -1,7 +1,7 @@
-//! A message as JSON: the form in which webhooks and the file sink show it.
+//! The JSON representation of a message, for webhooks and the file sink.
 //!
-//! It names the send and never the attempt, so that every attempt of one send has the same bytes: receivers may compare
-//! the body of a repeated idempotency key with the first.
+//! It identifies the send but not the attempt, so that all attempts have the same bytes: a receiver may compare the
+//! bodies of requests with the same idempotency key.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::value::{Fields, Value};
@@ -20,7 +20,7 @@ pub(crate) fn send(delivery: &DeliveryAttempt) -> Json {
     })
 }
 
-/// The content alone.
+/// Returns the content of a message as JSON.
 pub(crate) fn message(message: &RenderedMessage) -> Json {
     match message {
         RenderedMessage::Email(email) => with_extras(
@@ -59,7 +59,8 @@ pub(crate) fn message(message: &RenderedMessage) -> Json {
     }
 }
 
-/// Emails without any keep the fields that receivers have always had.
+/// Adds copies, custom headers and attachments. An email without any gets no extra fields, for compatibility with
+/// existing receivers.
 fn with_extras(extras: &EmailExtras, mut email: Json) -> Json {
     if *extras != EmailExtras::default() {
         email["cc"] = json!(extras.cc);
@@ -80,7 +81,7 @@ pub(crate) fn attachment(file: &EmailAttachment) -> Value {
     Value::Map(fields.into_iter().map(|(name, text)| (name.to_owned(), Value::String(text))).collect())
 }
 
-/// It follows from the name, because some providers drop an email in which the two disagree.
+/// Derives the media type from the file name, because some providers drop an email in which the two disagree.
 pub(crate) fn media_type(file: &EmailAttachment) -> &'static str {
     mime_guess::from_path(&file.name).first_raw().unwrap_or("application/octet-stream")
 }

@@ -1,12 +1,12 @@
-//! The other side of a channel, for the demo and for tests: real servers that receive messages and count sends.
+//! Real HTTP and SMTP servers that receive messages and count sends, for the demo and for tests.
 //!
-//! Both tell a repeated attempt from a second message by the send id, which is what a receiver that honours idempotency
-//! keys does. They keep what they got in [`Receipts`], in memory and within bounds.
+//! Both use the send id to distinguish a retry from a second message, like a receiver that honours idempotency keys.
+//! They record messages in [`SinkReceipts`], in bounded memory.
 
 mod http;
-mod mail;
 mod receipts;
+mod smtp;
 
-pub use http::{Answer, HttpSink};
-pub use mail::MailSink;
-pub use receipts::{Receipt, Receipts, Refused};
+pub use http::{HttpSink, ScriptedResponse};
+pub use receipts::{RefusedSend, SinkReceipt, SinkReceipts};
+pub use smtp::SmtpSink;

@@ -1,17 +1,17 @@
-//! A mail relay as a channel: one SMTP transaction per attempt, over a connection that is kept for the next.
+//! Delivers emails through an SMTP relay, with one transaction per attempt over a pooled connection.
 //!
-//! Only between the first byte of the message and the relay's answer can contact be lost with an unknown outcome; before
-//! that the relay has nothing to deliver, after it we know. So the transaction is driven command by command:
+//! The outcome is unknown only if the connection is lost between the first byte of the message and the relay's reply.
+//! To tell the phases apart, the transaction is driven command by command:
 //!
 //! ```text
-//! connect, TLS, EHLO, AUTH │ MAIL, RCPT, DATA │ message …… answer
+//! connect, TLS, EHLO, AUTH │ MAIL, RCPT, DATA │ message …… reply
 //! any failure: retry       │ 4xx, lost: retry │ 4xx: retry
 //!                          │                  │ lost or silent: unknown
 //! ```
 //!
-//! A 5xx is *failed for good* where it speaks of the message, its recipient or a template's own sender, *our fault* where it clearly
-//! speaks of the account, and otherwise *retry* ([`refusal`]). In the same way a 4xx says that a recipient's side asks for patience, as
-//! with greylisting, or that the relay is in trouble.
+//! A 5xx is a permanent failure if it concerns the message, its recipient or a template's own sender. It is an account
+//! problem if it clearly concerns the account, and is otherwise retried ([`refusal`]). Likewise, a 4xx either postpones
+//! one recipient, as with greylisting, or indicates a problem with the relay.
 
 use std::time::Duration;
 
@@ -27,42 +27,42 @@ use lettre::transport::smtp::response::Response;
 use tokio::time::timeout;
 
 use crate::Secret;
-use answer::{describe, taken, text};
-use connections::Connections;
-use refusal::{Said, Sender};
+use connections::SmtpConnectionPool;
+use refusal::{EnvelopeSender, SmtpCommand};
+use reply::{describe, describe_acceptance, text};
 
-mod answer;
 mod connections;
-mod mail;
+mod email;
 mod refusal;
+mod reply;
 
-pub use mail::{HEADER_ATTEMPT, HEADER_EPOCH, HEADER_SEND_ID};
+pub use email::{HEADER_ATTEMPT, HEADER_EPOCH, HEADER_SEND_ID};
 
 /// How long a relay may take to greet us, and for a command before the message (RFC 5321 §4.5.3.2).
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(5);
 
-/// Which relay, and how to speak to it.
+/// The settings of an [`SmtpProvider`].
 #[derive(Debug, Clone)]
 pub struct SmtpConfig {
     /// The provider's name in configuration, logs and metrics.
     pub name: String,
     /// The relay's host name; its certificate must name it.
     pub host: String,
-    /// Its port: 465 for [`Security::Tls`], 587 for [`Security::StartTls`].
+    /// Its port: 465 for [`SmtpTlsMode::Tls`], 587 for [`SmtpTlsMode::StartTls`].
     pub port: u16,
     /// How the connection is protected.
-    pub security: Security,
+    pub security: SmtpTlsMode,
     /// User and password, if the relay asks for them.
     pub credentials: Option<(String, Secret)>,
-    /// The mailbox that mails come from unless they name one, such as `Shop <hello@shop.example>`.
+    /// The default sender, such as `Shop <hello@shop.example>`.
     pub from: String,
-    /// Our name, which EHLO says; that of the machine if there is none.
+    /// The name to send in EHLO. Defaults to the machine's host name.
     pub hello_name: Option<String>,
     /// How long the relay's host may take to accept a connection.
     pub connect_timeout: Duration,
-    /// How long the message may take up to its answer. Whoever gives up on that sooner than the relay sends the mail twice: RFC 5321 §4.5.3.2
-    /// asks for 10 minutes. Each command before it may take as long, and so may greeting, TLS and login together, but for at most
-    /// [`COMMAND_TIMEOUT`].
+    /// The timeout from sending the message to the relay's reply. Giving up before the relay does duplicates the email,
+    /// so RFC 5321 §4.5.3.2 recommends 10 minutes. Capped at [`COMMAND_TIMEOUT`], it also applies to each earlier
+    /// command, and to greeting, TLS and login together.
     pub timeout: Duration,
 }
 
@@ -74,12 +74,12 @@ impl SmtpConfig {
 
 /// How a connection is protected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Security {
+pub enum SmtpTlsMode {
     /// TLS from the first byte.
     Tls,
-    /// STARTTLS, required: without it nothing is said.
+    /// Mandatory STARTTLS. The attempt fails if the relay does not offer it.
     StartTls,
-    /// None; for a relay on this machine.
+    /// No encryption, for a relay on this machine.
     Plaintext,
 }
 
@@ -89,24 +89,24 @@ pub struct SmtpProvider {
     from: Mailbox,
     timeout: Duration,
     command_timeout: Duration,
-    connections: Connections,
+    connections: SmtpConnectionPool,
 }
 
-/// Why a relay cannot serve as a channel.
+/// Why an [`SmtpConfig`] cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum SmtpConfigError {
-    /// The sender's mailbox cannot be read.
+    /// The sender is not a valid mailbox.
     #[error("from `{from}` is not a valid email address: expected `Name <user@host>` or `user@host`")]
     From {
-        /// As configured.
+        /// The configured sender.
         from: String,
     },
     /// The roots of trust cannot be loaded, or the host is not a name that a certificate can have.
     #[error("cannot set up TLS for `{host}`")]
     Tls {
-        /// As configured.
+        /// The configured host.
         host: String,
-        /// What is wrong.
+        /// The underlying error.
         #[source]
         source: SmtpError,
     },
@@ -117,8 +117,8 @@ impl SmtpProvider {
     pub fn new(config: SmtpConfig) -> Result<Self, SmtpConfigError> {
         let Ok(from) = config.from.parse::<Mailbox>() else { return Err(SmtpConfigError::From { from: config.from }) };
         let tls = match config.security {
-            Security::Plaintext => None,
-            Security::Tls | Security::StartTls => Some(
+            SmtpTlsMode::Plaintext => None,
+            SmtpTlsMode::Tls | SmtpTlsMode::StartTls => Some(
                 TlsParameters::new_rustls(config.host.clone())
                     .map_err(|source| SmtpConfigError::Tls { host: config.host.clone(), source })?,
             ),
@@ -126,7 +126,7 @@ impl SmtpProvider {
         let name = config.name.clone();
         let timeout = config.timeout;
         let command_timeout = config.command_timeout();
-        let connections = Connections::new(config, from.email.domain(), tls);
+        let connections = SmtpConnectionPool::new(config, from.email.domain(), tls);
         Ok(Self { name, from, timeout, command_timeout, connections })
     }
 
@@ -138,13 +138,15 @@ impl SmtpProvider {
         match timeout(self.timeout, connection.message(message)).await {
             Ok(Ok(response)) => {
                 self.connections.put_back(connection);
-                ProviderOutcome::Accepted { provider_message_id: Some(taken(&response) + &refused_copies.concat()) }
+                ProviderOutcome::Accepted {
+                    provider_message_id: Some(describe_acceptance(&response) + &refused_copies.concat()),
+                }
             }
             Ok(Err(error)) => {
                 if !is_closed(&error) {
                     self.connections.put_back(connection);
                 }
-                self.answered(Said::Message, &error, envelope)
+                self.outcome_from_reply(SmtpCommand::Message, &error, envelope)
                     .unwrap_or_else(|| ProviderOutcome::Unknown { reason: describe(&error) })
             }
             Err(_) => {
@@ -153,7 +155,8 @@ impl SmtpProvider {
         }
     }
 
-    /// A connection on which the relay waits for the message, and notes about the copies that it refused.
+    /// Returns a connection on which the relay is ready for the message, and a note for each copy (Cc or Bcc) that it
+    /// refused.
     async fn prepare(
         &self,
         envelope: &Envelope,
@@ -162,28 +165,29 @@ impl SmtpProvider {
     ) -> Result<(AsyncSmtpConnection, Vec<String>), ProviderOutcome> {
         loop {
             let (mut connection, reused) = self.connections.take().await?;
-            match self.announce(&mut connection, envelope, message, waits_for_copies).await {
+            match self.send_envelope(&mut connection, envelope, message, waits_for_copies).await {
                 Ok(refused_copies) => return Ok((connection, refused_copies)),
-                // The relay closed it while it was idle. Each turn uses up one idle connection, so this ends.
-                Err(Refusal::Smtp(_, error)) if reused && is_closed(&error) => {}
-                Err(Refusal::Smtp(said, error)) => {
+                // The relay closed the connection while it was idle. Each iteration consumes an idle connection, so the
+                // loop terminates.
+                Err(EnvelopeError::Smtp(_, error)) if reused && is_closed(&error) => {}
+                Err(EnvelopeError::Smtp(stage, error)) => {
                     if !is_closed(&error) {
-                        self.connections.give_up(connection).await;
+                        self.connections.abort_transaction(connection).await;
                     }
                     let lost = || ProviderOutcome::RetryLater { reason: describe(&error), after: None };
-                    return Err(self.answered(said, &error, envelope).unwrap_or_else(lost));
+                    return Err(self.outcome_from_reply(stage, &error, envelope).unwrap_or_else(lost));
                 }
-                Err(Refusal::Copy(error)) => {
-                    self.connections.give_up(connection).await;
+                Err(EnvelopeError::CopyDeferred(error)) => {
+                    self.connections.abort_transaction(connection).await;
                     return Err(ProviderOutcome::Postponed {
                         reason: format!("the relay deferred a copy: {}", describe(&error)),
                     });
                 }
-                Err(Refusal::Unsupported(reason)) => {
+                Err(EnvelopeError::Unsupported(reason)) => {
                     self.connections.put_back(connection);
                     return Err(ProviderOutcome::FailedPermanently { reason: reason.to_owned() });
                 }
-                Err(Refusal::Silent) => {
+                Err(EnvelopeError::TimedOut) => {
                     let reason =
                         format!("the SMTP relay did not accept the envelope within {:?}", self.command_timeout);
                     return Err(ProviderOutcome::RetryLater { reason, after: None });
@@ -192,47 +196,59 @@ impl SmtpProvider {
         }
     }
 
-    /// Says who sends and who receives, up to where the relay waits for the message.
-    async fn announce(
+    /// Sends `MAIL`, `RCPT` and `DATA`. Returns a note for each copy that the relay refused.
+    async fn send_envelope(
         &self,
         connection: &mut AsyncSmtpConnection,
         envelope: &Envelope,
         message: &[u8],
         waits_for_copies: bool,
-    ) -> Result<Vec<String>, Refusal> {
+    ) -> Result<Vec<String>, EnvelopeError> {
         let parameters = parameters(connection, envelope, message)?;
         let sender = Mail::new(envelope.from().cloned(), parameters);
-        self.say(Said::Sender, connection.command(sender)).await?;
+        self.await_reply(SmtpCommand::Sender, connection.command(sender)).await?;
         let mut refused_copies = Vec::new();
-        for (place, recipient) in envelope.to().iter().enumerate() {
-            match self.say(Said::Recipient, connection.command(Rcpt::new(recipient.clone(), Vec::new()))).await {
-                Err(Refusal::Smtp(_, error))
-                    if place > 0 && waits_for_copies && error.is_transient() && !is_closed(&error) =>
+        for (index, recipient) in envelope.to().iter().enumerate() {
+            match self
+                .await_reply(SmtpCommand::Recipient, connection.command(Rcpt::new(recipient.clone(), Vec::new())))
+                .await
+            {
+                Err(EnvelopeError::Smtp(_, error))
+                    if index > 0 && waits_for_copies && error.is_transient() && !is_closed(&error) =>
                 {
-                    return Err(Refusal::Copy(error));
+                    return Err(EnvelopeError::CopyDeferred(error));
                 }
                 // A copy must neither stop the first recipient's email nor count as their bounce.
-                Err(Refusal::Smtp(_, error)) if place > 0 && !is_closed(&error) => {
+                Err(EnvelopeError::Smtp(_, error)) if index > 0 && !is_closed(&error) => {
                     refused_copies.push(format!("; no copy to {recipient}: {}", describe(&error)));
                 }
                 answer => answer?,
             }
         }
-        self.say(Said::Recipient, connection.command(Data)).await.map(|()| refused_copies)
+        self.await_reply(SmtpCommand::Recipient, connection.command(Data)).await.map(|()| refused_copies)
     }
 
-    /// The outcome that the relay's own answer gives; `None` if there was no answer.
-    fn answered(&self, said: Said, error: &SmtpError, envelope: &Envelope) -> Option<ProviderOutcome> {
+    /// Classifies the relay's error reply. Returns `None` if the relay did not reply.
+    fn outcome_from_reply(
+        &self,
+        stage: SmtpCommand,
+        error: &SmtpError,
+        envelope: &Envelope,
+    ) -> Option<ProviderOutcome> {
         let from = envelope.from().unwrap_or(&self.from.email);
-        let sender = Sender { address: from.as_ref(), is_default: is_same(from, &self.from.email) };
-        Some(refusal::outcome(said, error.status()?.into(), &text(error), sender, describe(error)))
+        let sender = EnvelopeSender { address: from.as_ref(), is_default: is_same_sender(from, &self.from.email) };
+        Some(refusal::outcome(stage, error.status()?.into(), &text(error), sender, describe(error)))
     }
 
-    /// Waits for the answer to a command.
-    async fn say(&self, said: Said, command: impl Future<Output = Result<Response, SmtpError>>) -> Result<(), Refusal> {
+    /// Waits for the reply to a command.
+    async fn await_reply(
+        &self,
+        stage: SmtpCommand,
+        command: impl Future<Output = Result<Response, SmtpError>>,
+    ) -> Result<(), EnvelopeError> {
         match timeout(self.command_timeout, command).await {
-            Ok(answer) => answer.map(drop).map_err(|error| Refusal::Smtp(said, error)),
-            Err(_) => Err(Refusal::Silent),
+            Ok(answer) => answer.map(drop).map_err(|error| EnvelopeError::Smtp(stage, error)),
+            Err(_) => Err(EnvelopeError::TimedOut),
         }
     }
 }
@@ -251,7 +267,7 @@ impl Provider for SmtpProvider {
             let RenderedMessage::Email(email) = &delivery.message else {
                 return ProviderOutcome::FailedPermanently { reason: "an SMTP relay can only send email".to_owned() };
             };
-            match mail::build(email, &delivery, &self.from) {
+            match email::build(email, &delivery, &self.from) {
                 Ok(message) => {
                     self.attempt(message.envelope(), &message.formatted(), delivery.attempt <= COPY_ATTEMPTS_MAX).await
                 }
@@ -261,48 +277,53 @@ impl Provider for SmtpProvider {
     }
 }
 
-/// The attempts that wait for a deferred copy, which take a few minutes and outlast most greylisting. The next goes out without it.
+/// How many attempts are postponed because the relay deferred a copy. They span a few minutes and outlast most
+/// greylisting. The next attempt omits that copy.
 const COPY_ATTEMPTS_MAX: u32 = 9;
 
 /// Why a transaction ended before its message.
-enum Refusal {
-    Smtp(Said, SmtpError),
+enum EnvelopeError {
+    Smtp(SmtpCommand, SmtpError),
     /// The relay refused a copy temporarily.
-    Copy(SmtpError),
+    CopyDeferred(SmtpError),
     Unsupported(&'static str),
-    Silent,
+    TimedOut,
 }
 
-/// What the relay must be able to carry.
+/// Returns the `MAIL` parameters that the email needs. Fails if the relay does not support them.
 fn parameters(
     connection: &AsyncSmtpConnection,
     envelope: &Envelope,
     message: &[u8],
-) -> Result<Vec<MailParameter>, Refusal> {
+) -> Result<Vec<MailParameter>, EnvelopeError> {
     let mut parameters = Vec::new();
     let addresses = envelope.to().iter().chain(envelope.from());
     if !addresses.map(AsRef::<str>::as_ref).all(str::is_ascii) {
         if !connection.server_info().supports_feature(Extension::SmtpUtfEight) {
-            return Err(Refusal::Unsupported("the address is not ASCII and the SMTP relay does not support SMTPUTF8"));
+            return Err(EnvelopeError::Unsupported(
+                "the address is not ASCII and the SMTP relay does not support SMTPUTF8",
+            ));
         }
         parameters.push(MailParameter::SmtpUtfEight);
     }
     if !message.is_ascii() {
         if !connection.server_info().supports_feature(Extension::EightBitMime) {
-            return Err(Refusal::Unsupported("the email is not ASCII and the SMTP relay does not support 8BITMIME"));
+            return Err(EnvelopeError::Unsupported(
+                "the email is not ASCII and the SMTP relay does not support 8BITMIME",
+            ));
         }
         parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
     }
     Ok(parameters)
 }
 
-/// Whether the relay is gone: without a word, or with the one for it (421, RFC 5321 §4.2.2).
+/// Whether the relay has closed the connection, silently or with 421 (RFC 5321 §4.2.2).
 fn is_closed(error: &SmtpError) -> bool {
     error.status().is_none_or(|code| u16::from(code) == 421)
 }
 
 /// Whether two addresses are the same sender. Providers ignore case when they verify one.
-pub(crate) fn is_same(one: &Address, other: &Address) -> bool {
+pub(crate) fn is_same_sender(one: &Address, other: &Address) -> bool {
     AsRef::<str>::as_ref(one).eq_ignore_ascii_case(other.as_ref())
 }
 

@@ -1,4 +1,4 @@
-//! Deliveries for this crate's tests, and whom to hand them to.
+//! Sample delivery attempts and a scripted SMTP relay for this crate's tests.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use jiff::Timestamp;
 
 pub(crate) mod relay;
 
-/// An attempt at a push message, started now: receivers refuse signatures of another time.
-pub(crate) fn note(send: u128, attempt: u32) -> DeliveryAttempt {
+/// Returns an attempt to send a push message. It has the current time, because receivers reject stale signatures.
+pub(crate) fn push_message(send: u128, attempt: u32) -> DeliveryAttempt {
     let data = Fields::from_iter([("link".to_owned(), Value::from("shop://cart"))]);
     let note = ShortMessage {
         to: "device-1".to_owned(),
@@ -25,7 +25,7 @@ pub(crate) fn note(send: u128, attempt: u32) -> DeliveryAttempt {
     delivery(send, attempt, "push", RenderedMessage::Note(note))
 }
 
-/// An attempt at a mail.
+/// Returns an attempt to send an email.
 pub(crate) fn email(send: u128, attempt: u32) -> DeliveryAttempt {
     let email = EmailMessage {
         from: Some("Žofie’s Shop <hello@shop.example>".to_owned()),
@@ -40,7 +40,7 @@ pub(crate) fn email(send: u128, attempt: u32) -> DeliveryAttempt {
     delivery(send, attempt, "email", RenderedMessage::Email(email))
 }
 
-/// An attempt at a call.
+/// Returns an attempt to call `url`.
 pub(crate) fn request(url: &str) -> DeliveryAttempt {
     let body = Fields::from_iter([("id".to_owned(), Value::from("customer-1"))]);
     let request = ServiceRequest { method: "POST".to_owned(), url: url.to_owned(), headers: BTreeMap::new(), body };

@@ -1,8 +1,8 @@
-//! A webhook as a channel: one signed HTTP POST per attempt, per the Standard Webhooks specification 1.0.
+//! Delivers messages to a webhook, with one signed HTTP POST per attempt (Standard Webhooks 1.0).
 //!
-//! `webhook-id` is the send id, the receiver's idempotency key: the same for every attempt, and so is the body. The
-//! attempt itself is told by `baton-epoch` and `baton-attempt`. Redirects are not followed, proxies of the environment
-//! are not used, and at most [`ANSWER_BYTES_MAX`] of an answer are read.
+//! `webhook-id` is the send id, which is the receiver's idempotency key. Like the body, it is the same for every
+//! attempt. `baton-epoch` and `baton-attempt` identify the attempt. Redirects and proxy environment variables are
+//! ignored, and at most [`RESPONSE_BYTES_MAX`] of a response are read.
 
 use std::time::Duration;
 
@@ -15,21 +15,21 @@ use standardwebhooks::{HEADER_WEBHOOK_ID, HEADER_WEBHOOK_SIGNATURE, HEADER_WEBHO
 
 use crate::{Secret, payload};
 
-pub(crate) mod answer;
+pub(crate) mod response;
 
-/// The header that names the activation which permitted the attempt.
+/// The header with the epoch (a leader's activation of the shard) that permitted the attempt.
 pub const HEADER_EPOCH: &str = "baton-epoch";
 /// The header that counts the attempts of one epoch, from 1.
 pub const HEADER_ATTEMPT: &str = "baton-attempt";
 
-/// The most bytes of an answer that are read: enough for an id or a reason. The rest is dropped with its connection.
-pub const ANSWER_BYTES_MAX: usize = 16 * 1024;
+/// The limit for reading a response, enough for an id or a reason. The rest is dropped with the connection.
+pub const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 
 /// How long an idle connection is kept. Shorter than what servers commonly allow (Node.js: 5 s), because a request on a
 /// connection that the server is closing ends *unknown*.
 const IDLE_MAX: Duration = Duration::from_secs(4);
 
-/// Where and how to post.
+/// The settings of a [`WebhookProvider`].
 #[derive(Debug, Clone)]
 pub struct WebhookConfig {
     /// The provider's name in configuration, logs and metrics.
@@ -38,9 +38,9 @@ pub struct WebhookConfig {
     pub url: String,
     /// The signing secret, `whsec_` and base64.
     pub secret: Secret,
-    /// How long a connection may take to stand. Ending here is a retry: nothing was sent.
+    /// The timeout for establishing a connection. Exceeding it leads to a retry, because nothing was sent.
     pub connect_timeout: Duration,
-    /// How long the whole attempt may take. Ending here is *unknown*: the receiver may have acted.
+    /// The timeout of the whole attempt. Exceeding it makes the outcome unknown, because the receiver may have acted.
     pub timeout: Duration,
 }
 
@@ -52,16 +52,16 @@ pub struct WebhookProvider {
     client: Client,
 }
 
-/// Why a webhook cannot serve as a channel.
+/// Why a [`WebhookConfig`] cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum WebhookConfigError {
-    /// The URL is none, or not one of HTTP.
+    /// The URL is invalid, or its scheme is not HTTP or HTTPS.
     #[error("url `{url}` is not an http:// or https:// URL")]
     Url {
         /// The URL as configured.
         url: String,
     },
-    /// The secret cannot be decoded. Its text is not repeated.
+    /// The secret cannot be decoded. The error does not quote it.
     #[error("secret is not `whsec_` followed by base64")]
     Secret,
     /// The HTTP client cannot be built.
@@ -120,22 +120,22 @@ impl Provider for WebhookProvider {
                 Ok(response) => {
                     let status = response.status().as_u16();
                     let headers = response.headers().clone();
-                    let body = read_bounded(response, ANSWER_BYTES_MAX).await;
-                    answer::outcome(status, &headers, &body, delivery.attempted_at)
+                    let body = read_bounded(response, RESPONSE_BYTES_MAX).await;
+                    response::outcome(status, &headers, &body, delivery.attempted_at)
                 }
-                Err(error) => lost(&error),
+                Err(error) => transport_failure(&error),
             }
         })
     }
 }
 
-/// A client that follows nobody elsewhere and asks no proxy: it connects to the host of the URL alone.
+/// Configures a client that connects only to the URL's host, without redirects or proxies.
 pub(crate) fn client(connect_timeout: Duration, timeout: Duration) -> ClientBuilder {
-    // Whoever comes second finds the same provider in place; there is only one in this build.
+    // This fails only if a crypto provider is already installed, and the build contains just this one.
     let _ = rustls::crypto::ring::default_provider().install_default();
     Client::builder()
         .redirect(redirect::Policy::none())
-        // A call has its connection to itself: none waits for another, and one that breaks off says what became of one message.
+        // Without multiplexing, no request waits for another, and a broken connection affects only one message.
         .http1_only()
         .no_proxy()
         .connect_timeout(connect_timeout)
@@ -144,7 +144,7 @@ pub(crate) fn client(connect_timeout: Duration, timeout: Duration) -> ClientBuil
         .user_agent(concat!("baton/", env!("CARGO_PKG_VERSION")))
 }
 
-/// The first bytes of an answer. An answer that breaks off keeps the status it began with.
+/// Reads up to `bytes_max` of the body. A read error only ends the body, so the response's status still applies.
 pub(crate) async fn read_bounded(mut response: Response, bytes_max: usize) -> Vec<u8> {
     let mut body = Vec::new();
     while let Ok(Some(chunk)) = response.chunk().await {
@@ -157,8 +157,9 @@ pub(crate) async fn read_bounded(mut response: Response, bytes_max: usize) -> Ve
     body
 }
 
-/// No answer came. Only when no connection stood is it certain that nothing was taken.
-pub(crate) fn lost(error: &reqwest::Error) -> ProviderOutcome {
+/// Returns the outcome of a request without a response. The message is certainly undelivered only if no connection was
+/// established.
+pub(crate) fn transport_failure(error: &reqwest::Error) -> ProviderOutcome {
     let causes = std::iter::successors(std::error::Error::source(error), |cause| cause.source());
     let cause = causes.last().map_or_else(|| error.to_string(), ToString::to_string);
     if error.is_connect() || error.is_builder() {

@@ -1,4 +1,4 @@
-//! The body of a payload as a value, which takes at most 16 times its size.
+//! Parses the body of a payload into a value, which takes at most 16 times its size in memory.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,12 @@ use baton_model::value::{Fields, Value, read_json};
 
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
-/// What Confluent's serialisers put before JSON: a zero, and the number of its schema.
+/// The prefix that Confluent's serialisers put before JSON: a zero byte and the schema id.
 const SCHEMA_PREFIX_BYTES: usize = 5;
 
-/// What expressions see as `body`.
-pub(crate) struct Body {
-    /// What tells it from every other one: the name of its payload, or the `source` and `id` of a `CloudEvent`.
+/// The value that expressions see as `body`, and its identity.
+pub(crate) struct ParsedBody {
+    /// A unique name: that of the payload, or the `source` and `id` of a `CloudEvent`.
     pub name: String,
     pub value: Value,
 }
@@ -21,11 +21,12 @@ pub fn media_type(content_type: Option<&String>) -> String {
     content_type.and_then(|text| text.split(';').next()).unwrap_or_default().trim().to_ascii_lowercase()
 }
 
-/// JSON, several values of it as a list, or a form as an object of texts. An empty body, such as a tombstone, is null.
+/// Parses JSON, a sequence of JSON values as a list, or a form as an object of strings. An empty body, such as a Kafka
+/// tombstone, is null.
 pub fn read(body: &[u8], media_type: &str) -> Result<Value, String> {
     let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
     let body = if body.first() == Some(&0) { body.get(SCHEMA_PREFIX_BYTES..).unwrap_or(body) } else { body };
-    // curl calls everything a form.
+    // By default, curl labels every body as a form.
     let looks_like_json = matches!(body.trim_ascii_start().first(), Some(b'{' | b'['));
     if media_type == "application/x-www-form-urlencoded" && !looks_like_json {
         return Ok(Value::Map(form(body)));
@@ -34,7 +35,7 @@ pub fn read(body: &[u8], media_type: &str) -> Result<Value, String> {
     Ok(if values.len() > 1 { Value::List(values) } else { values.pop().unwrap_or_default() })
 }
 
-/// The last of equal names wins. It is found first, so that no memory is spent on the others.
+/// Parses a form. The last of duplicate fields wins, and is found first so that the others take no memory.
 fn form(body: &[u8]) -> Fields {
     let field = |start: usize| form_urlencoded::parse(&body[start..]).next();
     let mut last = BTreeMap::new();

@@ -1,21 +1,22 @@
-//! `CloudEvents` 1.0 in every mode of HTTP, Kafka and NATS, each as its JSON format has it: attributes beside `data`.
+//! Parses `CloudEvents` 1.0 in every mode of HTTP, Kafka and NATS into the JSON format, which has the attributes next
+//! to `data`.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::source::SourcePayload;
 use baton_model::value::{Fields, Value};
 
-use crate::body::{self, Body};
-use crate::line::{NOT_UTF8, is_damaged};
+use crate::body::{self, ParsedBody};
+use crate::event_mapping::{NOT_UTF8, is_damaged};
 
 const STRUCTURED: &str = "application/cloudevents";
 
-/// What every event has.
+/// The attributes that every event must have.
 const REQUIRED: [&str; 4] = ["specversion", "id", "source", "type"];
 
 /// The events of a payload.
 pub(crate) enum CloudEvents {
-    One(Body),
-    /// Each is checked by [`structured`] when its turn comes.
+    One(ParsedBody),
+    /// Events that [`structured`] has yet to validate, one at a time.
     Batch(Vec<Value>),
 }
 
@@ -23,19 +24,19 @@ pub(crate) fn read(payload: &SourcePayload) -> Result<CloudEvents, String> {
     let media_type = body::media_type(payload.headers.get("content-type"));
     let has_attributes = ["ce-specversion", "ce_specversion"].iter().any(|name| payload.headers.contains_key(*name));
     if has_attributes && !media_type.starts_with(STRUCTURED) {
-        return checked(binary(payload)?).map(CloudEvents::One);
+        return validate(binary(payload)?).map(CloudEvents::One);
     }
     if media_type.starts_with(STRUCTURED) && media_type.contains('+') && !media_type.ends_with("+json") {
         return Err(format!("unsupported content type `{media_type}`: send `{STRUCTURED}+json`"));
     }
-    // NATS says no type.
+    // NATS messages have no content type.
     match body::read(&payload.body, "")? {
         Value::List(events) => Ok(CloudEvents::Batch(events)),
         event => structured(event).map(CloudEvents::One),
     }
 }
 
-pub(crate) fn structured(event: Value) -> Result<Body, String> {
+pub(crate) fn structured(event: Value) -> Result<ParsedBody, String> {
     let Value::Map(mut fields) = event else {
         return Err("invalid CloudEvent: send a JSON object, or send the attributes as `ce-` headers".to_owned());
     };
@@ -45,7 +46,7 @@ pub(crate) fn structured(event: Value) -> Result<Body, String> {
         fields.remove("data_base64");
         add_data(&mut fields, &bytes)?;
     }
-    checked(fields)
+    validate(fields)
 }
 
 fn binary(payload: &SourcePayload) -> Result<Fields, String> {
@@ -65,7 +66,7 @@ fn binary(payload: &SourcePayload) -> Result<Fields, String> {
     Ok(fields)
 }
 
-/// Adds bytes as what they are: JSON, text, or neither.
+/// Adds the event's data as JSON, text or binary, whichever it is.
 fn add_data(fields: &mut Fields, bytes: &[u8]) -> Result<(), String> {
     let said = fields.get("datacontenttype").and_then(Value::as_str).map(str::to_owned);
     let media_type = body::media_type(said.as_ref());
@@ -83,7 +84,7 @@ fn add_data(fields: &mut Fields, bytes: &[u8]) -> Result<(), String> {
     Ok(())
 }
 
-/// The value of a header without its quotes, and then without its `%20` (HTTP protocol binding, §3.1.3.2).
+/// Unquotes and then percent-decodes a header value (HTTP protocol binding, §3.1.3.2).
 fn unescaped(text: &str) -> Option<String> {
     let quoted = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
     let mut unquoted = String::new();
@@ -94,7 +95,7 @@ fn unescaped(text: &str) -> Option<String> {
     percent_encoding::percent_decode_str(&unquoted).decode_utf8().ok().map(Into::into)
 }
 
-fn checked(fields: Fields) -> Result<Body, String> {
+fn validate(fields: Fields) -> Result<ParsedBody, String> {
     let text = |name| fields.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
     let [version, id, source, kind] = REQUIRED.map(|name| {
         text(name).ok_or_else(|| {
@@ -111,10 +112,10 @@ fn checked(fields: Fields) -> Result<Body, String> {
     if version != "1.0" {
         return Err(format!("unsupported `specversion` `{version}`: send 1.0"));
     }
-    // A URI has no space.
+    // `source` is a URI and contains no space, so the name is unambiguous.
     let name = format!("{source} {id}");
     if is_damaged(&name) {
         return Err(format!("`source` and `id` are `{name}`, {NOT_UTF8}"));
     }
-    Ok(Body { name, value: Value::Map(fields) })
+    Ok(ParsedBody { name, value: Value::Map(fields) })
 }

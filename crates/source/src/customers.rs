@@ -1,4 +1,4 @@
-//! Whose a draft is.
+//! Finds the customer of a *draft*: a mapped event that may identify its customer only by address.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,88 +6,94 @@ use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::text_id::CustomerId;
 use jiff::Timestamp;
 
-use crate::line::Draft;
+use crate::event_mapping::DraftEvent;
 use crate::opt_outs::is_opt_out;
 
-/// So many of the customers who share an address are named.
-const NAMED_MAX: usize = 3;
+/// How many of the customers who share an address are listed in an error.
+const LISTED_CUSTOMERS_MAX: usize = 3;
 
-/// One way to a customer.
+/// One method of identifying a customer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CustomerLookup {
-    /// The id itself.
+    /// By customer id.
     Id(CustomerId),
-    /// Whoever has this address. If nobody does, the next way is tried.
+    /// By address. If no customer has it, the next lookup is tried.
     Address(LookupAddress),
 }
 
-impl Draft {
-    /// The addresses to look up for it.
+impl DraftEvent {
+    /// Returns the addresses to look up for this draft.
     pub fn addresses(&self) -> impl Iterator<Item = &LookupAddress> {
-        self.lookups.iter().filter_map(|way| match way {
+        self.lookups.iter().filter_map(|lookup| match lookup {
             CustomerLookup::Address(address) => Some(address),
             CustomerLookup::Id(_) => None,
         })
     }
 }
 
-/// Who has the addresses that some drafts ask for: as the index said, and as the drafts before have stated since. So a draft finds the
-/// same customer whether those came with it or earlier.
+/// Maps addresses to the customers who have them (their *holders*). It starts from the address index and applies the
+/// address changes of earlier drafts, so a draft finds the same customer however the drafts are batched.
 #[derive(Debug, Default)]
-pub struct Customers {
+pub struct CustomerResolver {
     holders: BTreeMap<LookupAddress, BTreeSet<CustomerId>>,
-    /// Each customer's address of a kind, and when a draft stated it.
-    held: BTreeMap<(CustomerId, AddressKind), (Option<LookupAddress>, Timestamp)>,
+    /// Each customer's address of each kind, and the time of the draft that set it.
+    addresses: BTreeMap<(CustomerId, AddressKind), (Option<LookupAddress>, Timestamp)>,
 }
 
-impl FromIterator<(LookupAddress, Vec<CustomerId>)> for Customers {
+impl FromIterator<(LookupAddress, Vec<CustomerId>)> for CustomerResolver {
     fn from_iter<I: IntoIterator<Item = (LookupAddress, Vec<CustomerId>)>>(found: I) -> Self {
         let mut customers = Self::default();
         for (address, holders) in found {
             let held =
                 |holder: &CustomerId| ((holder.clone(), address.kind()), (Some(address.clone()), Timestamp::MIN));
-            customers.held.extend(holders.iter().map(held));
+            customers.addresses.extend(holders.iter().map(held));
             customers.holders.insert(address, holders.into_iter().collect());
         }
         customers
     }
 }
 
-impl Customers {
-    /// The customer of a draft, or why it is set aside. Among several holders of an address, the later lookups choose.
-    pub fn whose(&self, draft: &Draft) -> Result<CustomerId, String> {
-        let Some((address, holders)) = self.first_held(draft) else {
+impl CustomerResolver {
+    /// Returns the customer of a draft, or the reason for setting the draft aside. Later lookups choose among several
+    /// holders of an address.
+    pub fn resolve(&self, draft: &DraftEvent) -> Result<CustomerId, String> {
+        let Some((address, holders)) = self.first_known_address(draft) else {
             if let Some(CustomerLookup::Id(id)) = draft.lookups.last() {
                 return Ok(id.clone());
             }
-            let addresses = draft.addresses().map(named).collect::<Vec<_>>().join(" or ");
+            let addresses = draft.addresses().map(describe_address).collect::<Vec<_>>().join(" or ");
             return Err(format!("{}.customer: no customer has {addresses}", draft.origin));
         };
         let mut holders: Vec<&CustomerId> = holders.iter().collect();
-        for way in &draft.lookups {
-            if holders.iter().any(|holder| self.leads_to(way, holder)) {
-                holders.retain(|holder| self.leads_to(way, holder));
+        for lookup in &draft.lookups {
+            if holders.iter().any(|holder| self.lookup_matches(lookup, holder)) {
+                holders.retain(|holder| self.lookup_matches(lookup, holder));
             }
         }
         if let [one] = holders[..] {
             return Ok(one.clone());
         }
-        let names = holders.iter().take(NAMED_MAX).map(|id| id.as_str()).collect::<Vec<_>>().join("`, `");
-        Err(format!("{}.customer: several customers have {}, including `{names}`", draft.origin, named(address)))
+        let names = holders.iter().take(LISTED_CUSTOMERS_MAX).map(|id| id.as_str()).collect::<Vec<_>>().join("`, `");
+        Err(format!(
+            "{}.customer: several customers have {}, including `{names}`",
+            draft.origin,
+            describe_address(address)
+        ))
     }
 
-    /// The customers of an opt-out whose address several have. It applies to all of them, since any of them could be sent messages there.
-    pub fn sharing_opt_out(&self, draft: &Draft) -> Option<&BTreeSet<CustomerId>> {
-        let (_, holders) = self.first_held(draft)?;
+    /// Returns all holders if the draft is an opt-out for a shared address. It applies to all of them, because any of
+    /// them could be messaged there.
+    pub fn sharing_opt_out(&self, draft: &DraftEvent) -> Option<&BTreeSet<CustomerId>> {
+        let (_, holders) = self.first_known_address(draft)?;
         (holders.len() > 1 && is_opt_out(&draft.event)).then_some(holders)
     }
 
-    /// A draft is that customer's: the addresses that it states replace theirs, unless an earlier draft has a later time.
-    pub fn note(&mut self, customer: &CustomerId, draft: &Draft) {
+    /// Records the addresses that `draft` sets for `customer`, unless an earlier draft has a later timestamp.
+    pub fn record_addresses(&mut self, customer: &CustomerId, draft: &DraftEvent) {
         let traits = &draft.event.traits;
         let at = draft.event.timestamp.unwrap_or(Timestamp::MAX);
         for kind in AddressKind::ALL.into_iter().filter(|kind| traits.contains_key(kind.name())) {
-            let (held, since) = self.held.entry((customer.clone(), kind)).or_insert((None, Timestamp::MIN));
+            let (held, since) = self.addresses.entry((customer.clone(), kind)).or_insert((None, Timestamp::MIN));
             if at < *since {
                 continue;
             }
@@ -102,14 +108,14 @@ impl Customers {
         }
     }
 
-    /// The first address of a draft that somebody has, with its holders.
-    fn first_held<'a>(&self, draft: &'a Draft) -> Option<(&'a LookupAddress, &BTreeSet<CustomerId>)> {
+    /// Returns the draft's first address that has holders, and those holders.
+    fn first_known_address<'a>(&self, draft: &'a DraftEvent) -> Option<(&'a LookupAddress, &BTreeSet<CustomerId>)> {
         let mut known = draft.addresses().filter_map(|address| Some((address, self.holders.get(address)?)));
         known.find(|(_, holders)| !holders.is_empty())
     }
 
-    fn leads_to(&self, way: &CustomerLookup, customer: &CustomerId) -> bool {
-        match way {
+    fn lookup_matches(&self, lookup: &CustomerLookup, customer: &CustomerId) -> bool {
+        match lookup {
             CustomerLookup::Id(id) => id == customer,
             CustomerLookup::Address(address) => {
                 self.holders.get(address).is_some_and(|holders| holders.contains(customer))
@@ -118,6 +124,6 @@ impl Customers {
     }
 }
 
-fn named(address: &LookupAddress) -> String {
+fn describe_address(address: &LookupAddress) -> String {
     format!("the {} `{}`", address.kind().name(), address.as_str())
 }

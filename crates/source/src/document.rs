@@ -1,4 +1,4 @@
-//! `kind: Source`, as its author writes it.
+//! The structure of a `kind: Source` document.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -13,11 +13,11 @@ use serde::de::{Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
 use crate::mapping::DEPTH_MAX;
-use crate::signature::{Encoding, Hash, OVER_DEFAULT, TOLERANCE};
-use crate::source::{BodyFormat, Start};
+use crate::signature::{HashFunction, OVER_DEFAULT, SignatureEncoding, TOLERANCE};
+use crate::source::{BodyFormat, StartPosition};
 
-/// The most lines of one source: each is asked about every item.
-pub(crate) const LINES_MAX: usize = 200;
+/// The limit of event mappings in one source, each of which is evaluated for every item.
+pub(crate) const MAPPINGS_MAX: usize = 200;
 
 /// Turns the payloads of a webhook, a Kafka topic or a NATS stream into events. Set exactly one of `webhook`, `kafka`
 /// and `nats`.
@@ -48,8 +48,8 @@ pub struct SourceDocument {
     pub(crate) each: OneOrMany<String>,
     /// The mappings from items to events. Every mapping whose `when` is true produces an event. Required unless the
     /// format is `cloudevents`.
-    #[schemars(length(min = 1, max = LINES_MAX))]
-    pub(crate) events: Option<Vec<LineDocument>>,
+    #[schemars(length(min = 1, max = MAPPINGS_MAX))]
+    pub(crate) events: Option<Vec<EventMappingDocument>>,
 }
 
 /// How the requests of a webhook are authenticated. Set both `verify` and `secret` to require a signature, or write
@@ -60,7 +60,7 @@ pub struct SourceDocument {
 pub(crate) struct WebhookDocument {
     /// The signature scheme: `stripe`, `shopify`, `zendesk`, `intercom`, `meta`, `svix`, `standard_webhooks`, or a
     /// custom scheme.
-    pub verify: Option<TextOr<SchemeDocument>>,
+    pub verify: Option<StringOrMap<SchemeDocument>>,
     /// The name of an entry in `sources.secrets` in the node configuration. Do not write the secret itself here.
     pub secret: Option<String>,
 }
@@ -71,7 +71,7 @@ pub(crate) struct WebhookDocument {
 #[schemars(rename = "SignatureScheme")]
 pub struct SchemeDocument {
     /// The hash function.
-    pub(crate) hmac: Hash,
+    pub(crate) hmac: HashFunction,
     /// The request header that contains the signature.
     pub(crate) header: String,
     /// The content that is signed, with the placeholders `{body}`, `{timestamp}`, `{url}` and `{headers.NAME}`.
@@ -82,7 +82,7 @@ pub struct SchemeDocument {
     pub(crate) prefix: String,
     /// The encoding of the signature.
     #[serde(default)]
-    pub(crate) encoding: Encoding,
+    pub(crate) encoding: SignatureEncoding,
     /// The request header that contains the signed timestamp. By default it is read from `t=` or `ts=` in the signature
     /// header.
     pub(crate) timestamp: Option<String>,
@@ -102,7 +102,7 @@ pub(crate) struct KafkaDocument {
     pub topic: String,
     /// Where to start if the source has never read the topic.
     #[serde(default)]
-    pub start: Start,
+    pub start: StartPosition,
 }
 
 /// A NATS stream to read.
@@ -116,7 +116,7 @@ pub(crate) struct NatsDocument {
     pub stream: String,
     /// Where to start if the source has never read the stream.
     #[serde(default)]
-    pub start: Start,
+    pub start: StartPosition,
 }
 
 /// Maps an item of a payload to an event. Its CEL expressions can read `body`, `item`, `parent`, `grandparent`,
@@ -125,14 +125,14 @@ pub(crate) struct NatsDocument {
 #[derive(Debug, Clone, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "EventMapping")]
-pub(crate) struct LineDocument {
+pub(crate) struct EventMappingDocument {
     /// A CEL expression that selects the items to map. By default every item is mapped.
     pub when: Option<String>,
     /// A CEL expression for the customer id, a lookup by address, or a list of these to try in order. Required unless
     /// the format is `cloudevents`.
-    pub customer: Option<Lookups>,
+    pub customer: Option<LookupsDocument>,
     /// The name of the event, as a literal string or a computed name. Omit it to only update `traits`.
-    pub event: Option<TextOr<NameDocument>>,
+    pub event: Option<StringOrMap<NameDocument>>,
     /// A CEL expression for the sender's id of the item, which Baton uses to recognise duplicates.
     pub id: Option<String>,
     /// A CEL expression for the time of the event, as an RFC 3339 string or a Unix time. Defaults to the time of the
@@ -173,41 +173,41 @@ pub(crate) struct LookupDocument {
 /// A string or a map.
 #[derive(Debug, Clone, schemars::JsonSchema)]
 #[schemars(inline, untagged)]
-pub(crate) enum TextOr<T> {
+pub(crate) enum StringOrMap<T> {
     Text(String),
     Map(T),
 }
 
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for TextOr<T> {
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for StringOrMap<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(TextOrVisitor(PhantomData))
+        deserializer.deserialize_any(StringOrMapVisitor(PhantomData))
     }
 }
 
-struct TextOrVisitor<T>(PhantomData<T>);
+struct StringOrMapVisitor<T>(PhantomData<T>);
 
-impl<'de, T: Deserialize<'de>> Visitor<'de> for TextOrVisitor<T> {
-    type Value = TextOr<T>;
+impl<'de, T: Deserialize<'de>> Visitor<'de> for StringOrMapVisitor<T> {
+    type Value = StringOrMap<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a string or a map")
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {
-        Ok(TextOr::Text(text.to_owned()))
+        Ok(StringOrMap::Text(text.to_owned()))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Self::Value, A::Error> {
-        T::deserialize(MapAccessDeserializer::new(map)).map(TextOr::Map)
+        T::deserialize(MapAccessDeserializer::new(map)).map(StringOrMap::Map)
     }
 }
 
 /// The ways to find a customer, in the order in which they are tried. A single one can be written without the list.
 #[derive(Debug, Clone, schemars::JsonSchema)]
-#[schemars(inline, with = "OneOrMany<TextOr<LookupDocument>>")]
-pub(crate) struct Lookups(pub Vec<TextOr<LookupDocument>>);
+#[schemars(inline, with = "OneOrMany<StringOrMap<LookupDocument>>")]
+pub(crate) struct LookupsDocument(pub Vec<StringOrMap<LookupDocument>>);
 
-impl<'de> Deserialize<'de> for Lookups {
+impl<'de> Deserialize<'de> for LookupsDocument {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(LookupsVisitor)
     }
@@ -216,21 +216,21 @@ impl<'de> Deserialize<'de> for Lookups {
 struct LookupsVisitor;
 
 impl<'de> Visitor<'de> for LookupsVisitor {
-    type Value = Lookups;
+    type Value = LookupsDocument;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an expression, `{trait: email, is: ...}`, or a list of these")
     }
 
-    fn visit_str<E: Error>(self, text: &str) -> Result<Lookups, E> {
-        Ok(Lookups(vec![TextOr::Text(text.to_owned())]))
+    fn visit_str<E: Error>(self, text: &str) -> Result<LookupsDocument, E> {
+        Ok(LookupsDocument(vec![StringOrMap::Text(text.to_owned())]))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Lookups, A::Error> {
-        TextOrVisitor(PhantomData).visit_map(map).map(|way| Lookups(vec![way]))
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<LookupsDocument, A::Error> {
+        StringOrMapVisitor(PhantomData).visit_map(map).map(|lookup| LookupsDocument(vec![lookup]))
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, lookups: A) -> Result<Lookups, A::Error> {
-        Vec::deserialize(SeqAccessDeserializer::new(lookups)).map(Lookups)
+    fn visit_seq<A: SeqAccess<'de>>(self, lookups: A) -> Result<LookupsDocument, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(lookups)).map(LookupsDocument)
     }
 }

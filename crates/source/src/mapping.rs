@@ -1,4 +1,4 @@
-//! From a payload to drafts of events: each line is asked about each item.
+//! Turns a payload into draft events, by applying each of the source's mappings to each item.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -9,18 +9,18 @@ use baton_model::text_id::MessageId;
 use baton_model::value::Value;
 use baton_rules::{EvaluationBudget, Formula, FormulaError};
 
-use crate::body::{self, Body};
+use crate::body::{self, ParsedBody};
 use crate::cloud_event::{self, CloudEvents};
-use crate::line::{Draft, Subject, shortened};
+use crate::event_mapping::{DraftEvent, MappingInput, shortened};
 use crate::source::{BodyFormat, Source};
 
-/// The most lists in each other.
+/// The maximum nesting of `each` lists.
 pub(crate) const DEPTH_MAX: usize = 3;
 
 /// The variables of expressions. Without `each`, `item` is the body.
 const VARIABLES: [&str; 3 + DEPTH_MAX] = ["body", "headers", "key", "item", "parent", "grandparent"];
 
-/// The steps of one payload: about half a second.
+/// The evaluation budget of one payload, which lasts about half a second.
 const STEPS_MAX: u64 = 2_000_000;
 
 /// The most items of one payload, and the most events.
@@ -29,69 +29,80 @@ const ITEMS_MAX: usize = 10_000;
 /// The most bytes of the events of one payload: each item may bring a copy of the body.
 const WEIGHT_MAX: usize = 8 << 20;
 
-/// The most gaps that are kept for one payload. After them, an event keeps only its first unfit value.
-const GAPS_MAX: usize = 10_000;
+/// How many omitted fields are recorded for one payload. After that, an event records only its first invalid value.
+const OMITTED_FIELDS_MAX: usize = 10_000;
 
-/// A body with its place in a batch, or why what stands there is none.
-type Placed = (Option<usize>, Result<Body, String>);
+/// The index of a body in a batch, if any, and the body or its parse error.
+type IndexedBody = (Option<usize>, Result<ParsedBody, String>);
 
-/// The variables within so many lists.
+/// Returns the variables that are available inside `depth` nested lists.
 pub(crate) fn variables(depth: usize) -> &'static [&'static str] {
     &VARIABLES[..3 + depth.max(1)]
 }
 
-/// What a payload comes to.
+/// The result of mapping one payload.
 #[derive(Debug, Default)]
-pub struct Mapped {
-    /// In the order of items, then of lines.
-    pub drafts: Vec<Draft>,
-    /// What is no event.
-    pub left: Vec<Left>,
+pub struct MappedPayload {
+    /// The events, ordered by item and then by mapping.
+    pub drafts: Vec<DraftEvent>,
+    /// The items that produced no event.
+    pub unmapped: Vec<UnmappedItem>,
     /// The bytes of the drafts, roughly.
     pub weight: usize,
 }
 
-/// Something that is no event.
+/// An item that produced no event.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Left {
-    /// Which of the two.
+pub struct UnmappedItem {
+    /// Whether the item matched no mapping, or was set aside as invalid.
     pub kind: SkippedItemKind,
-    /// Its item.
-    pub place: ItemPlace,
-    /// Where in the payload and in the source, and why.
+    /// The item's position in the payload.
+    pub position: ItemPosition,
+    /// The reason, prefixed with its location in the payload and in the source document.
     pub reason: String,
 }
 
-/// Nothing of a payload can be taken.
+/// The payload as a whole cannot be mapped.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Unreadable(pub String);
+pub struct PayloadError(pub String);
 
 impl Source {
-    /// What a payload becomes in a cluster of that format.
-    pub fn map(&self, payload: &SourcePayload, format: DataFormat) -> Result<Mapped, Unreadable> {
+    /// Maps a payload to draft events, for a cluster with this data format.
+    pub fn map(&self, payload: &SourcePayload, format: DataFormat) -> Result<MappedPayload, PayloadError> {
         let (headers, key) = headers_and_key(payload);
         let budget = EvaluationBudget::new(STEPS_MAX);
         let lists = BTreeMap::new();
-        let mut walk =
-            Walk { source: self, payload, format, budget, items: 0, gaps: 0, lists, mapped: Mapped::default() };
-        for (in_batch, body) in self.bodies(payload).map_err(Unreadable)? {
-            let mut place = ItemPlace { in_batch, items: Vec::new() };
+        let mut mapper = PayloadMapper {
+            source: self,
+            payload,
+            format,
+            budget,
+            items: 0,
+            omitted_fields: 0,
+            lists,
+            mapped: MappedPayload::default(),
+        };
+        for (in_batch, body) in self.bodies(payload).map_err(PayloadError)? {
+            let mut position = ItemPosition { batch_index: in_batch, items: Vec::new() };
             match body {
-                Ok(Body { name, value }) => walk.through(&name, &mut place, &[&value, &headers, &key, &value])?,
-                Err(reason) => walk.leave(SkippedItemKind::SetAside, &place, &reason)?,
+                Ok(ParsedBody { name, value }) => {
+                    mapper.visit_items(&name, &mut position, &[&value, &headers, &key, &value])?
+                }
+                Err(reason) => mapper.skip_item(SkippedItemKind::SetAside, &position, &reason)?,
             }
         }
-        Ok(walk.mapped)
+        Ok(mapper.mapped)
     }
 
-    /// An item that stands behind others, and so not where its payload begins, as JSON.
-    pub fn later_item(&self, payload: &SourcePayload, place: &ItemPlace) -> Option<String> {
-        place.in_batch.iter().chain(&place.items).find(|number| **number > 0)?;
-        let body = self.bodies(payload).ok()?.nth(place.in_batch.unwrap_or(0))?.1.ok()?.value;
+    /// Returns the item at `position` as JSON. Returns `None` for the first item, which the start of the payload
+    /// already shows.
+    pub fn later_item_json(&self, payload: &SourcePayload, position: &ItemPosition) -> Option<String> {
+        position.batch_index.iter().chain(&position.items).find(|number| **number > 0)?;
+        let body = self.bodies(payload).ok()?.nth(position.batch_index.unwrap_or(0))?.1.ok()?.value;
         let (headers, key) = headers_and_key(payload);
         let mut around = vec![body.clone()];
-        for (each, number) in self.each.iter().zip(&place.items) {
+        for (each, number) in self.each.iter().zip(&position.items) {
             let values: Vec<&Value> = [&body, &headers, &key].into_iter().chain(&around).collect();
             let list = each.evaluate(&values, &mut EvaluationBudget::new(STEPS_MAX)).ok()?;
             let item = items(&list)?.get(*number)?.clone();
@@ -100,11 +111,11 @@ impl Source {
         around.first().map(ToString::to_string)
     }
 
-    /// The body, or those of a batch with their places.
-    fn bodies(&self, payload: &SourcePayload) -> Result<impl Iterator<Item = Placed>, String> {
+    /// Parses the payload's body, or each body of a batch.
+    fn bodies(&self, payload: &SourcePayload) -> Result<impl Iterator<Item = IndexedBody>, String> {
         let (one, batch) = if self.format == BodyFormat::Json {
             let value = body::read(&payload.body, &body::media_type(payload.headers.get("content-type")))?;
-            (Some(Body { name: payload.name.clone(), value }), Vec::new())
+            (Some(ParsedBody { name: payload.name.clone(), value }), Vec::new())
         } else {
             match cloud_event::read(payload)? {
                 CloudEvents::One(body) => (Some(body), Vec::new()),
@@ -130,74 +141,74 @@ fn items(list: &Value) -> Option<&[Value]> {
     }
 }
 
-/// Where in a payload an item stands.
+/// The position of an item in a payload.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ItemPlace {
-    /// Among `CloudEvents`.
-    in_batch: Option<usize>,
-    /// In each list, outermost first.
+pub struct ItemPosition {
+    /// The index in a batch of `CloudEvents`.
+    batch_index: Option<usize>,
+    /// The index in each `each` list, outermost first.
     items: Vec<usize>,
 }
 
-impl ItemPlace {
-    /// `0.2`
+impl ItemPosition {
+    /// Formats the list indexes, as in `0.2`.
     pub(crate) fn path(&self) -> String {
         self.items.iter().map(usize::to_string).collect::<Vec<_>>().join(".")
     }
 
-    /// What a reason begins with: `item 0.2: `.
+    /// Returns the prefix for a reason, such as `item 0.2: `.
     fn prefix(&self) -> String {
-        let event = self.in_batch.map(|place| format!("CloudEvent {place}: "));
+        let event = self.batch_index.map(|position| format!("CloudEvent {position}: "));
         let item = (!self.items.is_empty()).then(|| format!("item {}: ", self.path()));
         event.into_iter().chain(item).collect()
     }
 }
 
-/// One payload on its way through a source.
-struct Walk<'a> {
+/// The state of mapping one payload.
+struct PayloadMapper<'a> {
     source: &'a Source,
     payload: &'a SourcePayload,
     format: DataFormat,
     budget: EvaluationBudget,
     items: usize,
-    gaps: usize,
+    omitted_fields: usize,
     /// For each message id without a position, the inner list in which it first appeared.
     lists: BTreeMap<MessageId, Vec<usize>>,
-    mapped: Mapped,
+    mapped: MappedPayload,
 }
 
-impl Walk<'_> {
-    /// Goes through the lists below a place. `values` are those of the variables there.
-    fn through(&mut self, name: &str, place: &mut ItemPlace, values: &[&Value]) -> Result<(), Unreadable> {
+impl PayloadMapper<'_> {
+    /// Maps the items nested below `position`. `values` are the values of the variables at that level.
+    fn visit_items(&mut self, name: &str, position: &mut ItemPosition, values: &[&Value]) -> Result<(), PayloadError> {
         let source = self.source;
-        let depth = place.items.len();
-        let Some(each) = source.each.get(depth) else { return self.ask_lines(name, place, values) };
+        let depth = position.items.len();
+        let Some(each) = source.each.get(depth) else { return self.apply_mappings(name, position, values) };
         let list = match each.evaluate(values, &mut self.budget) {
             Ok(list) => list,
-            Err(fault) => return self.leave(SkippedItemKind::Unmatched, place, &format!("each: {fault}")),
+            Err(fault) => return self.skip_item(SkippedItemKind::Unmatched, position, &format!("each: {fault}")),
         };
         let Some(items) = items(&list) else {
             let reason = format!("each: {} is {}, not a list", each.source(), list.kind());
-            return self.leave(SkippedItemKind::Unmatched, place, &reason);
+            return self.skip_item(SkippedItemKind::Unmatched, position, &reason);
         };
         for (number, item) in items.iter().enumerate() {
             let (given, outer) = values.split_at(3);
             let inner: Vec<&Value> =
                 given.iter().copied().chain([item]).chain(outer.iter().copied().take(depth)).collect();
-            place.items.push(number);
-            self.through(name, place, &inner)?;
-            place.items.pop();
+            position.items.push(number);
+            self.visit_items(name, position, &inner)?;
+            position.items.pop();
         }
         Ok(())
     }
 
-    fn ask_lines(&mut self, name: &str, place: &ItemPlace, values: &[&Value]) -> Result<(), Unreadable> {
+    fn apply_mappings(&mut self, name: &str, position: &ItemPosition, values: &[&Value]) -> Result<(), PayloadError> {
         let source = self.source;
         let payload = self.payload;
         let mut is_taken = false;
         let mut doubt = None;
-        for (number, line) in source.lines.iter().enumerate() {
-            match line.when.as_ref().map_or(Ok(true), |when| holds(when, values, &mut self.budget)) {
+        for (number, mapping) in source.mappings.iter().enumerate() {
+            match mapping.when.as_ref().map_or(Ok(true), |when| evaluate_condition(when, values, &mut self.budget)) {
                 Ok(true) => is_taken = true,
                 Ok(false) => continue,
                 Err(fault) => {
@@ -205,30 +216,35 @@ impl Walk<'_> {
                     continue;
                 }
             }
-            let subject = Subject {
+            let subject = MappingInput {
                 id_prefix: format!("{}/{}/", source.id, source.number_of(number)),
                 format: self.format,
                 name,
-                place: place.clone(),
+                position: position.clone(),
                 at: payload.at,
-                origin: format!("{}events[{number}]", place.prefix()),
+                origin: format!("{}events[{number}]", position.prefix()),
                 values,
             };
-            match line.draft(subject, &mut self.budget) {
+            match mapping.draft(subject, &mut self.budget) {
                 Ok(mut draft) => {
                     draft.has_id |= source.format == BodyFormat::CloudEvents;
-                    self.keep_lists_apart(&mut draft);
-                    self.gaps += draft.gaps.len();
-                    if self.gaps > GAPS_MAX {
-                        draft.gaps = draft.gaps.iter().find(|gap| gap.is_unfit).cloned().into_iter().collect();
-                        draft.gaps.shrink_to_fit();
+                    self.disambiguate_id(&mut draft);
+                    self.omitted_fields += draft.omitted_fields.len();
+                    if self.omitted_fields > OMITTED_FIELDS_MAX {
+                        draft.omitted_fields =
+                            draft.omitted_fields.iter().find(|gap| gap.is_invalid).cloned().into_iter().collect();
+                        draft.omitted_fields.shrink_to_fit();
                     }
                     self.mapped.weight += draft.event.weight();
                     self.mapped.drafts.push(draft);
                 }
                 Err(reason) => {
                     let reason = shortened(reason);
-                    self.mapped.left.push(Left { kind: SkippedItemKind::SetAside, place: place.clone(), reason });
+                    self.mapped.unmapped.push(UnmappedItem {
+                        kind: SkippedItemKind::SetAside,
+                        position: position.clone(),
+                        reason,
+                    });
                 }
             }
             self.check_bounds()?;
@@ -238,13 +254,13 @@ impl Walk<'_> {
             return self.check_bounds();
         }
         let doubt = doubt.map(|(number, fault)| format!(" (events[{number}].when: {fault})")).unwrap_or_default();
-        self.leave(SkippedItemKind::Unmatched, place, &format!("no entry in `events` matches{doubt}"))
+        self.skip_item(SkippedItemKind::Unmatched, position, &format!("no entry in `events` matches{doubt}"))
     }
 
-    /// An `id` that another list of the payload has too, such as a line number in two orders, is unique only within its list. That item
-    /// keeps its position in its message id.
-    fn keep_lists_apart(&mut self, Draft { place, event, .. }: &mut Draft) {
-        let ([list @ .., _], Some(former)) = (&place.items[..], &event.former_message_id) else { return };
+    /// An `id` that another list of the payload has too, such as a line number in two orders, is unique only within its
+    /// list. That item keeps its position in its message id.
+    fn disambiguate_id(&mut self, DraftEvent { position, event, .. }: &mut DraftEvent) {
+        let ([list @ .., _], Some(former)) = (&position.items[..], &event.former_message_id) else { return };
         let is_positioned = self.format < DataFormat::SOURCE_IDENTITIES;
         let (anywhere, positioned) =
             if is_positioned { (former, &event.message_id) } else { (&event.message_id, former) };
@@ -254,15 +270,15 @@ impl Walk<'_> {
         }
     }
 
-    fn leave(&mut self, kind: SkippedItemKind, place: &ItemPlace, reason: &str) -> Result<(), Unreadable> {
+    fn skip_item(&mut self, kind: SkippedItemKind, position: &ItemPosition, reason: &str) -> Result<(), PayloadError> {
         self.items += 1;
-        let reason = shortened(format!("{}{reason}", place.prefix()));
-        self.mapped.left.push(Left { kind, place: place.clone(), reason });
+        let reason = shortened(format!("{}{reason}", position.prefix()));
+        self.mapped.unmapped.push(UnmappedItem { kind, position: position.clone(), reason });
         self.check_bounds()
     }
 
-    fn check_bounds(&self) -> Result<(), Unreadable> {
-        let Mapped { drafts, left, weight } = &self.mapped;
+    fn check_bounds(&self) -> Result<(), PayloadError> {
+        let MappedPayload { drafts, unmapped: left, weight } = &self.mapped;
         let fault = if self.items.max(drafts.len()).max(left.len()) > ITEMS_MAX {
             format!("has more than {ITEMS_MAX} items or events")
         } else if *weight > WEIGHT_MAX {
@@ -272,11 +288,15 @@ impl Walk<'_> {
         } else {
             return Ok(());
         };
-        Err(Unreadable(format!("the payload {fault}: send smaller payloads")))
+        Err(PayloadError(format!("the payload {fault}: send smaller payloads")))
     }
 }
 
-fn holds<'a>(when: &'a Formula, values: &[&'a Value], budget: &mut EvaluationBudget) -> Result<bool, FormulaError<'a>> {
+fn evaluate_condition<'a>(
+    when: &'a Formula,
+    values: &[&'a Value],
+    budget: &mut EvaluationBudget,
+) -> Result<bool, FormulaError<'a>> {
     match when.evaluate(values, budget)? {
         Cow::Borrowed(&Value::Bool(holds)) | Cow::Owned(Value::Bool(holds)) => Ok(holds),
         other => Err(FormulaError::InvalidOperand(format!("expected true or false, found {}", other.kind()))),

@@ -1,23 +1,23 @@
 //! Opt-outs in requests that have no id.
 //!
-//! Such a request is known by its hash, so a second unsubscribe looks like a retry of the first, although the customer may have
-//! subscribed in between. Applying a retry again is harmless; dropping an opt-out is not. Opt-ins stay duplicates, so that a late retry
-//! never undoes an opt-out.
+//! Such a request is known by its hash, so a second unsubscribe looks like a retry of the first, although the customer
+//! may have subscribed in between. Applying a retry again is harmless; dropping an opt-out is not. Opt-ins stay
+//! duplicates, so that a late retry never undoes an opt-out.
 
 use std::collections::BTreeSet;
 
 use baton_model::event::Event;
 use baton_model::text_id::{CustomerId, MessageId};
 
-/// The name of an event that can be an opt-out, the property that says from what, and the `status` that makes it one.
+/// For each event that can be an opt-out: its name, the property with its subject, and the `status` that opts out.
 const OPT_OUTS: [(&str, &str, &str); 2] =
     [("Subscription Changed", "topic", "unsubscribed"), ("Consent Changed", "purpose", "denied")];
 
-/// Makes the opt-outs among the events of one request new events, by adding `nonce` to their message ids. Each event comes with its
-/// customer and [`Draft::has_id`](crate::Draft::has_id).
+/// Makes the opt-outs among the events of one request new events, by adding `nonce` to their message ids. Each event
+/// comes with its customer and [`DraftEvent::has_id`](crate::DraftEvent::has_id).
 ///
-/// An opt-out that a later event of the request overrides is left alone: in a retry that later event is a duplicate. Any later
-/// subscription overrides a part of the topic `*`.
+/// An opt-out that a later event of the request overrides is left alone: in a retry that later event is a duplicate.
+/// Any later subscription overrides a part of the topic `*`.
 pub fn renew_opt_outs<'a>(events: impl DoubleEndedIterator<Item = (&'a CustomerId, &'a mut Event, bool)>, nonce: u64) {
     let mut stated_later = BTreeSet::new();
     let mut opted_in_later = BTreeSet::new();

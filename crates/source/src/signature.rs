@@ -1,6 +1,6 @@
 //! Verifies the signature of a request: an HMAC or Ed25519 over its raw bytes, and a timestamp against replays.
 
-mod over;
+mod signed_content;
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,11 @@ use ring::signature::{ED25519, ED25519_PUBLIC_KEY_LEN, UnparsedPublicKey};
 use ring::{digest, hmac};
 
 use crate::document::SchemeDocument;
-use crate::line::instant;
-use over::Piece;
-pub use over::header_name;
+use crate::event_mapping::parse_timestamp;
+use signed_content::SignedPart;
+pub use signed_content::header_name;
 
-/// What Stripe and Standard Webhooks allow between a timestamp and our clock.
+/// The difference between a signed timestamp and our clock that Stripe and Standard Webhooks allow.
 pub(crate) const TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
 
 /// What is signed if a custom scheme does not specify it.
@@ -26,22 +26,22 @@ pub(crate) const OVER_DEFAULT: &str = "{body}";
 /// The most signatures of one header that are tried.
 const SIGNATURES_MAX: usize = 16;
 
-/// Names of the timestamp where it stands beside the signatures.
+/// The prefixes of a timestamp inside the signature header.
 const TIMESTAMP_NAMES: [&str; 2] = ["t=", "ts="];
 
-/// How a sender signs.
+/// Describes how a sender signs its requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Scheme {
+pub struct SignatureScheme {
     /// The hash of an HMAC; `None` for Ed25519, where the secret is the sender's public key.
-    hash: Option<Hash>,
-    over: Vec<Piece>,
+    hash: Option<HashFunction>,
+    signed_parts: Vec<SignedPart>,
     header: String,
     prefix: String,
-    encoding: Encoding,
-    /// The header with the timestamp; without one it stands beside the signatures.
+    encoding: SignatureEncoding,
+    /// The header with the timestamp. If `None`, the timestamp is read from the signature header.
     timestamp: Option<String>,
     tolerance: SignedDuration,
-    /// The key is what the secret says in base64, behind `whsec_`.
+    /// Whether the secret is `whsec_` followed by the key in base64.
     is_secret_encoded: bool,
 }
 
@@ -49,7 +49,7 @@ pub struct Scheme {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "HashFunction")]
-pub(crate) enum Hash {
+pub(crate) enum HashFunction {
     Sha1,
     Sha256,
     Sha384,
@@ -60,7 +60,7 @@ pub(crate) enum Hash {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[schemars(rename = "SignatureEncoding")]
-pub(crate) enum Encoding {
+pub(crate) enum SignatureEncoding {
     /// Hexadecimal.
     #[default]
     Hex,
@@ -79,7 +79,7 @@ pub struct Ed25519Document {
     #[serde(default)]
     prefix: String,
     #[serde(default)]
-    encoding: Encoding,
+    encoding: SignatureEncoding,
     timestamp: Option<String>,
     tolerance: Option<CalendarSpan>,
 }
@@ -90,55 +90,54 @@ enum Asymmetric {
     Ed25519,
 }
 
-/// What verifies a signature.
-enum Key {
+enum VerificationKey {
     Hmac(Box<hmac::Key>),
     Ed25519(Vec<u8>),
 }
 
-/// What of a request may be signed.
+/// The parts of a request that a signature may cover.
 #[derive(Clone, Copy)]
-pub struct Signed<'a> {
-    /// As the sender has it.
+pub struct SignedRequest<'a> {
+    /// The URL as the sender called it.
     pub url: &'a str,
-    /// By their names in lower case.
+    /// The headers, by lower-case name.
     pub headers: &'a BTreeMap<String, String>,
-    /// As it came.
+    /// The raw body.
     pub body: &'a [u8],
 }
 
-/// Why a request is not believed. It tells nothing of the secret.
+/// Why a signature is rejected. The error reveals nothing about the secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SignatureError {
-    /// It is not signed, or not so.
+    /// This header, which the scheme requires, is missing.
     #[error("the header `{0}` is missing: this source only accepts signed requests")]
     Missing(String),
-    /// Its time cannot be read.
+    /// This header has no valid timestamp.
     #[error("the header `{0}` has no valid timestamp")]
     NoTimestamp(String),
-    /// With another secret, or over other bytes.
+    /// The signature was made with another secret, or over other bytes.
     #[error("the signature in the header `{0}` does not match this request and the secret configured on this node")]
-    Wrong(String),
-    /// It is old, or a clock is wrong.
+    Mismatch(String),
+    /// The request is old, or a clock is wrong.
     #[error(
         "the request was signed at {signed}, which is more than {tolerance:#} from the current time: either it is a \
          replay or a clock is wrong"
     )]
     Stale {
-        /// As it says.
+        /// The signed timestamp.
         signed: Timestamp,
-        /// What is allowed.
+        /// The allowed difference from the current time.
         tolerance: SignedDuration,
     },
 }
 
-impl Scheme {
-    /// That of a sender whom Baton knows.
-    pub fn named(name: &str) -> Result<Self, String> {
-        use Encoding::{Base64, Hex};
-        use Hash::{Sha1, Sha256};
+impl SignatureScheme {
+    /// Returns a built-in scheme, such as `stripe`.
+    pub fn from_name(name: &str) -> Result<Self, String> {
+        use HashFunction::{Sha1, Sha256};
+        use SignatureEncoding::{Base64, Hex};
         #[rustfmt::skip]
-        const KNOWN: [(&str, Hash, &str, &str, &str, Encoding, &str); 7] = [
+        const KNOWN: [(&str, HashFunction, &str, &str, &str, SignatureEncoding, &str); 7] = [
             ("stripe",            Sha256, "{timestamp}.{body}",                      "stripe-signature",            "v1=",   Hex,    ""),
             ("shopify",           Sha256, "{body}",                                  "x-shopify-hmac-sha256",       "",      Base64, ""),
             ("zendesk",           Sha256, "{timestamp}{body}",                       "x-zendesk-webhook-signature", "",      Base64, "x-zendesk-webhook-signature-timestamp"),
@@ -159,7 +158,7 @@ impl Scheme {
         };
         Ok(Self {
             hash: Some(hash),
-            over: over::parse(over)?,
+            signed_parts: signed_content::parse(over)?,
             header: header.to_owned(),
             prefix: prefix.to_owned(),
             encoding,
@@ -169,11 +168,12 @@ impl Scheme {
         })
     }
 
-    /// One that a document describes; the error names its field.
-    pub fn of(document: &SchemeDocument) -> Result<Self, (&'static str, String)> {
+    /// Compiles a custom scheme. The error is a field name and a message.
+    pub fn from_document(document: &SchemeDocument) -> Result<Self, (&'static str, String)> {
         let SchemeDocument { hmac, header, over, prefix, encoding, timestamp, tolerance } = document;
-        let over = over::parse(over.as_deref().unwrap_or(OVER_DEFAULT)).map_err(|message| ("over", message))?;
-        if (tolerance.is_some() || timestamp.is_some()) && !over.contains(&Piece::Timestamp) {
+        let over =
+            signed_content::parse(over.as_deref().unwrap_or(OVER_DEFAULT)).map_err(|message| ("over", message))?;
+        if (tolerance.is_some() || timestamp.is_some()) && !over.contains(&SignedPart::Timestamp) {
             let message = "`over` must contain `{timestamp}`, because an unsigned timestamp proves nothing: add it, or \
                            remove `timestamp` and `tolerance`";
             return Err(("over", message.to_owned()));
@@ -186,7 +186,7 @@ impl Scheme {
         }
         Ok(Self {
             hash: Some(*hmac),
-            over,
+            signed_parts: over,
             header: header_name(header).map_err(|message| ("header", message))?,
             prefix: prefix.clone(),
             encoding: *encoding,
@@ -197,41 +197,45 @@ impl Scheme {
     }
 
     /// An Ed25519 scheme that a recipe describes; the error names its field.
-    pub fn of_ed25519(document: Ed25519Document) -> Result<Self, (&'static str, String)> {
+    pub fn from_ed25519(document: Ed25519Document) -> Result<Self, (&'static str, String)> {
         let Ed25519Document { header, over, prefix, encoding, timestamp, tolerance, .. } = document;
-        let as_hmac = SchemeDocument { hmac: Hash::Sha512, header, over, prefix, encoding, timestamp, tolerance };
-        Ok(Self { hash: None, ..Self::of(&as_hmac)? })
+        let as_hmac =
+            SchemeDocument { hmac: HashFunction::Sha512, header, over, prefix, encoding, timestamp, tolerance };
+        Ok(Self { hash: None, ..Self::from_document(&as_hmac)? })
     }
 
-    /// Whether one of the secrets has signed the request, and not long from `now`. It takes the same time wherever a signature differs.
-    pub fn verify(&self, request: Signed<'_>, secrets: &[&str], now: Timestamp) -> Result<(), SignatureError> {
+    /// Checks that one of `secrets` signed the request, and that any signed timestamp is close to `now`. Signatures are
+    /// compared in constant time.
+    pub fn verify(&self, request: SignedRequest<'_>, secrets: &[&str], now: Timestamp) -> Result<(), SignatureError> {
         let header = |name: &String| request.headers.get(name).ok_or_else(|| SignatureError::Missing(name.clone()));
         let signatures = header(&self.header)?;
-        let timestamp = self.over.contains(&Piece::Timestamp).then(|| self.timestamp(request)).transpose()?;
+        let timestamp =
+            self.signed_parts.contains(&SignedPart::Timestamp).then(|| self.timestamp(request)).transpose()?;
         let mut message = Vec::with_capacity(request.body.len());
-        for piece in &self.over {
+        for piece in &self.signed_parts {
             message.extend_from_slice(match piece {
-                Piece::Text(text) => text.as_bytes(),
-                Piece::Body => request.body,
-                Piece::Url => request.url.as_bytes(),
-                Piece::Header(name) => header(name)?.as_bytes(),
-                Piece::Timestamp => timestamp.map_or("", |(text, _)| text).as_bytes(),
+                SignedPart::Text(text) => text.as_bytes(),
+                SignedPart::Body => request.body,
+                SignedPart::Url => request.url.as_bytes(),
+                SignedPart::Header(name) => header(name)?.as_bytes(),
+                SignedPart::Timestamp => timestamp.map_or("", |(text, _)| text).as_bytes(),
             });
         }
-        let tags = elements(signatures).filter_map(|element| self.encoding.decode(element.strip_prefix(&self.prefix)?));
+        let tags = signature_candidates(signatures)
+            .filter_map(|element| self.encoding.decode(element.strip_prefix(&self.prefix)?));
         let tags: Vec<Vec<u8>> = tags.take(SIGNATURES_MAX).collect();
         let has_signed = |key| match key {
-            Key::Hmac(key) => {
+            VerificationKey::Hmac(key) => {
                 // Signed once, whatever the number of tags; a second HMAC compares in constant time.
                 let expected = hmac::sign(&key, hmac::sign(&key, &message).as_ref());
                 tags.iter().any(|tag| hmac::verify(&key, tag, expected.as_ref()).is_ok())
             }
-            Key::Ed25519(key) => {
+            VerificationKey::Ed25519(key) => {
                 tags.iter().any(|tag| UnparsedPublicKey::new(&ED25519, &key).verify(&message, tag).is_ok())
             }
         };
         if !secrets.iter().filter_map(|secret| self.key(secret)).any(has_signed) {
-            return Err(SignatureError::Wrong(self.header.clone()));
+            return Err(SignatureError::Mismatch(self.header.clone()));
         }
         match timestamp {
             Some((_, signed)) if now.duration_since(signed).abs() > self.tolerance => {
@@ -241,8 +245,8 @@ impl Scheme {
         }
     }
 
-    /// Whether a secret can sign at all.
-    pub fn takes(&self, secret: &str) -> bool {
+    /// Whether `secret` is a usable key for this scheme.
+    pub fn is_valid_secret(&self, secret: &str) -> bool {
         self.key(secret).is_some()
     }
 
@@ -251,11 +255,11 @@ impl Scheme {
         self.hash.is_none()
     }
 
-    /// What tells a request from every other one and stays when it is sent again: the hash of its body, and of the headers that its sender
-    /// vouches for. Those are the signed ones, and `Idempotency-Key` for a sender with a key.
-    pub fn name_of(scheme: Option<&Self>, request: Signed<'_>) -> String {
+    /// Returns an identifier of a request that is stable across retries: a hash of its body and authenticated headers.
+    /// Those are the signed headers, or `Idempotency-Key` if the sender uses an API key instead of a `scheme`.
+    pub fn request_fingerprint(scheme: Option<&Self>, request: SignedRequest<'_>) -> String {
         let mut hash = digest::Context::new(&digest::SHA256);
-        for text in Self::vouched_headers(scheme).filter_map(|name| request.headers.get(name)) {
+        for text in Self::authenticated_headers(scheme).filter_map(|name| request.headers.get(name)) {
             hash.update(text.as_bytes());
             hash.update(b"\n");
         }
@@ -264,22 +268,22 @@ impl Scheme {
         format!("{first:032x}")
     }
 
-    /// Whether one of those headers is an id that the sender gives each request, such as `webhook-id`.
+    /// Whether an authenticated header, such as `webhook-id`, carries the sender's id of the request.
     pub fn has_request_id(scheme: Option<&Self>, headers: &BTreeMap<String, String>) -> bool {
         const IDS: [&str; 3] = ["idempotency-key", "webhook-id", "svix-id"];
-        Self::vouched_headers(scheme).any(|name| IDS.contains(&name) && headers.contains_key(name))
+        Self::authenticated_headers(scheme).any(|name| IDS.contains(&name) && headers.contains_key(name))
     }
 
-    fn vouched_headers(scheme: Option<&Self>) -> impl Iterator<Item = &str> {
-        let signed = scheme.into_iter().flat_map(|scheme| &scheme.over).filter_map(|piece| match piece {
-            Piece::Header(name) => Some(name.as_str()),
+    fn authenticated_headers(scheme: Option<&Self>) -> impl Iterator<Item = &str> {
+        let signed = scheme.into_iter().flat_map(|scheme| &scheme.signed_parts).filter_map(|piece| match piece {
+            SignedPart::Header(name) => Some(name.as_str()),
             _ => None,
         });
         signed.chain(scheme.is_none().then_some("idempotency-key"))
     }
 
-    /// The timestamp as it is signed, and what it says.
-    fn timestamp<'a>(&self, request: Signed<'a>) -> Result<(&'a str, Timestamp), SignatureError> {
+    /// Returns the timestamp as it was signed, and its parsed value.
+    fn timestamp<'a>(&self, request: SignedRequest<'a>) -> Result<(&'a str, Timestamp), SignatureError> {
         let name = self.timestamp.as_ref().unwrap_or(&self.header);
         let header = request.headers.get(name).ok_or_else(|| SignatureError::Missing(name.clone()))?;
         let named = |element: &'a str| TIMESTAMP_NAMES.iter().find_map(|name| element.strip_prefix(name));
@@ -288,36 +292,38 @@ impl Scheme {
         } else {
             header.split([',', ';', ' ']).find_map(named)
         };
-        text.and_then(|text| Some((text, instant(&Value::from(text))?)))
+        text.and_then(|text| Some((text, parse_timestamp(&Value::from(text))?)))
             .ok_or_else(|| SignatureError::NoTimestamp(name.clone()))
     }
 
-    fn key(&self, secret: &str) -> Option<Key> {
+    fn key(&self, secret: &str) -> Option<VerificationKey> {
         let Some(hash) = self.hash else {
-            let mut decoded =
-                [Encoding::Hex, Encoding::Base64].into_iter().filter_map(|form| form.decode(secret.trim()));
-            return decoded.find(|key| key.len() == ED25519_PUBLIC_KEY_LEN).map(Key::Ed25519);
+            let mut decoded = [SignatureEncoding::Hex, SignatureEncoding::Base64]
+                .into_iter()
+                .filter_map(|form| form.decode(secret.trim()));
+            return decoded.find(|key| key.len() == ED25519_PUBLIC_KEY_LEN).map(VerificationKey::Ed25519);
         };
         let algorithm = match hash {
-            Hash::Sha1 => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
-            Hash::Sha256 => hmac::HMAC_SHA256,
-            Hash::Sha384 => hmac::HMAC_SHA384,
-            Hash::Sha512 => hmac::HMAC_SHA512,
+            HashFunction::Sha1 => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
+            HashFunction::Sha256 => hmac::HMAC_SHA256,
+            HashFunction::Sha384 => hmac::HMAC_SHA384,
+            HashFunction::Sha512 => hmac::HMAC_SHA512,
         };
-        let encoded = || Encoding::Base64.decode(secret.strip_prefix("whsec_").unwrap_or(secret));
+        let encoded = || SignatureEncoding::Base64.decode(secret.strip_prefix("whsec_").unwrap_or(secret));
         let bytes = if self.is_secret_encoded { encoded()? } else { secret.as_bytes().to_vec() };
-        (!bytes.is_empty()).then(|| Key::Hmac(Box::new(hmac::Key::new(algorithm, &bytes))))
+        (!bytes.is_empty()).then(|| VerificationKey::Hmac(Box::new(hmac::Key::new(algorithm, &bytes))))
     }
 }
 
-/// What may be a signature with its prefix: senders part them by spaces, commas or semicolons, and a prefix may have one of those in it.
-fn elements(header: &str) -> impl Iterator<Item = &str> {
+/// Returns every part of a header that could be a prefixed signature. Senders separate signatures with spaces, commas
+/// or semicolons, which a prefix may contain too.
+fn signature_candidates(header: &str) -> impl Iterator<Item = &str> {
     let parts = |word| str::split(word, [',', ';']).filter(move |part| *part != word);
     let words = header.split(' ').filter(move |word| *word != header);
     [header].into_iter().chain(words).chain(header.split(' ').flat_map(parts))
 }
 
-impl Encoding {
+impl SignatureEncoding {
     fn decode(self, text: &str) -> Option<Vec<u8>> {
         match self {
             Self::Hex => {

@@ -3,65 +3,65 @@
 use baton_model::text_id::SourceId;
 use baton_rules::Formula;
 
-use crate::line::Line;
-use crate::signature::Scheme;
+use crate::event_mapping::EventMapping;
+use crate::signature::SignatureScheme;
 
-/// Where payloads come from, and what becomes of them.
+/// An event source: where its payloads come from, and how they map to events.
 #[derive(Debug, Clone)]
 pub struct Source {
     /// Its id.
     pub id: SourceId,
-    /// Where.
-    pub origin: Origin,
-    /// It takes nothing.
+    /// Where payloads come from.
+    pub origin: SourceOrigin,
+    /// Whether the source currently accepts no payloads.
     pub is_paused: bool,
     pub(crate) format: BodyFormat,
-    /// The lists to go through, outermost first.
+    /// Expressions for the nested lists of items, outermost first.
     pub(crate) each: Vec<Formula>,
-    pub(crate) lines: Vec<Line>,
-    /// Their numbers in message ids. Empty if those are their positions.
+    pub(crate) mappings: Vec<EventMapping>,
+    /// The number that each mapping has in message ids. Empty if the numbers equal the positions.
     pub(crate) numbers: Vec<usize>,
 }
 
 /// Where payloads come from.
 #[derive(Debug, Clone)]
-pub enum Origin {
-    /// They are posted: signed so, or else with a key.
-    Webhook(Option<Signature>),
-    /// They are read.
-    Topic(Topic),
+pub enum SourceOrigin {
+    /// POST requests, authenticated by this signature or else by an API key.
+    Webhook(Option<WebhookSignature>),
+    /// Records read from a broker.
+    Topic(BrokerTopic),
 }
 
 /// How requests are signed.
 #[derive(Debug, Clone)]
-pub struct Signature {
-    /// How.
-    pub scheme: Scheme,
-    /// With what, as the nodes' configuration names it.
+pub struct WebhookSignature {
+    /// The signature scheme.
+    pub scheme: SignatureScheme,
+    /// The name of the secret in the node configuration.
     pub secret: String,
 }
 
 /// A topic of Kafka or a stream of NATS.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Topic {
-    /// Which of the two.
+pub struct BrokerTopic {
+    /// The type of broker.
     pub kind: BrokerKind,
-    /// As the nodes' configuration names it.
+    /// The name of the connection in the node configuration.
     pub connection: String,
-    /// As the broker names it.
+    /// The name of the topic or stream at the broker.
     pub name: String,
-    /// Where a partition is begun that was never read.
-    pub start: Start,
+    /// Where to start in a partition that has never been read.
+    pub start: StartPosition,
 }
 
-impl Topic {
-    /// What offsets are kept under: `shop/orders`.
+impl BrokerTopic {
+    /// Returns the key under which offsets are stored, such as `shop/orders`.
     pub fn path(&self) -> String {
         format!("{}/{}", self.connection, self.name)
     }
 }
 
-/// What a broker speaks.
+/// A supported type of message broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum BrokerKind {
@@ -72,7 +72,7 @@ pub enum BrokerKind {
 }
 
 impl BrokerKind {
-    /// Its word in documents and in the configuration.
+    /// Returns the name used in documents and in the configuration.
     pub fn name(self) -> &'static str {
         match self {
             Self::Kafka => "kafka",
@@ -97,7 +97,7 @@ impl BrokerKind {
 )]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "StartPosition")]
-pub enum Start {
+pub enum StartPosition {
     /// At the oldest record.
     #[default]
     Earliest,

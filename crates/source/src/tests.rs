@@ -1,17 +1,17 @@
-//! Documents and payloads, from the outside of the crate.
+//! Helpers for tests that compile source documents and map payloads through the crate's public API.
 
 mod cloud_events;
 mod customers;
-mod faults;
+mod diagnostics;
 mod mapping;
 
 use baton_model::format::DataFormat;
 use baton_model::source::SourcePayload;
 use serde_json::{Value, json};
 
-use crate::{Draft, Mapped, Source, SourceDocument};
+use crate::{DraftEvent, MappedPayload, Source, SourceDocument};
 
-/// The source `shop` with these fields, by default a webhook; or its faults.
+/// Compiles the source `shop`, by default a webhook, with these fields. The error lists the diagnostics.
 pub(crate) fn compile(mut fields: Value) -> Result<Source, String> {
     let document = fields.as_object_mut().unwrap();
     document.entry("id").or_insert(json!("shop"));
@@ -26,19 +26,19 @@ fn payload(body: impl Into<Vec<u8>>, headers: &[(&str, &str)]) -> SourcePayload 
     SourcePayload { name: "p".to_owned(), headers, body: body.into().into(), ..SourcePayload::default() }
 }
 
-/// What a source with that one line makes of a body.
-fn by_line(line: &Value, body: &Value) -> Mapped {
-    compile(json!({"events": [line]})).unwrap().map(&payload(body.to_string(), &[]), DataFormat::NEWEST).unwrap()
+/// Maps `body` with a source that has this one mapping.
+fn map_with(mapping: &Value, body: &Value) -> MappedPayload {
+    compile(json!({"events": [mapping]})).unwrap().map(&payload(body.to_string(), &[]), DataFormat::NEWEST).unwrap()
 }
 
-fn properties(draft: &Draft) -> Value {
+fn properties(draft: &DraftEvent) -> Value {
     baton_model::value::Value::Map(draft.event.properties.to_fields()).to_string().parse().unwrap()
 }
 
-fn message_ids(mapped: &Mapped) -> Vec<&str> {
+fn message_ids(mapped: &MappedPayload) -> Vec<&str> {
     mapped.drafts.iter().map(|draft| draft.event.message_id.as_str()).collect()
 }
 
-fn reasons(mapped: &Mapped) -> Vec<&str> {
-    mapped.left.iter().map(|left| left.reason.as_str()).collect()
+fn reasons(mapped: &MappedPayload) -> Vec<&str> {
+    mapped.unmapped.iter().map(|left| left.reason.as_str()).collect()
 }

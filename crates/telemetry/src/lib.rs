@@ -10,6 +10,6 @@ pub mod trace;
 
 pub use memory_limit::memory_limit;
 pub use metrics::{
-    Bound, DiskState, EventResult, METRICS_CONTENT_TYPE, Metrics, NodeState, PLAIN_METRICS_CONTENT_TYPE, PeerState,
-    ProviderState, ShardState, SourceState,
+    Bound, DiskGauges, EventResult, METRICS_CONTENT_TYPE, Metrics, NodeGauges, PLAIN_METRICS_CONTENT_TYPE, PeerGauges,
+    ProviderGauges, ShardGauges, SourceGauges,
 };

@@ -1,4 +1,4 @@
-//! Log lines, from `tracing`, to the standard error: standard output belongs to what a command prints.
+//! Writes `tracing` logs to standard error. Standard output is reserved for the results of commands.
 
 mod moved_targets;
 mod panics;
@@ -14,25 +14,25 @@ use self::moved_targets::with_moved_targets;
 pub use self::panics::redact_panics;
 use self::recent::RECENT;
 pub use self::recent::recent;
-use self::repeats::Repeats;
+use self::repeats::RepeatFilter;
 
-/// What is logged, and how it looks.
+/// The logging settings.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LogConfig {
-    /// Which lines, as in `info,openraft=warn`: a level, or a module and a level, separated by commas.
+    /// Comma-separated levels or `module=level` pairs, as in `info,openraft=warn`.
     pub filter: String,
-    /// How a line looks.
+    /// The output format.
     pub format: LogFormat,
-    /// Whether lines for people are coloured.
+    /// Whether the text format uses colours.
     pub colour: bool,
 }
 
-/// How a line looks.
+/// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Text,
     /// One JSON object per line, for log stores.
@@ -51,13 +51,13 @@ pub enum LogError {
     /// The filter cannot be read.
     #[error("telemetry.filter is `{filter}`: expected a comma-separated list of levels or `module=level` pairs")]
     Filter {
-        /// As configured.
+        /// The configured filter.
         filter: String,
-        /// What is wrong.
+        /// The parse error.
         #[source]
         source: tracing_subscriber::filter::ParseError,
     },
-    /// This process logs already.
+    /// Logging has already been started in this process.
     #[error("logging has already been started in this process")]
     Started,
 }
@@ -68,12 +68,12 @@ pub fn start(config: &LogConfig) -> Result<(), LogError> {
     tracing::subscriber::set_global_default(subscriber).map_err(|_| LogError::Started)
 }
 
-/// Refuses what [`start`] would refuse of a configuration.
+/// Validates a configuration like [`start`], without starting to log.
 pub fn check(config: &LogConfig) -> Result<(), LogError> {
     subscriber(config, std::io::sink).map(drop)
 }
 
-/// What [`start`] installs, writing to `writer`.
+/// Builds the subscriber that [`start`] installs, writing to `writer`.
 fn subscriber<W>(config: &LogConfig, writer: W) -> Result<Box<dyn Subscriber + Send + Sync>, LogError>
 where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
@@ -82,14 +82,14 @@ where
         .parse(with_moved_targets(&config.filter))
         .map_err(|source| LogError::Filter { filter: config.filter.clone(), source })?;
     let kept = layer().json().flatten_event(true).with_span_list(false).with_writer(&RECENT);
-    // A line that cannot be written is lost. Telling that on standard error panics where that is what is full: an actor
-    // or a task would die of its own log line.
+    // Drop lines that cannot be written. Reporting the failure on standard error would panic if that is full, and kill
+    // the actor or task that logged.
     let shown = layer().with_writer(writer).log_internal_errors(false);
     let shown = match config.format {
         LogFormat::Text => shown.with_ansi(config.colour).boxed(),
         LogFormat::Json => shown.json().flatten_event(true).with_current_span(true).with_span_list(false).boxed(),
     };
-    Ok(Box::new(registry().with(filter).with(shown).with(kept).with(Repeats::default())))
+    Ok(Box::new(registry().with(filter).with(shown).with(kept).with(RepeatFilter::default())))
 }
 
 #[cfg(test)]

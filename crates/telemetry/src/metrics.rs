@@ -1,8 +1,8 @@
 //! The metrics of a node, as typed handles over one Prometheus registry.
 //!
-//! Names begin with `baton_`, end in their unit, and follow the Prometheus naming rules; `metrics/tests.rs` pins each name,
-//! type, unit and help, because dashboards and alerts depend on them. What the system says of the process has the names that it has
-//! everywhere. Labels come from closed sets, from shards, nodes, published channels, or configured providers, so the number of
+//! Names begin with `baton_`, end in their unit, and follow the Prometheus naming rules. Process metrics have their
+//! standard names. `metrics/tests.rs` pins each name, type, unit and help text, because dashboards and alerts depend on
+//! them. Label values come from fixed sets, shards, nodes, published channels or configured providers, so the number of
 //! series is bounded.
 
 use std::sync::atomic::AtomicU64;
@@ -36,9 +36,9 @@ use labels::{
     BoundLabel, CallLabels, DeliveryLabels, MethodLabel, ProviderLabel, ReasonLabel, ResultLabel, ShardLabel,
 };
 use node_state::NodeCollector;
-pub use node_state::{DiskState, NodeState, PeerState, ShardState};
-pub use providers::{ProviderState, RecipeMetrics};
-pub use sources::{SourceMetrics, SourceState};
+pub use node_state::{DiskGauges, NodeGauges, PeerGauges, ShardGauges};
+pub use providers::{ProviderGauges, RecipeMetrics};
+pub use sources::{SourceGauges, SourceMetrics};
 use units::{decades, saturating};
 
 /// The `Content-Type` of [`Metrics::encode`].
@@ -47,7 +47,7 @@ pub const METRICS_CONTENT_TYPE: &str = "application/openmetrics-text; version=1.
 /// The `Content-Type` of [`Metrics::encode_plain`].
 pub const PLAIN_METRICS_CONTENT_TYPE: &str = prometheus_text::CONTENT_TYPE;
 
-/// What all names begin with, but those of the process.
+/// The prefix of all names except those of process metrics.
 const PREFIX: &str = "baton";
 
 /// Every metric of a node. One per process; share it behind an `Arc`.
@@ -55,7 +55,7 @@ const PREFIX: &str = "baton";
 pub struct Metrics {
     registry: Registry,
     node: NodeCollector,
-    /// Who may call.
+    /// Access control.
     pub access: AccessMetrics,
     /// Sources of events.
     pub sources: SourceMetrics,
@@ -63,9 +63,9 @@ pub struct Metrics {
     pub rules: rules::RuleMetrics,
     /// External lists.
     pub syncs: syncs::SyncMetrics,
-    /// Those of providers with a recipe.
+    /// Providers with a recipe.
     pub recipes: RecipeMetrics,
-    /// What delays messages.
+    /// Delivery delays.
     pub delays: DelayMetrics,
     calls: Family<CallLabels, Counter>,
     call: Family<MethodLabel, Histogram, fn() -> Histogram>,
@@ -79,7 +79,7 @@ pub struct Metrics {
     timer_lateness: Histogram,
     apply_lag: Family<ShardLabel, Gauge>,
     provider_failing: Family<ProviderLabel, Gauge<f64, AtomicU64>>,
-    provider_answer_code: Family<ProviderLabel, Gauge>,
+    provider_response_code: Family<ProviderLabel, Gauge>,
     provider_waiting_sends: Family<ProviderLabel, Gauge>,
     provider_refused_calls: Family<ProviderLabel, Counter>,
     outbox_sends: Family<ShardLabel, Gauge>,
@@ -92,7 +92,7 @@ pub struct Metrics {
     pub customer_reads: Counter,
     /// Erasures of customers that this node completed.
     pub erasures: Counter,
-    /// Silent customers whom retention has erased.
+    /// Inactive customers whom retention has erased.
     pub expired_customers: Counter,
     /// Merges of customers that this node completed.
     pub merges: Counter,
@@ -112,9 +112,10 @@ pub struct Metrics {
     timers_due: Family<ShardLabel, Gauge>,
     /// Enrolments found without anything that will ever wake them.
     pub wake_source_violations: Counter,
-    /// How often this node turned out to have gone on from an older disk.
-    pub disks_put_back: Counter,
-    /// Accepted events, and accepted messages, of every label. They are not published: the node makes its own rates of them.
+    /// How often this node was found to have started from an older copy of its disk.
+    pub disk_rollbacks: Counter,
+    /// The totals of accepted events and of accepted messages. They are not exported: the node computes its own rates
+    /// from them.
     pub accepted: (Counter, Counter),
 }
 
@@ -144,7 +145,7 @@ impl Metrics {
             timer_lateness: Histogram::new(decades(-3, 5)),
             apply_lag: Family::default(),
             provider_failing: Family::default(),
-            provider_answer_code: Family::default(),
+            provider_response_code: Family::default(),
             provider_waiting_sends: Family::default(),
             provider_refused_calls: Family::default(),
             outbox_sends: Family::default(),
@@ -167,35 +168,36 @@ impl Metrics {
             delivery: Histogram::new(decades(-3, 2)),
             timers_due: Family::default(),
             wake_source_violations: Counter::default(),
-            disks_put_back: Counter::default(),
+            disk_rollbacks: Counter::default(),
         };
         metrics.register();
         metrics.register_providers();
         metrics.register_node();
-        // From the start, so that the first refusal is an increase and not a new series.
+        // Create these series up front, so that the first refusal shows as an increase.
         for &bound in Bound::ALL {
             drop(metrics.refusals.get_or_create(&BoundLabel { bound }));
         }
         metrics
     }
 
-    /// Says who knows how the node is. It is asked whenever somebody asks for the metrics: cheap and without waiting.
-    pub fn ask_node(&self, look: impl Fn() -> Option<NodeState> + Send + Sync + 'static) {
-        self.node.ask(Box::new(look));
+    /// Registers the callback that reports the node's state. It runs on every scrape, so it must be cheap and must not
+    /// block.
+    pub fn set_node_state_source(&self, source: impl Fn() -> Option<NodeGauges> + Send + Sync + 'static) {
+        self.node.set_source(Box::new(source));
     }
 
-    /// Counts a call that was answered. `method` is one that exists, `code` the name of a gRPC code.
+    /// Records a completed call. `method` must be an existing method, and `code` the name of a gRPC code.
     pub fn call(&self, method: &str, code: &'static str, took_seconds: f64) {
         self.calls.get_or_create(&CallLabels { method: method.to_owned(), code }).inc();
         self.call.get_or_create(&MethodLabel { method: method.to_owned() }).observe(took_seconds);
     }
 
-    /// Counts events that were answered.
+    /// Counts ingested events with this result.
     pub fn event(&self, result: EventResult, count: u64) {
         self.events.get_or_create(&ResultLabel { result }).inc_by(count);
     }
 
-    /// Counts a warning to the sender of an event. `reason` is one of a few words.
+    /// Counts a warning to the sender of an event. `reason` must come from a small fixed set.
     pub fn event_warning(&self, reason: &str) {
         self.event_warnings.get_or_create(&ReasonLabel { reason: reason.to_owned() }).inc();
     }
@@ -205,13 +207,13 @@ impl Metrics {
         self.refused_merges.get_or_create(&ReasonLabel { reason: reason.to_owned() }).inc();
     }
 
-    /// Counts work that was refused because a bound was full.
+    /// Counts work that was refused because a limit was reached.
     pub fn refusal(&self, bound: Bound) {
         self.refusals.get_or_create(&BoundLabel { bound }).inc();
     }
 
-    /// Counts one attempt to deliver. `outcome` is one of the names of outcomes.
-    pub fn delivered(&self, channel: &ChannelId, outcome: &'static str) {
+    /// Counts one delivery attempt under the name of its outcome.
+    pub fn record_delivery(&self, channel: &ChannelId, outcome: &'static str) {
         self.deliveries.get_or_create(&DeliveryLabels { channel: channel.to_string(), outcome }).inc();
     }
 
@@ -226,43 +228,44 @@ impl Metrics {
 
     /// Sets how many timers of a shard are due and not yet fired.
     pub fn set_timers_due(&self, shard: ShardId, timers: u64) {
-        self.timers_due.get_or_create(&ShardLabel::of(shard)).set(saturating(timers));
+        self.timers_due.get_or_create(&ShardLabel::new(shard)).set(saturating(timers));
     }
 
     /// Sets how many customers of a shard are active, and the bytes that they take in memory.
     pub fn set_active_customers(&self, shard: ShardId, customers: usize, bytes: usize) {
-        self.active_customers.get_or_create(&ShardLabel::of(shard)).set(saturating(customers));
-        self.active_customers_memory.get_or_create(&ShardLabel::of(shard)).set(saturating(bytes));
+        self.active_customers.get_or_create(&ShardLabel::new(shard)).set(saturating(customers));
+        self.active_customers_memory.get_or_create(&ShardLabel::new(shard)).set(saturating(bytes));
     }
 
-    /// The same of the warm standby: customers in memory because this node may lead their shard next.
+    /// Sets the number and memory of a shard's warm standby customers, which are cached because this node may lead the
+    /// shard next.
     pub fn set_standby_customers(&self, shard: ShardId, customers: usize, bytes: usize) {
-        self.standby_customers.get_or_create(&ShardLabel::of(shard)).set(saturating(customers));
-        self.standby_customers_memory.get_or_create(&ShardLabel::of(shard)).set(saturating(bytes));
+        self.standby_customers.get_or_create(&ShardLabel::new(shard)).set(saturating(customers));
+        self.standby_customers_memory.get_or_create(&ShardLabel::new(shard)).set(saturating(bytes));
     }
 
     /// Sets how many entries of a shard's log are committed and not yet applied here.
     pub fn set_apply_lag(&self, shard: ShardId, entries: u64) {
-        self.apply_lag.get_or_create(&ShardLabel::of(shard)).set(saturating(entries));
+        self.apply_lag.get_or_create(&ShardLabel::new(shard)).set(saturating(entries));
     }
 
     /// Sets what a shard's outbox holds: how many sends, and the age of the oldest in seconds.
     pub fn set_outbox(&self, shard: ShardId, sends: u64, oldest_age_seconds: f64) {
-        self.outbox_sends.get_or_create(&ShardLabel::of(shard)).set(saturating(sends));
-        self.outbox_oldest_age.get_or_create(&ShardLabel::of(shard)).set(oldest_age_seconds);
+        self.outbox_sends.get_or_create(&ShardLabel::new(shard)).set(saturating(sends));
+        self.outbox_oldest_age.get_or_create(&ShardLabel::new(shard)).set(oldest_age_seconds);
     }
 
-    /// Sets how a provider does.
-    pub fn set_provider(&self, provider: &str, state: &ProviderState) {
+    /// Sets a provider's health gauges.
+    pub fn set_provider(&self, provider: &str, state: &ProviderGauges) {
         let label = ProviderLabel { provider: provider.to_owned() };
         self.provider_failing.get_or_create(&label).set(state.failing_seconds);
-        self.provider_answer_code.get_or_create(&label).set(i64::from(state.answer_code));
+        self.provider_response_code.get_or_create(&label).set(i64::from(state.response_code));
         self.provider_waiting_sends.get_or_create(&label).set(saturating(state.waiting));
     }
 
-    /// Drops what is told of a shard, once it is not on this node any more.
-    pub fn forget(&self, shard: ShardId) {
-        let shard = ShardLabel::of(shard);
+    /// Removes the series of a shard that is no longer on this node.
+    pub fn remove_shard(&self, shard: ShardId) {
+        let shard = ShardLabel::new(shard);
         for gauges in [
             &self.timers_due,
             &self.active_customers,
@@ -277,14 +280,14 @@ impl Metrics {
         self.outbox_oldest_age.remove(&shard);
     }
 
-    /// Everything, in the `OpenMetrics` text format.
+    /// Encodes all metrics in the `OpenMetrics` text format.
     pub fn encode(&self) -> String {
         let mut out = String::new();
         text::encode(&mut out, &self.registry).expect("writing to a string cannot fail");
         out
     }
 
-    /// Everything, in the plain text format of Prometheus.
+    /// Encodes all metrics in the plain text format of Prometheus.
     pub fn encode_plain(&self) -> String {
         let mut out = String::new();
         prometheus_text::encode(&mut out, &self.registry).expect("writing to a string cannot fail");

@@ -1,10 +1,10 @@
 //! OpenTelemetry spans.
 //!
-//! A task carries its [`Trace`] implicitly. Queues and actors carry it as a value. If tracing is off or the call is not sampled, a [`Trace`]
-//! and a [`Span`] are null pointers, and attributes are not formatted.
+//! A task carries its [`Trace`] implicitly. Queues and actors carry it as a value. If tracing is off or the call is not
+//! sampled, a [`Trace`] and a [`Span`] are null pointers, and attributes are not formatted.
 //!
-//! Invariant: spans contain no personal data. They are therefore separate from logs, and take no text from an event, a customer or a
-//! provider's response.
+//! Invariant: spans contain no personal data. They are therefore separate from logs, and take no text from an event, a
+//! customer or a provider's response.
 
 mod exporter;
 
@@ -19,11 +19,11 @@ use opentelemetry_http::{HeaderExtractor, HeaderInjector};
 use opentelemetry_sdk::propagation::TraceContextPropagator;
 use opentelemetry_sdk::trace::{SdkTracer, Span as SdkSpan};
 
-pub use self::exporter::Exporter;
+pub use self::exporter::TraceExporter;
 
 static TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
-/// Set once an [`Exporter`] has started.
+/// Set once an [`TraceExporter`] has started.
 static TRACER: OnceLock<SdkTracer> = OnceLock::new();
 
 tokio::task_local! {
@@ -80,7 +80,8 @@ impl Trace {
 }
 
 impl Span {
-    /// Starts the span of an incoming request. Its `traceparent` decides whether it is sampled, or else the configured ratio does.
+    /// Starts the span of an incoming request. Its `traceparent` decides whether it is sampled, or else the configured
+    /// ratio does.
     pub fn server(name: &'static str, headers: &HeaderMap) -> Self {
         if TRACER.get().is_none() {
             return Self::default();

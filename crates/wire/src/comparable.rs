@@ -1,13 +1,13 @@
-//! What of a decision record is the same on every run, every machine and any number of nodes, as bytes.
+//! Encodes the part of a decision record that is the same on every run, machine and cluster size.
 //!
-//! Left out: the places of record and input among the others, which count every attempt of a delivery, and with them
-//! whatever tells how often a machine had to try. What remains is what was decided, when, why and what comes next.
+//! Record and input numbers, and the records of delivery permits, are omitted because they depend on how many attempts
+//! a delivery took. What was decided, when, why and what comes next remain.
 
 use prost::Message;
 
 use crate::pb::v1 as pb;
 
-/// The record's bytes for a comparison; `None` if it only tells of an attempt.
+/// Returns the record's bytes for comparison, or `None` if it only permits a delivery attempt.
 pub fn bytes(record: &pb::DecisionRecord) -> Option<Vec<u8>> {
     if record.fate == "permitted" {
         return None;

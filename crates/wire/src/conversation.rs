@@ -1,4 +1,4 @@
-//! A conversation as the API has it.
+//! Converts conversations to `baton.v1.Conversation`.
 
 use baton_model::conversation::Conversation;
 use baton_model::profile::Profile;
@@ -7,7 +7,7 @@ use baton_model::text_id::CustomerId;
 use crate::instant;
 use crate::pb::v1 as pb;
 
-/// The conversation of that customer.
+/// Converts a customer's conversation to its protobuf message.
 pub fn to_pb(customer: &CustomerId, profile: &Profile, conversation: &Conversation) -> pb::Conversation {
     let mut result = pb::Conversation {
         customer_id: customer.to_string(),

@@ -8,7 +8,7 @@ use baton_model::reason::Reason;
 use crate::pb::v1 as pb;
 use crate::{explain, fields, instant, summary};
 
-/// The record.
+/// Converts a decision record to its protobuf message.
 pub fn to_pb(record: &DecisionRecord) -> pb::DecisionRecord {
     let message = pb::DecisionRecord {
         number: record.number,
@@ -25,7 +25,7 @@ pub fn to_pb(record: &DecisionRecord) -> pb::DecisionRecord {
     with_verdict(message, &record.verdict)
 }
 
-/// What the input was, such as `event 7f3a`.
+/// Describes the decision's input, such as `event 7f3a`.
 fn cause(cause: &DecisionCause) -> String {
     match cause {
         DecisionCause::Event(message) => format!("event {message}"),
@@ -37,7 +37,7 @@ fn cause(cause: &DecisionCause) -> String {
     }
 }
 
-/// One check, with the rule behind it.
+/// Converts a check, with the explanation of its rule.
 pub fn check_to_pb(check: &CheckRecord) -> pb::Check {
     pb::Check {
         name: check.name.clone(),
@@ -47,8 +47,8 @@ pub fn check_to_pb(check: &CheckRecord) -> pb::Check {
     }
 }
 
-/// The spelling of a verdict.
-fn word(verdict: &DecisionOutcome) -> &'static str {
+/// Returns the API's name for a verdict.
+fn verdict_name(verdict: &DecisionOutcome) -> &'static str {
     match verdict {
         DecisionOutcome::Entered(_) => "entered",
         DecisionOutcome::EntryRefused { .. } => "entry_refused",
@@ -67,7 +67,7 @@ fn word(verdict: &DecisionOutcome) -> &'static str {
 }
 
 fn with_verdict(mut message: pb::DecisionRecord, verdict: &DecisionOutcome) -> pb::DecisionRecord {
-    word(verdict).clone_into(&mut message.verdict);
+    verdict_name(verdict).clone_into(&mut message.verdict);
     match verdict {
         DecisionOutcome::Entered(enrolled) => with_enrolled(message, enrolled),
         DecisionOutcome::EntryRefused { journey, reason } => {
@@ -92,12 +92,12 @@ fn with_verdict(mut message: pb::DecisionRecord, verdict: &DecisionOutcome) -> p
             let goal_value = value.as_ref().map(fields::value_to_pb);
             with_enrolled(pb::DecisionRecord { goal: true, goal_value, ..message }, enrolled)
         }
-        DecisionOutcome::Send { send, enrolled, step, channel, fate } => {
+        DecisionOutcome::Send { send, enrolled, step, channel, fate: status } => {
             let send = send.to_string();
             let step = step.to_string();
             let channel = channel.to_string();
             let message = with_enrolled(pb::DecisionRecord { send, step, channel, ..message }, enrolled);
-            with_fate(message, fate)
+            with_send_status(message, status)
         }
         DecisionOutcome::NoSend { enrolled, step, reason } => {
             let message = with_enrolled(pb::DecisionRecord { step: step.to_string(), ..message }, enrolled);
@@ -127,8 +127,8 @@ fn with_reason(message: pb::DecisionRecord, reason: &Reason) -> pb::DecisionReco
     }
 }
 
-fn with_fate(mut message: pb::DecisionRecord, fate: &SendStatusChange) -> pb::DecisionRecord {
-    let (word, reason) = match fate {
+fn with_send_status(mut message: pb::DecisionRecord, status: &SendStatusChange) -> pb::DecisionRecord {
+    let (word, reason) = match status {
         SendStatusChange::Released => ("released", None),
         SendStatusChange::Deferred(reason) => ("deferred", Some(reason)),
         SendStatusChange::Dropped(reason) => ("dropped", Some(reason)),

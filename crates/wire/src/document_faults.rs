@@ -1,7 +1,8 @@
-//! The faults of documents in the details of an error: `baton.v1.InvalidDocuments` inside `google.rpc.Status`.
+//! Carries the validation errors (*faults*) of documents as `baton.v1.InvalidDocuments` in the details of a
+//! `google.rpc.Status`.
 //!
-//! `google.rpc.Status.details` is a repeated field, and protobuf says that the concatenation of two encodings is their
-//! merge: so a detail is added by appending it, whatever wrote the others.
+//! `details` is a repeated field, and protobuf merges concatenated encodings. A detail can therefore be appended
+//! without decoding the others.
 
 use bytes::Bytes;
 use prost::Message;
@@ -18,7 +19,7 @@ struct StatusDetails {
     details: Vec<prost_types::Any>,
 }
 
-/// The details of a status with the faults as one more.
+/// Returns the encoded status `details` with `faults` appended.
 pub fn append(details: &[u8], faults: &pb::InvalidDocuments) -> Bytes {
     let detail = prost_types::Any { type_url: TYPE_URL.to_owned(), value: faults.encode_to_vec() };
     let appended = StatusDetails { details: vec![detail] }.encode_to_vec();

@@ -1,5 +1,5 @@
-//! Events: `baton.v1.Event` ↔ [`CustomerEvent`]. What passes here is valid in itself; whether it is a repeat or too old
-//! is for its customer to say.
+//! Converts between `baton.v1.Event` and [`CustomerEvent`]. Each event is validated on its own here. Duplicates and
+//! events that are too old are detected later, in the customer's decision.
 
 mod direct;
 
@@ -19,16 +19,16 @@ use crate::pb::v1 as pb;
 
 pub use self::direct::DirectRequest;
 
-/// One valid event and whose it is.
+/// A valid event and its customer.
 #[derive(Debug, Clone, PartialEq)]
 pub struct CustomerEvent {
-    /// Whose.
+    /// The customer whom the event is about.
     pub customer: CustomerId,
-    /// What.
+    /// The event.
     pub event: Event,
 }
 
-/// Why a message is no event: the first field that is wrong.
+/// The first invalid field of an event.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {message}")]
 pub struct EventError {
@@ -61,7 +61,7 @@ struct RawEvent<'a> {
 }
 
 impl<'a> RawEvent<'a> {
-    fn of(message: &'a pb::Event) -> Self {
+    fn from_pb(message: &'a pb::Event) -> Self {
         Self {
             customer_id: &message.customer_id,
             anonymous_id: &message.anonymous_id,
@@ -72,9 +72,9 @@ impl<'a> RawEvent<'a> {
             timestamp: &message.timestamp,
             sent_at: &message.sent_at,
             historical: message.historical,
-            properties: packed("properties", message.properties.as_ref(), &message.properties_json),
-            context: packed("context", message.context.as_ref(), &message.context_json),
-            traits: packed("traits", message.traits.as_ref(), &message.traits_json),
+            properties: encode_object("properties", message.properties.as_ref(), &message.properties_json),
+            context: encode_object("context", message.context.as_ref(), &message.context_json),
+            traits: encode_object("traits", message.traits.as_ref(), &message.traits_json),
         }
     }
 
@@ -82,7 +82,7 @@ impl<'a> RawEvent<'a> {
         let kind = kind(self.kind)?;
         let name = name(kind, trimmed(self.name))?;
         let timestamp = timestamp("timestamp", self.timestamp)?;
-        let sent_at = timestamp_of_sender(self.sent_at)?;
+        let sent_at = parse_sent_at(self.sent_at)?;
         let mut event = Event {
             message_id: text_id("message_id", MessageId::new(trimmed(self.message_id)))?,
             kind,
@@ -131,7 +131,7 @@ impl CustomerEvent {
     /// Parses a message for a cluster in which visitors do or do not have their own ids.
     #[expect(clippy::needless_pass_by_value, reason = "the signature is released")]
     pub fn parse(message: pb::Event, has_visitors: bool) -> Result<Self, EventError> {
-        RawEvent::of(&message).validate(has_visitors)
+        RawEvent::from_pb(&message).validate(has_visitors)
     }
 
     /// The message for another node. Its objects are JSON text, because a `Struct` takes up to 80 times the memory.
@@ -168,7 +168,7 @@ impl CustomerEvent {
     }
 }
 
-/// The kind as a message says it.
+/// Converts an event kind to its protobuf enum.
 pub(crate) fn kind_to_pb(kind: EventKind) -> pb::EventType {
     match kind {
         EventKind::Track => pb::EventType::Track,
@@ -180,7 +180,7 @@ pub(crate) fn kind_to_pb(kind: EventKind) -> pb::EventType {
     }
 }
 
-/// The name as a message says it: empty where the kind already says everything.
+/// Returns the protobuf `name`, which is empty if the kind implies it.
 pub(crate) fn name_to_pb(kind: EventKind, name: &EventName) -> String {
     match kind {
         EventKind::Track | EventKind::Page | EventKind::Screen => name.to_string(),
@@ -188,8 +188,9 @@ pub(crate) fn name_to_pb(kind: EventKind, name: &EventName) -> String {
     }
 }
 
-/// Packed fields as a message says them: absent when there are none, and with a text beside them where they need one to be exact.
-pub(crate) fn packed_to_pb(object: &EncodedFields) -> (Option<prost_types::Struct>, String) {
+/// Converts encoded fields to a `Struct`, or `None` if they are empty, and to JSON text if a number needs that to stay
+/// exact.
+pub(crate) fn encoded_fields_to_pb(object: &EncodedFields) -> (Option<prost_types::Struct>, String) {
     object_to_pb(&object.to_fields())
 }
 
@@ -197,7 +198,8 @@ fn object_to_pb(object: &Fields) -> (Option<prost_types::Struct>, String) {
     ((!object.is_empty()).then(|| fields::to_pb(object)), fields::exact_text(object))
 }
 
-/// An id or a name without the spaces around it, which spreadsheets and forms leave; also those that do not break a line or have no width.
+/// Trims whitespace, including non-breaking and zero-width spaces, which spreadsheets and forms leave around ids and
+/// names.
 fn trimmed(text: &str) -> &str {
     text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{200b}' | '\u{2060}' | '\u{feff}'))
 }
@@ -235,11 +237,11 @@ fn former_message_id(text: &str) -> Result<Option<MessageId>, EventError> {
     (!text.is_empty()).then(|| text_id("former_message_id", MessageId::new(text))).transpose()
 }
 
-fn timestamp_of_sender(text: &str) -> Result<Option<Timestamp>, EventError> {
+fn parse_sent_at(text: &str) -> Result<Option<Timestamp>, EventError> {
     timestamp("sent_at", text)
 }
 
-/// An instant in RFC 3339; nothing if it is empty.
+/// Parses an RFC 3339 timestamp. An empty string gives `None`.
 fn timestamp(field: &str, text: &str) -> Result<Option<Timestamp>, EventError> {
     if text.is_empty() {
         return Ok(None);
@@ -253,7 +255,7 @@ fn timestamp(field: &str, text: &str) -> Result<Option<Timestamp>, EventError> {
         return Err(EventError::new(field, message));
     }
     match text.parse::<Timestamp>() {
-        Ok(instant) if instant >= instant::first() => Ok(Some(to_millis(instant))),
+        Ok(instant) if instant >= instant::earliest() => Ok(Some(to_millis(instant))),
         Ok(_) => Err(EventError::new(field, format!("`{text}` is before the year 1: omit the field"))),
         Err(_) => {
             let message = format!(
@@ -268,8 +270,8 @@ fn text_id<T>(field: &str, id: Result<T, TextIdError>) -> Result<T, EventError> 
     id.map_err(|error| EventError::new(field, error))
 }
 
-/// An object from its text if there is one, else from its fields.
-fn packed(field: &str, object: Option<&prost_types::Struct>, text: &str) -> Result<EncodedFields, EventError> {
+/// Encodes an object from its JSON `text` if that is set, and otherwise from its `Struct`.
+fn encode_object(field: &str, object: Option<&prost_types::Struct>, text: &str) -> Result<EncodedFields, EventError> {
     let packed = match object {
         _ if !text.is_empty() => fields::pack_json(text),
         Some(object) => fields::pack(object),
@@ -282,7 +284,7 @@ fn packed(field: &str, object: Option<&prost_types::Struct>, text: &str) -> Resu
     })
 }
 
-/// An event that is too large is refused under the name of its largest part.
+/// Rejects an event that is too large, naming its largest field.
 fn check_weight(event: &Event) -> Result<(), EventError> {
     let bytes = event.weight();
     if bytes <= Event::WEIGHT_MAX {

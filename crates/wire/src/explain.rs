@@ -12,7 +12,7 @@ const FALSE_BECAUSE: &str = "false because";
 /// The operand that says why a whole rule is neither true nor false.
 const NO_VALUE_BECAUSE: &str = "no value because";
 
-/// The tree.
+/// Converts the explanation of a rule and its parts to protobuf.
 pub fn to_pb(explain: &RuleExplanation) -> pb::Explain {
     pb::Explain {
         rule: explain.rule.clone(),
@@ -25,12 +25,13 @@ pub fn to_pb(explain: &RuleExplanation) -> pb::Explain {
     }
 }
 
-/// In stored records, and in the responses of earlier releases, a rule's name begins with its keyword.
+/// Extracts `all`, `any` or `not` from a rule's name. Stored records and the responses of earlier releases have it only
+/// there.
 fn combinator(name: &str) -> &str {
     name.split(' ').next().filter(|keyword| ["all", "any", "not"].contains(keyword)).unwrap_or_default()
 }
 
-/// The parts that made a rule what it is: of `all`, `any` and `not` those that count, else the rule itself.
+/// Returns the leaves that determined a rule's value, descending through `all`, `any` and `not`.
 pub fn deciding(rule: &pb::Explain) -> Vec<&pb::Explain> {
     let combinator = if rule.combinator.is_empty() { combinator(&rule.rule) } else { &rule.combinator };
     if combinator.is_empty() || rule.parts.is_empty() {
@@ -40,7 +41,7 @@ pub fn deciding(rule: &pb::Explain) -> Vec<&pb::Explain> {
     rule.parts.iter().filter(counts).flat_map(deciding).collect()
 }
 
-/// What such a part came to, in a few words: `no Order Completed within P30D`, `customer.traits.country is missing`.
+/// Describes a leaf's result briefly: `no Order Completed within P30D`, `customer.traits.country is missing`.
 pub fn words(rule: &pb::Explain) -> String {
     let because = rule.operands.iter().find(|operand| operand.name == NO_VALUE_BECAUSE);
     if let Some(pb::Operand { value: Some(why), .. }) = because {
@@ -48,7 +49,7 @@ pub fn words(rule: &pb::Explain) -> String {
         return format!("the rule could not be evaluated because {}", why.as_str().unwrap_or_default());
     }
     if let Some(misfit) = rule.operands.iter().find(|operand| !operand.detail.is_empty()) {
-        return operand_words(misfit);
+        return describe_operand(misfit);
     }
     let (kind, what) = rule.rule.split_once(": ").unwrap_or(("", rule.rule.as_str()));
     match (kind, rule.value) {
@@ -65,15 +66,15 @@ pub fn words(rule: &pb::Explain) -> String {
     }
 }
 
-/// What a rule looked at. Why it is false is said once: by the operands with which it could do nothing, if there are any.
+/// Describes the operands that a rule read. The general reason why it is false is omitted if an operand has its own.
 pub fn seen(rule: &pb::Explain) -> Vec<String> {
-    let told = rule.operands.iter().any(|operand| !operand.detail.is_empty());
-    let shown = rule.operands.iter().filter(|operand| !told || operand.name != FALSE_BECAUSE);
-    shown.map(operand_words).collect()
+    let has_details = rule.operands.iter().any(|operand| !operand.detail.is_empty());
+    let shown = rule.operands.iter().filter(|operand| !has_details || operand.name != FALSE_BECAUSE);
+    shown.map(describe_operand).collect()
 }
 
-/// `times = 0`, `customer.traits.amount is a list, not a number`.
-fn operand_words(operand: &pb::Operand) -> String {
+/// Describes an operand: `times = 0`, `customer.traits.amount is a list, not a number`.
+fn describe_operand(operand: &pb::Operand) -> String {
     match &operand.value {
         _ if !operand.detail.is_empty() => format!("{} {}", operand.name, operand.detail),
         _ if !operand.value_json.is_empty() => format!("{} = {}", operand.name, operand.value_json),
@@ -108,10 +109,10 @@ mod tests {
     }
 
     #[test]
-    fn an_operand_has_its_digits_and_why_it_does_not_fit() {
+    fn operand_keeps_its_digits_and_explains_a_mismatch() {
         let check = |value: Value, misfit: Option<OperandMismatch>, detail: &str, value_json: &str| {
-            let told = operand(&RuleOperand { misfit, ..RuleOperand::new("id", value) });
-            assert_eq!((told.detail.as_str(), told.value_json.as_str()), (detail, value_json));
+            let has_details = operand(&RuleOperand { misfit, ..RuleOperand::new("id", value) });
+            assert_eq!((has_details.detail.as_str(), has_details.value_json.as_str()), (detail, value_json));
         };
         let misfit = |is, meant| Some(OperandMismatch::Kind { is, meant });
         check(Value::Int(7), None, "", "");

@@ -15,7 +15,7 @@ pub fn append(whole: &mut pb::ExportCustomerResponse, page: &pb::ExportCustomerR
     whole.merge(page.encode_to_vec().as_slice()).expect("a message decodes what it has encoded");
 }
 
-/// The document. Its field `truncated` says whether pages are missing.
+/// Returns the export as JSON. Its field `truncated` indicates whether pages are missing.
 pub fn to_json(mut whole: pb::ExportCustomerResponse) -> Value {
     let is_truncated = !std::mem::take(&mut whole.next_page_token).is_empty();
     let mut document = json::from_pb(&whole);

@@ -1,34 +1,34 @@
-//! Objects: `google.protobuf.Struct` ↔ [`Fields`], and the text of a JSON object beside it.
+//! Converts between [`Fields`] and the API's two forms of an object: `google.protobuf.Struct` and JSON text. To *pack*
+//! an object is to convert it to Baton's compact encoding.
 //!
-//! A `Struct` has one kind of number, the double. Below 2⁵³ it tells neighbours apart, and a whole one becomes [`Value::Int`]. From there
-//! on it may stand for several numbers, so it is refused, and on the way out the digits become a text. The text of a JSON object has
-//! whole numbers of 64 bits as they are.
+//! All numbers in a `Struct` are doubles. A whole number below 2⁵³ is exact and becomes [`Value::Int`]. A larger one is
+//! ambiguous, so it is rejected on input and written as a string on output. JSON text keeps 64-bit integers exact.
 
 use baton_model::value::{EncodedFields, Fields, FieldsEncoder, Value};
 use prost_types::value::Kind;
 
 use crate::limits::{FIELDS_DEPTH_MAX, has_too_many_values, too_many_values};
 
-/// 2⁵³: below it every whole number is a double of its own.
+/// 2⁵³, below which a double represents every integer exactly.
 const EXACT_END: i64 = 1 << 53;
 
-/// A value that JSON does not have.
+/// An object contains an invalid value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{path}: {fault}")]
 pub struct FieldsError {
-    /// Where it stands, from the root of the object, such as `cart.items[2]`.
+    /// The value's path from the root of the object, such as `cart.items[2]`.
     pub path: String,
-    /// What it is.
+    /// What is wrong with the value.
     pub fault: FieldsFault,
 }
 
 /// What is wrong with a value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FieldsFault {
-    /// The text is no JSON object.
+    /// The text is not a JSON object.
     #[error("invalid JSON object: {reason}")]
     NotJson {
-        /// What the parser says.
+        /// The parser's error message.
         reason: String,
     },
     /// A number that may have lost digits.
@@ -52,7 +52,7 @@ impl FieldsFault {
     const EXACT: &str = "Integers are exact up to 64 bits in JSON-encoded objects, and below 2^53 elsewhere";
 }
 
-/// The fields of a JSON object, packed.
+/// Validates a JSON object and converts it to Baton's compact encoding.
 pub fn pack_json(text: &str) -> Result<EncodedFields, FieldsError> {
     if has_too_many_values(text) {
         return Err(FieldsError { path: String::new(), fault: FieldsFault::TooLarge });
@@ -62,47 +62,48 @@ pub fn pack_json(text: &str) -> Result<EncodedFields, FieldsError> {
     let Value::Map(fields) = value else {
         return Err(fault("expected `{` at the start".to_owned()));
     };
-    let mut packer = FieldsEncoder::new(fields.len());
-    let packed = pack_read_fields(&fields, FIELDS_DEPTH_MAX, &mut packer);
-    packed.map_err(|Found { fault, steps }| FieldsError { path: path(steps), fault })?;
-    Ok(packer.finish())
+    let mut encoder = FieldsEncoder::new(fields.len());
+    let packed = encode_json_fields(&fields, FIELDS_DEPTH_MAX, &mut encoder);
+    packed.map_err(|NestedFault { fault, steps }| FieldsError { path: path(steps), fault })?;
+    Ok(encoder.finish())
 }
 
-/// The fields as the text of a JSON object, if they have a number that a `Struct` cannot say; else empty.
+/// Returns the fields as JSON if a `Struct` cannot represent one of their numbers exactly, and otherwise an empty
+/// string.
 pub fn exact_text(fields: &Fields) -> String {
-    let text = if fields.values().any(is_beyond_struct) { serde_json::to_string(fields).ok() } else { None };
+    let text = if fields.values().any(has_inexact_number) { serde_json::to_string(fields).ok() } else { None };
     text.unwrap_or_default()
 }
 
-/// Whether there is a number that a double may take for another one.
-fn is_beyond_struct(value: &Value) -> bool {
+/// Whether the value contains a number that would be ambiguous as a double.
+fn has_inexact_number(value: &Value) -> bool {
     match value {
         Value::Int(number) => number.unsigned_abs() >= EXACT_END.unsigned_abs(),
-        Value::List(items) => items.iter().any(is_beyond_struct),
-        Value::Map(fields) => fields.values().any(is_beyond_struct),
+        Value::List(items) => items.iter().any(has_inexact_number),
+        Value::Map(fields) => fields.values().any(has_inexact_number),
         _ => false,
     }
 }
 
-/// The object's fields, packed.
+/// Validates a `Struct` and converts it to Baton's compact encoding.
 pub fn pack(object: &prost_types::Struct) -> Result<EncodedFields, FieldsError> {
-    let mut packer = FieldsEncoder::new(object.fields.len());
-    let packed = pack_fields(object, FIELDS_DEPTH_MAX, &mut packer);
-    packed.map_err(|Found { fault, steps }| FieldsError { path: path(steps), fault })?;
-    Ok(packer.finish())
+    let mut encoder = FieldsEncoder::new(object.fields.len());
+    let packed = encode_fields(object, FIELDS_DEPTH_MAX, &mut encoder);
+    packed.map_err(|NestedFault { fault, steps }| FieldsError { path: path(steps), fault })?;
+    Ok(encoder.finish())
 }
 
-/// The fields as a message. Whole numbers of 2⁵³ and more become texts.
+/// Converts fields to a `Struct`. Integers of 2⁵³ and more become strings.
 pub fn to_pb(fields: &Fields) -> prost_types::Struct {
     prost_types::Struct { fields: fields.iter().map(|(name, value)| (name.clone(), value_to_pb(value))).collect() }
 }
 
-/// One value as a message.
+/// Converts one value to protobuf.
 pub fn value_to_pb(value: &Value) -> prost_types::Value {
     let kind = match value {
         Value::Null => Kind::NullValue(0),
         Value::Bool(value) => Kind::BoolValue(*value),
-        Value::Int(number) if is_beyond_struct(value) => Kind::StringValue(number.to_string()),
+        Value::Int(number) if has_inexact_number(value) => Kind::StringValue(number.to_string()),
         #[expect(clippy::cast_precision_loss, reason = "it is below 2^53")]
         Value::Int(number) => Kind::NumberValue(*number as f64),
         Value::Double(number) => Kind::NumberValue(*number),
@@ -115,56 +116,60 @@ pub fn value_to_pb(value: &Value) -> prost_types::Value {
     prost_types::Value { kind: Some(kind) }
 }
 
-/// A fault on the way up to the root, which collects the steps of its path, innermost first.
-struct Found {
+/// An error that collects its path, innermost step first, as it propagates to the root.
+struct NestedFault {
     fault: FieldsFault,
-    steps: Vec<Step>,
+    steps: Vec<PathStep>,
 }
 
 /// One step of a path.
-enum Step {
+enum PathStep {
     Field(String),
     Item(usize),
 }
 
-impl Found {
+impl NestedFault {
     fn new(fault: FieldsFault) -> Self {
         Self { fault, steps: Vec::new() }
     }
 
-    fn under(mut self, step: Step) -> Self {
+    fn under(mut self, step: PathStep) -> Self {
         self.steps.push(step);
         self
     }
 }
 
-/// The fields, in the order of their names: the map of the message is a tree.
-fn pack_fields(object: &prost_types::Struct, depth_left: usize, packer: &mut FieldsEncoder) -> Result<(), Found> {
+/// Encodes the fields. They are already sorted by name, because the message's map is a B-tree.
+fn encode_fields(
+    object: &prost_types::Struct,
+    depth_left: usize,
+    encoder: &mut FieldsEncoder,
+) -> Result<(), NestedFault> {
     for (name, value) in &object.fields {
-        packer.name(name);
-        pack_value(value, depth_left, packer).map_err(|found| found.under(Step::Field(name.clone())))?;
+        encoder.name(name);
+        encode_value(value, depth_left, encoder).map_err(|found| found.under(PathStep::Field(name.clone())))?;
     }
     Ok(())
 }
 
-fn pack_value(value: &prost_types::Value, depth_left: usize, packer: &mut FieldsEncoder) -> Result<(), Found> {
-    let deeper = || depth_left.checked_sub(1).ok_or_else(|| Found::new(FieldsFault::TooDeep));
-    match value.kind.as_ref().ok_or_else(|| Found::new(FieldsFault::NoKind))? {
-        Kind::NullValue(_) => packer.value(&Value::Null),
-        Kind::BoolValue(value) => packer.value(&Value::Bool(*value)),
-        Kind::NumberValue(number) => packer.value(&number_from_pb(*number)?),
-        Kind::StringValue(text) => packer.text(text),
+fn encode_value(value: &prost_types::Value, depth_left: usize, encoder: &mut FieldsEncoder) -> Result<(), NestedFault> {
+    let deeper = || depth_left.checked_sub(1).ok_or_else(|| NestedFault::new(FieldsFault::TooDeep));
+    match value.kind.as_ref().ok_or_else(|| NestedFault::new(FieldsFault::NoKind))? {
+        Kind::NullValue(_) => encoder.value(&Value::Null),
+        Kind::BoolValue(value) => encoder.value(&Value::Bool(*value)),
+        Kind::NumberValue(number) => encoder.value(&number_from_pb(*number)?),
+        Kind::StringValue(text) => encoder.text(text),
         Kind::ListValue(list) => {
             let depth_left = deeper()?;
-            packer.list(list.values.len());
+            encoder.list(list.values.len());
             for (at, item) in list.values.iter().enumerate() {
-                pack_value(item, depth_left, packer).map_err(|found| found.under(Step::Item(at)))?;
+                encode_value(item, depth_left, encoder).map_err(|found| found.under(PathStep::Item(at)))?;
             }
         }
         Kind::StructValue(object) => {
             let depth_left = deeper()?;
-            packer.map(object.fields.len());
-            pack_fields(object, depth_left, packer)?;
+            encoder.map(object.fields.len());
+            encode_fields(object, depth_left, encoder)?;
         }
     }
     Ok(())
@@ -175,13 +180,13 @@ pub(crate) fn number(number: f64) -> Option<Value> {
     number_from_pb(number).ok()
 }
 
-fn number_from_pb(number: f64) -> Result<Value, Found> {
+fn number_from_pb(number: f64) -> Result<Value, NestedFault> {
     if !number.is_finite() {
-        return Err(Found::new(FieldsFault::NotFinite));
+        return Err(NestedFault::new(FieldsFault::NotFinite));
     }
     #[expect(clippy::cast_precision_loss, reason = "a power of two is a double")]
     if number.abs() >= EXACT_END as f64 {
-        return Err(Found::new(FieldsFault::NotExact));
+        return Err(NestedFault::new(FieldsFault::NotExact));
     }
     if number.fract() != 0.0 {
         return Ok(Value::Double(number));
@@ -191,47 +196,47 @@ fn number_from_pb(number: f64) -> Result<Value, Found> {
     Ok(Value::Int(whole))
 }
 
-/// What was read from JSON, with its numbers as a message would have them.
-fn pack_read_fields(fields: &Fields, depth_left: usize, packer: &mut FieldsEncoder) -> Result<(), Found> {
+/// Encodes fields that were parsed from JSON, normalising numbers as for a `Struct`.
+fn encode_json_fields(fields: &Fields, depth_left: usize, encoder: &mut FieldsEncoder) -> Result<(), NestedFault> {
     for (name, value) in fields {
-        packer.name(name);
-        pack_read_value(value, depth_left, packer).map_err(|found| found.under(Step::Field(name.clone())))?;
+        encoder.name(name);
+        encode_json_value(value, depth_left, encoder).map_err(|found| found.under(PathStep::Field(name.clone())))?;
     }
     Ok(())
 }
 
-fn pack_read_value(value: &Value, depth_left: usize, packer: &mut FieldsEncoder) -> Result<(), Found> {
-    let deeper = || depth_left.checked_sub(1).ok_or_else(|| Found::new(FieldsFault::TooDeep));
+fn encode_json_value(value: &Value, depth_left: usize, encoder: &mut FieldsEncoder) -> Result<(), NestedFault> {
+    let deeper = || depth_left.checked_sub(1).ok_or_else(|| NestedFault::new(FieldsFault::TooDeep));
     match value {
-        Value::Double(number) => packer.value(&number_from_pb(*number)?),
+        Value::Double(number) => encoder.value(&number_from_pb(*number)?),
         Value::List(items) => {
             let depth_left = deeper()?;
-            packer.list(items.len());
+            encoder.list(items.len());
             for (at, item) in items.iter().enumerate() {
-                pack_read_value(item, depth_left, packer).map_err(|found| found.under(Step::Item(at)))?;
+                encode_json_value(item, depth_left, encoder).map_err(|found| found.under(PathStep::Item(at)))?;
             }
         }
         Value::Map(fields) => {
             let depth_left = deeper()?;
-            packer.map(fields.len());
-            pack_read_fields(fields, depth_left, packer)?;
+            encoder.map(fields.len());
+            encode_json_fields(fields, depth_left, encoder)?;
         }
-        Value::Null | Value::Bool(_) | Value::Int(_) | Value::String(_) => packer.value(value),
+        Value::Null | Value::Bool(_) | Value::Int(_) | Value::String(_) => encoder.value(value),
     }
     Ok(())
 }
 
-/// `cart.items[2]`, from its steps, innermost first.
-fn path(steps: Vec<Step>) -> String {
+/// Formats a path such as `cart.items[2]` from its steps, innermost first.
+fn path(steps: Vec<PathStep>) -> String {
     let mut path = String::new();
     for step in steps.into_iter().rev() {
         match step {
-            Step::Field(name) if path.is_empty() => path = name,
-            Step::Field(name) => {
+            PathStep::Field(name) if path.is_empty() => path = name,
+            PathStep::Field(name) => {
                 path.push('.');
                 path.push_str(&name);
             }
-            Step::Item(at) => path.extend(["[", &at.to_string(), "]"]),
+            PathStep::Item(at) => path.extend(["[", &at.to_string(), "]"]),
         }
     }
     path

@@ -1,4 +1,4 @@
-//! What is wrong with a cluster, as `baton cluster health` and the console say it.
+//! Describes a cluster's problems for `baton cluster health` and the console.
 
 use std::collections::BTreeMap;
 
@@ -9,19 +9,19 @@ use crate::instant;
 use crate::pb::admin::v1 as admin;
 use crate::pb::{google, v1 as pb};
 
-/// Replicas of a shard, if there are as many nodes.
+/// The expected number of replicas of a shard, given enough nodes.
 const REPLICAS: usize = 3;
 
 /// The size of a shard that the sizing guide advises.
 const SHARD_GIB_MAX: u64 = 25;
 
 /// For how long lost records make a cluster unhealthy, in seconds.
-const LOSS_TOLD_FOR: i64 = 24 * 60 * 60;
+const LOSS_REPORTED_SECONDS: i64 = 24 * 60 * 60;
 
-/// One thing that is wrong.
+/// One health problem.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// A sentence.
+    /// A sentence that describes the problem.
     pub text: String,
     /// When it began, if that is known.
     pub since: Option<google::Timestamp>,
@@ -30,16 +30,16 @@ pub struct Finding {
 /// Longer than an election, a restart or a few retries take.
 const ARCHIVE_AGE_SECONDS_MAX: u64 = 120;
 
-/// What a restore from the archive would lose.
+/// Describes up to when the archive can be restored.
 pub fn of_archive(admin::Archive { address, restorable_time, age_seconds, problem }: &admin::Archive) -> String {
     let state = match restorable_time {
-        Some(_) => format!("{address} can be restored up to {}, {age_seconds} s ago", when(*restorable_time)),
+        Some(_) => format!("{address} can be restored up to {}, {age_seconds} s ago", format_time(*restorable_time)),
         None => format!("the archive has no complete base after {age_seconds} s"),
     };
     if problem.is_empty() { state } else { format!("{state} ({problem})") }
 }
 
-/// What is wrong, worst first.
+/// Returns the cluster's problems, most severe first.
 pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
     let finding = |text| Finding { text, since: None };
     let mut findings = Vec::new();
@@ -81,7 +81,7 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
     findings.extend(cluster.scrub.iter().filter(|scrub| scrub.overdue).map(|scrub| Finding {
         text: format!(
             "the data of erased customers should have been removed from disk by {}: run `baton cluster scrub --status`",
-            when(scrub.deadline_time)
+            format_time(scrub.deadline_time)
         ),
         since: scrub.deadline_time,
     }));
@@ -93,15 +93,15 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
             ))
         },
     ));
-    findings.extend(of_nodes(cluster, |node| &node.failing_jobs).map(finding));
+    findings.extend(node_messages(cluster, |node| &node.failing_jobs).map(finding));
     findings.extend(failing_providers(cluster));
-    findings.extend(of_nodes(cluster, |node| &node.delivery_problems).map(finding));
+    findings.extend(node_messages(cluster, |node| &node.delivery_problems).map(finding));
     findings
 }
 
-/// What deserves a look although the cluster is healthy.
+/// Returns warnings that need attention although the cluster is healthy.
 pub fn delivery_warnings(cluster: &admin::Cluster) -> Vec<String> {
-    let mut warnings: Vec<_> = of_nodes(cluster, |node| &node.delivery_warnings).collect();
+    let mut warnings: Vec<_> = node_messages(cluster, |node| &node.delivery_warnings).collect();
     let reporting = || cluster.nodes.iter().filter(|node| !node.provider_digest.is_empty());
     let differing =
         reporting().zip(reporting().skip(1)).find(|(one, next)| one.provider_digest != next.provider_digest);
@@ -118,13 +118,13 @@ format!("{} {} more than {SHARD_GIB_MAX} GiB, which makes repairs slow: run `bat
     warnings
 }
 
-/// What nodes say about themselves, with their number if there are several.
-fn of_nodes(cluster: &admin::Cluster, said: fn(&admin::Node) -> &Vec<String>) -> impl Iterator<Item = String> {
+/// Collects the nodes' own messages, prefixed with the node id if there are several nodes.
+fn node_messages(cluster: &admin::Cluster, messages: fn(&admin::Node) -> &Vec<String>) -> impl Iterator<Item = String> {
     let named = |id, text: &String| if cluster.nodes.len() == 1 { text.clone() } else { format!("node {id}: {text}") };
-    cluster.nodes.iter().flat_map(move |node| said(node).iter().map(move |text| named(node.id, text)))
+    cluster.nodes.iter().flat_map(move |node| messages(node).iter().map(move |text| named(node.id, text)))
 }
 
-/// The providers that nodes ask in vain: each once, with the newest answer.
+/// Reports each failing provider once, with its latest response at any node.
 fn failing_providers(cluster: &admin::Cluster) -> Vec<Finding> {
     let mut by_name = BTreeMap::<&str, Vec<(u64, &admin::FailingProvider)>>::new();
     for node in &cluster.nodes {
@@ -144,17 +144,17 @@ fn failing_providers(cluster: &admin::Cluster) -> Vec<Finding> {
             _ => format!(" on nodes {}", nodes.join(", ")),
         };
         let waiting: u64 = failing.iter().map(|(_, failing)| failing.waiting).sum();
-        let when = when(since);
+        let when = format_time(since);
         let waiting = counted(waiting, "message");
         Finding { text: format!("provider {provider}: {answer} (since {when}{nodes}; {waiting} waiting)"), since }
     };
     by_name.into_iter().map(line).collect()
 }
 
-/// What is wrong with sources.
+/// Returns the problems of event sources.
 pub fn of_sources(listed: &pb::ListSourcesResponse, now: Timestamp) -> Vec<Finding> {
     let is_recent = |partition: &&pb::PartitionStatus| {
-        partition.loss_time.is_some_and(|time| now.as_second() - time.seconds < LOSS_TOLD_FOR)
+        partition.loss_time.is_some_and(|time| now.as_second() - time.seconds < LOSS_REPORTED_SECONDS)
     };
     let mut findings = Vec::new();
     for source in &listed.sources {
@@ -169,7 +169,7 @@ pub fn of_sources(listed: &pb::ListSourcesResponse, now: Timestamp) -> Vec<Findi
     findings
 }
 
-/// What a partition has lost, if anything.
+/// Describes the records that a partition has lost, if any.
 pub fn loss(partition: &pb::PartitionStatus) -> Option<String> {
     let pb::PartitionStatus { partition, lost_records, loss_time, .. } = partition;
     let what = match lost_records {
@@ -178,10 +178,10 @@ pub fn loss(partition: &pb::PartitionStatus) -> Option<String> {
         1 => "1 record was deleted before it was read".to_owned(),
         count => format!("{count} records were deleted before they were read"),
     };
-    loss_time.map(|_| format!("partition {partition}: {what} ({})", when(*loss_time)))
+    loss_time.map(|_| format!("partition {partition}: {what} ({})", format_time(*loss_time)))
 }
 
-fn when(time: Option<google::Timestamp>) -> String {
+fn format_time(time: Option<google::Timestamp>) -> String {
     time.and_then(|time| instant::from_pb(time).ok()).map(|time| time.to_string()).unwrap_or_default()
 }
 
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_that_fails_is_told_once_for_all_nodes() {
+    fn failing_provider_is_reported_once_for_all_nodes() {
         let at = |seconds| Some(google::Timestamp { seconds, nanos: 0 });
         let failing = |answer: &str, since, last, waiting| admin::FailingProvider {
             provider: "relay".to_owned(),
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_worst_first() {
+    fn findings_are_ordered_by_severity() {
         let node = |id, obstacle: &str| admin::Node {
             id,
             ready: obstacle.is_empty(),

@@ -6,12 +6,12 @@ use jiff::Timestamp;
 /// The seconds of 0001-01-01T00:00:00Z, the first instant that `google.protobuf.Timestamp` has.
 const SECONDS_MIN: i64 = -62_135_596_800;
 
-/// A message that is no instant.
+/// A protobuf timestamp is out of range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("invalid timestamp: expected a time from 0001-01-01 to 9999-12-30, with 0 to 999,999,999 nanoseconds")]
 pub struct InstantError;
 
-/// The instant as a message.
+/// Converts a timestamp to protobuf.
 pub fn to_pb(instant: Timestamp) -> prost_types::Timestamp {
     let nanos = instant.as_nanosecond();
     let seconds = nanos.div_euclid(1_000_000_000);
@@ -22,7 +22,7 @@ pub fn to_pb(instant: Timestamp) -> prost_types::Timestamp {
     }
 }
 
-/// The message as an instant, cut to whole milliseconds.
+/// Converts a protobuf timestamp, truncating it to milliseconds.
 pub fn from_pb(message: prost_types::Timestamp) -> Result<Timestamp, InstantError> {
     if message.seconds < SECONDS_MIN || !(0..1_000_000_000).contains(&message.nanos) {
         return Err(InstantError);
@@ -30,8 +30,8 @@ pub fn from_pb(message: prost_types::Timestamp) -> Result<Timestamp, InstantErro
     Timestamp::new(message.seconds, message.nanos).map(to_millis).map_err(|_| InstantError)
 }
 
-/// The first instant that the contract can say: 0001-01-01T00:00:00Z.
-pub(crate) fn first() -> Timestamp {
+/// Returns the earliest time that the API can represent: 0001-01-01T00:00:00Z.
+pub(crate) fn earliest() -> Timestamp {
     Timestamp::from_second(SECONDS_MIN).expect("year 1 is within jiff's range")
 }
 
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn instants_come_back_as_they_went() {
+    fn timestamps_round_trip() {
         for text in ["2026-05-01T09:00:00Z", "1969-12-31T23:59:59.999Z", "0001-01-01T00:00:00Z", "9999-12-30T22:00:00Z"]
         {
             let instant: Timestamp = text.parse().unwrap();
@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_instant_is_refused() {
+    fn invalid_timestamps_are_rejected() {
         for (seconds, nanos) in [(0, -1), (0, 1_000_000_000), (SECONDS_MIN - 1, 0), (i64::MAX, 0)] {
             assert_eq!(
                 from_pb(prost_types::Timestamp { seconds, nanos }),

@@ -1,7 +1,9 @@
-//! Messages of the contract as JSON, for people and scripts: the mapping of protobuf, with the names of `proto/`.
+//! Converts API messages to JSON for people and scripts, using protobuf's JSON mapping with the field names of
+//! `proto/`.
 //!
-//! Texts, lists and objects that are not set are left out; numbers are 0 and answers to yes or no are `false`. Numbers of 64 bits are numbers, where the text of the standard mapping would only be in the way
-//! of `jq`. An object that stands as `Struct` and as text is one field, with the numbers of the text.
+//! Unset strings, lists and objects are omitted, while unset numbers are 0 and booleans are `false`. 64-bit integers
+//! are numbers, because the standard mapping's strings are awkward in `jq`. An object that is present both as a
+//! `Struct` and as JSON text becomes one field, with the exact numbers of the text.
 
 mod method;
 mod openapi;
@@ -22,8 +24,8 @@ use crate::pb::FILE_DESCRIPTOR_SET;
 pub use method::{JsonFault, JsonMethod, from_status};
 pub use openapi::openapi;
 
-/// The protos, and `google.rpc` for their errors.
-pub(crate) static CONTRACT: LazyLock<DescriptorPool> = LazyLock::new(|| {
+/// The descriptors of Baton's protos, and of `google.rpc` for errors.
+pub(crate) static DESCRIPTORS: LazyLock<DescriptorPool> = LazyLock::new(|| {
     let mut pool = DescriptorPool::new();
     for descriptors in [FILE_DESCRIPTOR_SET, tonic_types::pb::FILE_DESCRIPTOR_SET] {
         pool.decode_file_descriptor_set(descriptors).expect("the descriptors were written by a compiler");
@@ -31,21 +33,21 @@ pub(crate) static CONTRACT: LazyLock<DescriptorPool> = LazyLock::new(|| {
     pool
 });
 
-/// What nodes say to each other is no part of the API.
+/// The package of the node-to-node protocol, which is not part of the API.
 pub(crate) const PEER_PACKAGE: &str = "baton.peer.v1";
 
-/// Whether a message is an object with any fields.
+/// Whether a message is a free-form object, that is, a `Struct`.
 pub(crate) fn is_object(message: &MessageDescriptor) -> bool {
     message.full_name() == "google.protobuf.Struct"
 }
 
-/// The type of a field, if that is a message of the contract. Those of protobuf itself have forms of their own.
+/// Returns a field's type if it is one of Baton's messages. Protobuf's well-known types have special JSON forms.
 pub(crate) fn own_message(field: &FieldDescriptor) -> Option<MessageDescriptor> {
     let kind = field.kind();
     kind.as_message().filter(|message| !field.is_map() && !message.package_name().starts_with("google.")).cloned()
 }
 
-/// The field that takes the JSON text of an object in its place.
+/// Returns the `*_json` field that accepts this object as JSON text, if there is one.
 pub(crate) fn text_field(object: &FieldDescriptor) -> Option<FieldDescriptor> {
     object.kind().as_message().filter(|message| is_object(message))?;
     object.parent_message().get_field_by_name(&format!("{}_json", object.name()))
@@ -56,35 +58,35 @@ pub fn from_pb<M: Message + Name>(message: &M) -> Value {
     from_dynamic(&dynamic(message))
 }
 
-/// The same as somebody would write it: what is not set is left out, zeros too.
+/// Like [`from_pb`], but omits all unset fields, including zeros.
 pub fn as_set<M: Message + Name>(message: &M) -> Value {
-    as_written(shown(&dynamic(message)))
+    normalise(to_standard_json(&dynamic(message)))
 }
 
 fn from_dynamic(message: &DynamicMessage) -> Value {
-    let mut shown = shown(message);
-    add_zeros(&mut shown, message);
-    as_written(shown)
+    let mut output = to_standard_json(message);
+    add_zeros(&mut output, message);
+    normalise(output)
 }
 
 pub(crate) fn dynamic<M: Message + Name>(message: &M) -> DynamicMessage {
-    let descriptor = CONTRACT.get_message_by_name(&M::full_name()).expect("the contract has all generated messages");
+    let descriptor = DESCRIPTORS.get_message_by_name(&M::full_name()).expect("the contract has all generated messages");
     DynamicMessage::decode(descriptor, message.encode_to_vec().as_slice())
         .expect("what a message encodes its descriptor decodes")
 }
 
-fn shown(message: &DynamicMessage) -> Value {
+fn to_standard_json(message: &DynamicMessage) -> Value {
     let options = SerializeOptions::new().stringify_64_bit_integers(false).use_proto_field_name(true);
     message
         .serialize_with_options(serde_json::value::Serializer, &options)
         .unwrap_or_else(|error| Value::String(format!("cannot convert the message to JSON: {error}")))
 }
 
-/// Writes the numbers and truth values that are zero, which a message does not carry. Those that may be missing stay so.
-fn add_zeros(shown: &mut Value, message: &DynamicMessage) {
+/// Adds the zero numbers and false booleans that protobuf omits. Optional fields stay absent.
+fn add_zeros(output: &mut Value, message: &DynamicMessage) {
     let descriptor = message.descriptor();
-    // Instants, and objects with names of their own.
-    let Value::Object(shown) = shown else { return };
+    // Skip timestamps and free-form objects.
+    let Value::Object(output) = output else { return };
     if descriptor.package_name().starts_with("google.") {
         return;
     }
@@ -94,40 +96,40 @@ fn add_zeros(shown: &mut Value, message: &DynamicMessage) {
             FieldKind::String | FieldKind::Bytes | FieldKind::Enum(_) | FieldKind::Message(_) => continue,
             _ => 0.into(),
         };
-        shown.entry(field.name()).or_insert(zero);
+        output.entry(field.name()).or_insert(zero);
     }
     for (field, value) in message.fields() {
-        match (shown.get_mut(field.name()), value) {
-            (Some(shown), Field::Message(message)) => add_zeros(shown, message),
-            (Some(Value::Array(shown)), Field::List(items)) => {
+        match (output.get_mut(field.name()), value) {
+            (Some(output), Field::Message(message)) => add_zeros(output, message),
+            (Some(Value::Array(output)), Field::List(items)) => {
                 let messages = items.iter().filter_map(Field::as_message);
-                shown.iter_mut().zip(messages).for_each(|(shown, message)| add_zeros(shown, message));
+                output.iter_mut().zip(messages).for_each(|(output, message)| add_zeros(output, message));
             }
             _ => {}
         }
     }
 }
 
-/// Objects that stand as `Struct` and as text as one field, and whole numbers without a fraction.
-fn as_written(value: Value) -> Value {
+/// Merges each `Struct` and its `*_json` text into one field, and writes whole numbers without a fraction.
+fn normalise(value: Value) -> Value {
     match value {
-        Value::Number(number) => whole(number),
-        Value::Array(items) => items.into_iter().map(as_written).collect(),
+        Value::Number(number) => integer_if_whole(number),
+        Value::Array(items) => items.into_iter().map(normalise).collect(),
         Value::Object(mut fields) => {
-            for (name, text) in EXACT_TEXTS {
+            for (name, text) in JSON_TEXT_FIELDS {
                 if let Some(object) = fields.get(text).and_then(Value::as_str).and_then(|text| text.parse().ok()) {
                     fields.remove(text);
                     fields.insert(name.to_owned(), object);
                 }
             }
-            fields.into_iter().map(|(name, value)| (name, as_written(value))).collect()
+            fields.into_iter().map(|(name, value)| (name, normalise(value))).collect()
         }
         other => other,
     }
 }
 
-/// The objects of the contract that have a text beside them.
-const EXACT_TEXTS: [(&str, &str); 5] = [
+/// The API's object fields, each with the field for its JSON text.
+const JSON_TEXT_FIELDS: [(&str, &str); 5] = [
     ("properties", "properties_json"),
     ("context", "context_json"),
     ("traits", "traits_json"),
@@ -135,8 +137,8 @@ const EXACT_TEXTS: [(&str, &str); 5] = [
     ("values", "values_json"),
 ];
 
-/// `8` for a double of 8.0: nobody wrote the fraction.
-fn whole(number: Number) -> Value {
+/// Writes a double such as 8.0 as `8`, as the sender wrote it.
+fn integer_if_whole(number: Number) -> Value {
     match number.as_f64() {
         #[expect(clippy::cast_possible_truncation, reason = "it is whole and below 2^53")]
         Some(double) if number.is_f64() && double.fract() == 0.0 && double.abs() < EXACT_END => (double as i64).into(),
@@ -144,12 +146,12 @@ fn whole(number: Number) -> Value {
     }
 }
 
-/// A value of an object as JSON.
+/// Converts a protobuf value to JSON.
 pub fn from_value(value: &prost_types::Value) -> Value {
     match &value.kind {
         None | Some(Kind::NullValue(_)) => Value::Null,
         Some(Kind::BoolValue(value)) => (*value).into(),
-        Some(Kind::NumberValue(number)) => Number::from_f64(*number).map_or(Value::Null, whole),
+        Some(Kind::NumberValue(number)) => Number::from_f64(*number).map_or(Value::Null, integer_if_whole),
         Some(Kind::StringValue(text)) => text.as_str().into(),
         Some(Kind::ListValue(list)) => list.values.iter().map(from_value).collect(),
         Some(Kind::StructValue(object)) => {
@@ -158,7 +160,7 @@ pub fn from_value(value: &prost_types::Value) -> Value {
     }
 }
 
-/// JSON as a value of an object.
+/// Converts JSON to a protobuf value.
 pub fn to_value(value: &Value) -> prost_types::Value {
     into_value(value.clone())
 }
@@ -178,16 +180,16 @@ fn into_value(value: Value) -> prost_types::Value {
     prost_types::Value { kind: Some(kind) }
 }
 
-/// Whether the number is the only one of its double.
+/// Whether the number is unambiguous as a double.
 fn is_exact(number: &Number) -> bool {
     number.as_f64().is_some_and(|double| double.abs() < EXACT_END)
 }
 
-/// 2⁵³: below it every whole number is a double of its own.
+/// 2⁵³, below which a double represents every integer exactly.
 const EXACT_END: f64 = 9_007_199_254_740_992.0;
 
-/// A JSON object for a field of an event, and the text for the field beside it: empty unless a number needs it to be exact, or to be
-/// refused.
+/// Converts a JSON object to a `Struct` and the text for its `*_json` field. The text is empty unless a number needs it
+/// to stay exact, or to be rejected.
 pub fn to_exact(fields: &Map<String, Value>) -> (prost_types::Struct, String) {
     into_exact(fields.clone())
 }
@@ -211,7 +213,7 @@ fn fits_struct(value: &Value) -> bool {
     }
 }
 
-/// A JSON object as an object of the contract. Numbers of 2⁵³ and more become texts.
+/// Converts a JSON object to a `Struct`. Numbers of 2⁵³ and more become strings.
 pub fn to_struct(fields: &Map<String, Value>) -> prost_types::Struct {
     into_struct(fields.clone())
 }
@@ -225,7 +227,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_message_has_the_names_of_the_contract() {
+    fn json_uses_the_proto_field_names() {
         let number = prost_types::Value { kind: Some(Kind::NumberValue(11.77)) };
         let event = pb::Event {
             customer_id: "c-1".to_owned(),
@@ -239,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_come_back_as_they_went() {
+    fn objects_round_trip() {
         let object = json!({"a": null, "b": [true, 1.5, "x"], "c": {"d": -2}});
         assert_eq!(from_value(&to_value(&object)), object);
     }
@@ -253,14 +255,14 @@ mod tests {
     }
 
     #[test]
-    fn a_zero_is_a_number_and_what_may_be_missing_is_not() {
+    fn zeros_are_written_but_unset_optional_fields_are_not() {
         let plan = admin::Plan {
             leads: vec![admin::Lead { shard: 0, node: 2, reason: String::new() }],
             ..admin::Plan::default()
         };
         assert_eq!(from_pb(&plan), json!({"duration_seconds": 0, "version": 0, "leads": [{"shard": 0, "node": 2}]}));
-        let shown = from_pb(&admin::Shard::default());
-        assert_eq!((&shown["id"], &shown["pinned"], shown.get("replicas")), (&json!(0), &json!(false), None));
+        let output = from_pb(&admin::Shard::default());
+        assert_eq!((&output["id"], &output["pinned"], output.get("replicas")), (&json!(0), &json!(false), None));
         assert_eq!(
             from_pb(&admin::ReadPartRequest::default()),
             json!({"survivors": false, "offsets": false, "keys": false}),

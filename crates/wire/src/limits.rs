@@ -1,20 +1,20 @@
-//! The bounds of the API. What exceeds one is refused with a message that names the bound.
+//! The limits of the API. A request that exceeds one is refused with a message that names it.
 
 use baton_model::value::encoded_bytes_min;
 use prost_reflect::FieldDescriptor;
 
 use crate::pb::v1::Event;
 
-/// The most events of one batch: as many as one proposal to a shard carries, and few enough that all can be answered
-/// within one deadline. A larger batch is refused as a whole, before any event is tried.
+/// The maximum number of events in a batch: as many as fit in one Raft proposal, and few enough to process within one
+/// deadline. A larger batch is refused before any event is processed.
 pub const BATCH_EVENTS_MAX: usize = 1_000;
 
 /// The most bytes of one request: the default of gRPC, which every client and proxy lets through. A larger request is
 /// refused by the transport.
 pub const REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// The most bytes of one response. Reads are paged, so only a page of long histories comes near; the client takes the
-/// same bound when it is one of ours.
+/// The maximum size of a response, which Baton's own clients also accept. Reads are paged, so only a page of long
+/// histories comes close.
 pub const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// How deep objects and lists may be nested in the fields of an event. A deeper event is rejected.
@@ -23,20 +23,20 @@ pub const FIELDS_DEPTH_MAX: usize = baton_model::event::Event::NESTING_MAX;
 /// No object of a request is larger than an event may be.
 pub(crate) const OBJECT_BYTES_MAX: usize = baton_model::event::Event::WEIGHT_MAX;
 
-/// The most bytes of a request to a webhook, packed and unpacked: as many as Kafka and NATS take of a record by default.
+/// The maximum size of a webhook request, before and after decompression. It equals the default record limit of Kafka
+/// and NATS.
 pub const PAYLOAD_BYTES_MAX: usize = 1 << 20;
 
-/// The most bytes of a timestamp's text: a zone annotation fits, a text that is no timestamp is not kept. A longer one is
-/// rejected.
+/// The maximum length of a timestamp string, with room for a time zone annotation. Longer strings are rejected.
 pub const TIMESTAMP_BYTES_MAX: usize = 64;
 
-/// The entries of a page when the request does not say.
+/// The page size if the request specifies none.
 pub const PAGE_SIZE_DEFAULT: usize = 100;
 
-/// The most entries of a page: a page is one response and one walk over rows. A larger size is refused.
+/// The maximum page size, because a page is one response and one scan of rows. A larger size is refused.
 pub const PAGE_SIZE_MAX: usize = 1_000;
 
-/// The most bytes of a text that a person writes about an action, such as why a customer is held. A longer one is refused.
+/// The maximum length of a person's note on an action, such as why a customer is paused.
 pub const NOTE_BYTES_MAX: usize = 1_024;
 
 /// The size of a message on the wire, for crates that do not depend on prost.
@@ -44,8 +44,8 @@ pub fn encoded_bytes(message: &impl prost::Message) -> usize {
     message.encoded_len()
 }
 
-/// The most entries of a list or map of a request that has no lower limit, such as the events of a simulation: as many as are kept of a
-/// customer. A request with more is refused before they are decoded.
+/// The default limit for a list or map in a request, such as the events of a simulation. It equals the number of events
+/// kept per customer, and is checked before decoding.
 pub const LIST_ENTRIES_MAX: usize = 10_000;
 
 /// The most examples of a classifier, which all come in one request.
@@ -62,7 +62,7 @@ pub(crate) fn entries_max(field: &FieldDescriptor) -> usize {
         | "baton.v1.UploadItemsRequest.items"
         | "baton.v1.UploadItemsRequest.removed" => PAGE_SIZE_MAX,
         "baton.v1.TrainRequest.examples" => EXAMPLES_MAX,
-        // Those of all examples together.
+        // The total for all examples.
         "baton.v1.Example.labels" => 4 * EXAMPLES_MAX,
         _ => LIST_ENTRIES_MAX,
     }
@@ -80,13 +80,13 @@ pub(crate) fn has_too_many_values(json: &str) -> bool {
     json.len() > OBJECT_BYTES_MAX && encoded_bytes_min(json) > OBJECT_BYTES_MAX
 }
 
-/// The error for such an object.
+/// Returns the error for an object that [`has_too_many_values`].
 pub(crate) fn too_many_values() -> String {
     format!("too many values to fit in {OBJECT_BYTES_MAX} bytes: send fewer fields and shorter lists")
 }
 
-/// How many of a request's bytes an event takes as one of [`IngestRequest::events`](crate::pb::v1::IngestRequest::events).
-/// A request takes no others.
+/// Returns the encoded size of an event as an entry of [`IngestRequest::events`](crate::pb::v1::IngestRequest::events).
+/// A request with only events has no other overhead.
 pub fn bytes_in_request(event: &Event) -> usize {
     prost::encoding::message::encoded_len(2, event)
 }

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use crate::instant;
 use crate::pb::v1 as pb;
 
-/// The spelling of every state, in the order of a send's life. Filters take these words.
+/// The name of every send state, in lifecycle order. Filters accept these names.
 pub const STATES: [&str; 12] = [
     "deferred",
     "released",
@@ -26,7 +26,7 @@ pub const STATES: [&str; 12] = [
     "render_error",
 ];
 
-/// What can be reported of a message.
+/// The outcomes that can be reported for a message, in the API and in the model.
 pub const OUTCOMES: [(pb::MessageOutcome, MessageStatus); 9] = [
     (pb::MessageOutcome::Delivered, MessageStatus::Delivered),
     (pb::MessageOutcome::Opened, MessageStatus::Opened),
@@ -39,7 +39,7 @@ pub const OUTCOMES: [(pb::MessageOutcome, MessageStatus); 9] = [
     (pb::MessageOutcome::Accepted, MessageStatus::Accepted),
 ];
 
-/// The send of that customer. Its shard is not said, nor which one it repeats.
+/// Converts a customer's send to protobuf. The shard, and the send that this one repeats, are left unset.
 pub fn to_pb(customer: &CustomerId, send: &OutboundMessage) -> pb::Message {
     let engagement = send.engagement.get();
     let reason = send.state.reason();
@@ -76,20 +76,21 @@ pub fn to_pb(customer: &CustomerId, send: &OutboundMessage) -> pb::Message {
     }
 }
 
-/// The send with the attempts at it. What was said at the last one is why a message is dead, or nobody knows what became of it.
+/// Like [`to_pb`], but with the delivery attempts. For a `dead` or `unknown` message, the provider's last response
+/// becomes the detail.
 pub fn attempted_to_pb(customer: &CustomerId, send: &OutboundMessage, attempts: &[AttemptSummary]) -> pb::Message {
     let mut message = to_pb(customer, send);
     if matches!(send.state, SendState::Dead { .. } | SendState::Unknown { .. }) {
         let last = attempts.iter().rfind(|attempt| attempt.outcome != AttemptSummary::NOT_ASKED);
         ReasonCode::Provider.as_str().clone_into(&mut message.reason);
-        message.detail = last.map_or_else(|| NO_ANSWER.to_owned(), |last| one_line(&last.response, usize::MAX));
+        message.detail = last.map_or_else(|| NO_RESPONSE.to_owned(), |last| one_line(&last.response, usize::MAX));
     }
     message.attempts = attempts.iter().map(attempt).collect();
     message
 }
 
-/// What is known of an attempt whose node has died.
-const NO_ANSWER: &str = "no response was recorded";
+/// The detail if no response is known, as when the node died during the attempt.
+const NO_RESPONSE: &str = "no response was recorded";
 
 fn attempt(attempted: &AttemptSummary) -> pb::Attempt {
     let AttemptSummary { at, provider, outcome, response: answer, count: times } = attempted;
@@ -102,7 +103,7 @@ fn attempt(attempted: &AttemptSummary) -> pb::Attempt {
     }
 }
 
-/// The spelling of a state.
+/// Returns the API's name for a state.
 pub fn state(state: &SendState) -> &'static str {
     match state {
         SendState::Deferred { .. } => "deferred",
@@ -120,7 +121,7 @@ pub fn state(state: &SendState) -> &'static str {
     }
 }
 
-/// As documents write it.
+/// Returns the name that documents use for a category.
 pub fn category(category: Category) -> &'static str {
     match category {
         Category::Marketing => "marketing",
@@ -129,7 +130,7 @@ pub fn category(category: Category) -> &'static str {
     }
 }
 
-/// Since when the send is in its state; for a deferred one, when it is to wake.
+/// Returns when the send entered its state, or when it will wake if it is deferred.
 fn state_time(send: &OutboundMessage) -> Option<Timestamp> {
     match &send.state {
         SendState::Deferred { wake, .. } => *wake,

@@ -17,7 +17,7 @@ const ADMIN: AccessRequirement = AccessRequirement::OneOf(&[Role::Admin]);
 const SUPPORT: AccessRequirement = AccessRequirement::OneOf(&[Role::Approver, Role::Operator]);
 const EMERGENCY: AccessRequirement = AccessRequirement::OneOf(&[Role::Author, Role::Operator]);
 
-/// Everything that services, people and probes can ask for, the most frequent first.
+/// Every gRPC method and HTTP route, the most frequently called first.
 pub const METHODS: &[MethodAccess] = &[
     unary("/baton.v1.EventService/Ingest", INGEST),
     stream("/baton.v1.EventService/IngestStream", INGEST),
@@ -197,7 +197,7 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/livez", AccessRequirement::Nothing),
     unary("/readyz", AccessRequirement::Nothing),
     unary("/metrics", AccessRequirement::AnyKey),
-    // What a page shows or does needs what its calls of the API need.
+    // A console page also requires the roles of the API calls that it makes.
     unary("/console/{page}", READ),
     unary("/unsubscribe/{link}", AccessRequirement::Nothing),
     unary("/survey/{link}", AccessRequirement::Nothing),
@@ -223,12 +223,12 @@ pub fn by_path(path: &str) -> &'static MethodAccess {
     METHODS.iter().find(|method| method.path == path).unwrap_or(&UNLISTED)
 }
 
-const fn unary(path: &'static str, need: AccessRequirement) -> MethodAccess {
-    MethodAccess { path, requirement: need, is_stream: false }
+const fn unary(path: &'static str, requirement: AccessRequirement) -> MethodAccess {
+    MethodAccess { path, requirement, is_stream: false }
 }
 
-const fn stream(path: &'static str, need: AccessRequirement) -> MethodAccess {
-    MethodAccess { path, requirement: need, is_stream: true }
+const fn stream(path: &'static str, requirement: AccessRequirement) -> MethodAccess {
+    MethodAccess { path, requirement, is_stream: true }
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 mod secret;
 
-/// `baton.v1`: what services call.
+/// `baton.v1`: the API for services.
 #[expect(
     clippy::allow_attributes,
     unused_qualifications,
@@ -14,7 +14,7 @@ pub mod v1 {
     tonic::include_proto!("baton.v1");
 }
 
-/// What operators call.
+/// The API for operators.
 pub mod admin {
     /// `baton.admin.v1`.
     #[expect(
@@ -29,7 +29,7 @@ pub mod admin {
     }
 }
 
-/// What nodes say to each other.
+/// The protocol between nodes.
 pub mod peer {
     /// `baton.peer.v1`.
     #[expect(
@@ -44,11 +44,11 @@ pub mod peer {
     }
 }
 
-/// The well-known messages that the contract is made of.
+/// The well-known protobuf types that the API uses.
 pub mod google {
     pub use prost_types::value::Kind;
     pub use prost_types::{Duration, ListValue, Struct, Timestamp, Value};
 }
 
-/// The file descriptors of the contract and of everything it imports, for server reflection.
+/// The file descriptors of Baton's protos and their imports, for server reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));

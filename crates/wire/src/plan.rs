@@ -1,8 +1,9 @@
-//! The figures of a rebalancing plan, as `baton cluster plan` and the console show them.
+//! Formats the statistics of a rebalancing plan for `baton cluster plan` and the console.
 
 use crate::pb::admin::v1 as admin;
 
-/// Before and after: a node's replicas, the shards that it leads, their GiB, the percentage of its disk, and the load in percent of a core.
+/// Returns `[before, after]` for a node's replicas, led shards, GiB of data, percentage of its disk, and load in
+/// percent of a core.
 pub fn figures(node: &admin::NodePlan) -> [[String; 2]; 5] {
     let bytes = [node.bytes, node.bytes_after];
     [

@@ -1,4 +1,4 @@
-//! What is known of a customer: [`Profile`] → the parts of `baton.v1.Customer`; and what they stated about topics, back again.
+//! Converts a [`Profile`] to its parts of `baton.v1.Customer`, and reads subscriptions back from that message.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -14,13 +14,13 @@ use baton_model::value::Value;
 use crate::pb::v1 as pb;
 use crate::{fields, instant};
 
-/// The customer's message with everything that the profile says, and nothing else.
+/// Returns a `Customer` message in which only the profile's fields are set.
 pub fn to_pb(profile: &Profile) -> pb::Customer {
     pb::Customer {
         traits: Some(fields::to_pb(&profile.traits)),
         traits_json: fields::exact_text(&profile.traits),
-        consents: statements(&profile.consents, |consent| consent_word(*consent).to_owned()),
-        subscriptions: statements(&profile.subscriptions, |stated| subscription_word(*stated).to_owned()),
+        consents: statements(&profile.consents, |consent| consent_name(*consent).to_owned()),
+        subscriptions: statements(&profile.subscriptions, |stated| subscription_name(*stated).to_owned()),
         suppressed: statements(&profile.suppressed, String::clone),
         tickets: profile.tickets.iter().map(|(id, ticket)| ticket_to_pb(id, ticket)).collect(),
         devices: devices(profile),
@@ -31,11 +31,11 @@ pub fn to_pb(profile: &Profile) -> pb::Customer {
     }
 }
 
-/// What the customer stated about topics. What this version does not understand is not stated.
+/// Returns the customer's explicit subscription choices, skipping any that this release cannot parse.
 pub fn subscriptions(customer: &pb::Customer) -> BTreeMap<TopicId, StatedFact<Subscription>> {
     let stated = |statement: &pb::Statement| {
         let known = [Subscription::Subscribed, Subscription::Unsubscribed];
-        let value = known.into_iter().find(|known| subscription_word(*known) == statement.value)?;
+        let value = known.into_iter().find(|known| subscription_name(*known) == statement.value)?;
         let at = instant::from_pb(statement.time?).ok()?;
         let authority = if statement.unproven() { StatementBasis::Undated } else { StatementBasis::Live };
         Some((
@@ -46,7 +46,7 @@ pub fn subscriptions(customer: &pb::Customer) -> BTreeMap<TopicId, StatedFact<Su
     customer.subscriptions.iter().filter_map(stated).collect()
 }
 
-/// The addresses that the customer has given up.
+/// Returns the addresses that the customer used to have.
 pub fn former_addresses(customer: &pb::Customer) -> Vec<FormerAddress> {
     let parse = |former: &pb::FormerAddress| {
         Some(FormerAddress {
@@ -68,8 +68,8 @@ fn former_to_pb(former: &FormerAddress) -> pb::FormerAddress {
     }
 }
 
-/// The zones that the customer states, up to the first that is known; none if that is simply the name of one. What is no text is stated as
-/// well, and means nothing.
+/// Returns the customer's time zone values in order of precedence, up to the first recognised one. The result is empty
+/// if the first is a plain zone name. Values that are not strings are listed too.
 fn stated_zones(profile: &Profile) -> Vec<pb::StatedZone> {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let stated = profile.traits.get("timezone").filter(|value| **value != Value::Null).map(text);
@@ -87,7 +87,7 @@ fn stated_zones(profile: &Profile) -> Vec<pb::StatedZone> {
     zones
 }
 
-/// In the order that [`Profile::newest_device`] prefers.
+/// Converts the devices, in the order that [`Profile::newest_device`] prefers.
 fn devices(profile: &Profile) -> Vec<pb::Device> {
     let mut devices: Vec<_> = profile.devices.iter().collect();
     devices.sort_by_key(|(_, device)| device.seen_at);
@@ -112,18 +112,18 @@ fn statements<Id: Display, T>(stated: &SmallMap<Id, StatedFact<T>>, word: impl F
 
 /// Whether the customer has granted a purpose.
 pub fn grants(customer: &pb::Customer, purpose: &baton_model::text_id::PurposeId) -> bool {
-    let granted = consent_word(Consent::Granted);
+    let granted = consent_name(Consent::Granted);
     customer.consents.iter().any(|stated| stated.subject == purpose.as_str() && stated.value == granted)
 }
 
-fn consent_word(consent: Consent) -> &'static str {
+fn consent_name(consent: Consent) -> &'static str {
     match consent {
         Consent::Granted => "granted",
         Consent::Denied => "denied",
     }
 }
 
-fn subscription_word(subscription: Subscription) -> &'static str {
+fn subscription_name(subscription: Subscription) -> &'static str {
     match subscription {
         Subscription::Subscribed => "subscribed",
         Subscription::Unsubscribed => "unsubscribed",
@@ -138,7 +138,7 @@ fn ticket_to_pb(id: &TicketId, ticket: &SupportTicket) -> pb::Ticket {
     }
 }
 
-/// A pause as a message.
+/// Converts a pause to protobuf.
 pub fn pause_to_pb(pause: &SendingPause) -> pb::Pause {
     pb::Pause {
         by: pause.by.to_string(),

@@ -1,16 +1,17 @@
-//! The words of `baton.v1.Proposal`, and the form in which it is stored.
+//! The string constants and storage encoding of `baton.v1.Proposal`, a suggested change of documents or of a *fit* (a
+//! trained model).
 
 use prost::{DecodeError, Message};
 
 use crate::pb::v1 as pb;
 
-/// It waits for a decision.
+/// The state of a proposal that awaits a decision.
 pub const OPEN: &str = "open";
-/// One of its documents has changed since it was made.
+/// The state of a proposal whose documents have changed since it was made.
 pub const OUTDATED: &str = "outdated";
-/// It was published.
+/// The state of a proposal that was published.
 pub const APPROVED: &str = "approved";
-/// It was rejected or dismissed.
+/// The state of a proposal that was rejected or dismissed.
 pub const REJECTED: &str = "rejected";
 
 /// All states.
@@ -35,7 +36,7 @@ pub fn new_file(name: &str) -> String {
     format!("{}.yaml", name.replace('/', "-").to_lowercase())
 }
 
-/// A proposal or its details as they are stored.
+/// Encodes a proposal or its details for storage.
 pub fn encode(message: &impl Message) -> Vec<u8> {
     message.encode_to_vec()
 }

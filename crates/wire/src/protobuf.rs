@@ -2,14 +2,15 @@
 
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, encode_key, skip_field};
 
-/// The bytes of a length that is written before its content is known. Decoders accept a varint that is longer than it needs to be.
+/// The bytes of a length that is written before its content is known. Decoders accept a varint that is longer than it
+/// needs to be.
 const LENGTH_BYTES: usize = 5;
 
 /// One occurrence of a field.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Record<'a> {
+pub(crate) struct ProtobufRecord<'a> {
     pub(crate) number: u32,
-    /// With its key.
+    /// The complete record, including its key.
     pub(crate) whole: &'a [u8],
     /// The bytes of a string, a message or a packed list. Empty for other wire types.
     pub(crate) content: &'a [u8],
@@ -17,18 +18,18 @@ pub(crate) struct Record<'a> {
 
 /// The bytes are not a protobuf message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Malformed;
+pub(crate) struct MalformedProtobufError;
 
 /// The records of a message, up to the first error.
-pub(crate) fn records(mut message: &[u8]) -> impl Iterator<Item = Result<Record<'_>, Malformed>> {
+pub(crate) fn records(mut message: &[u8]) -> impl Iterator<Item = Result<ProtobufRecord<'_>, MalformedProtobufError>> {
     std::iter::from_fn(move || {
-        let record = (!message.is_empty()).then(|| first(message).ok_or(Malformed))?;
+        let record = (!message.is_empty()).then(|| first(message).ok_or(MalformedProtobufError))?;
         message = record.map_or(&[], |record| &message[record.whole.len()..]);
         Some(record)
     })
 }
 
-fn first(message: &[u8]) -> Option<Record<'_>> {
+fn first(message: &[u8]) -> Option<ProtobufRecord<'_>> {
     let mut rest = message;
     let (number, wire_type) = decode_key(&mut rest).ok()?;
     let content = if wire_type == WireType::LengthDelimited {
@@ -38,11 +39,11 @@ fn first(message: &[u8]) -> Option<Record<'_>> {
         skip_field(wire_type, number, &mut rest, DecodeContext::default()).ok()?;
         &[]
     };
-    Some(Record { number, whole: &message[..message.len() - rest.len()], content })
+    Some(ProtobufRecord { number, whole: &message[..message.len() - rest.len()], content })
 }
 
 /// The content of a field's last record, which is the one that counts for a string. Empty if there is none.
-pub(crate) fn last(message: &[u8], number: u32) -> Result<&[u8], Malformed> {
+pub(crate) fn last(message: &[u8], number: u32) -> Result<&[u8], MalformedProtobufError> {
     records(message).try_fold(&[][..], |last, record| {
         record.map(|record| if record.number == number { record.content } else { last })
     })

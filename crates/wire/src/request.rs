@@ -1,8 +1,8 @@
 //! Decodes the requests of the API within their limits, so that a request takes at most 16 times its size plus 8 MiB.
 //!
-//! Decoded, an empty event of 2 bytes takes over 300, and an object of 8 bytes over 600. So the encoded request is measured first. A list
-//! with too many entries is refused. Objects that would take too much are rewritten as the JSON text that their message accepts in their
-//! place, which is then parsed for one event or item at a time.
+//! Decoded, an empty event of 2 bytes takes over 300, and an object of 8 bytes over 600. So the encoded request is
+//! measured first. A list with too many entries is refused. Objects that would take too much are rewritten as the JSON
+//! text that their message accepts in their place, which is then parsed for one event or item at a time.
 
 mod object;
 
@@ -17,11 +17,12 @@ use tonic::{Code, Status};
 use tonic_prost::ProstCodec;
 use tonic_types::{ErrorDetails, StatusExt};
 
-use crate::json::{CONTRACT, JsonFault, PEER_PACKAGE, is_object, own_message, text_field};
+use crate::json::{DESCRIPTORS, JsonFault, PEER_PACKAGE, is_object, own_message, text_field};
 use crate::limits::{check_entries, too_many_values};
-use crate::protobuf::{self, Malformed, records};
+use crate::protobuf::{self, MalformedProtobufError, records};
 
-/// What decoded objects and list entries may take: this many times the size of the request, plus [`DECODED_BYTES_BASE`].
+/// The memory limit of decoded objects and list entries is this many times the request's size, plus
+/// [`DECODED_BYTES_BASE`].
 const DECODED_FACTOR: usize = 8;
 const DECODED_BYTES_BASE: usize = 6 << 20;
 
@@ -31,17 +32,17 @@ const ENTRY_BYTES: usize = 1024;
 /// JSON needs up to six bytes for one byte of a string.
 const TEXT_FACTOR: usize = 6;
 
-/// The request, or the status that refuses it. Messages between nodes are decoded as they are.
+/// Decodes a request, or returns the status that refuses it. Messages between nodes are not limited.
 pub fn decode<Q: Message + Name + Default>(encoded: Bytes) -> Result<Q, Status> {
-    let encoded = if Q::PACKAGE == PEER_PACKAGE { encoded } else { bounded(&Q::full_name(), encoded)? };
+    let encoded = if Q::PACKAGE == PEER_PACKAGE { encoded } else { enforce_limits(&Q::full_name(), encoded)? };
     Q::decode(encoded).map_err(|error| Status::internal(error.to_string()))
 }
 
-/// The same request in a form that is safe to decode.
-fn bounded(message_name: &str, encoded: Bytes) -> Result<Bytes, Status> {
-    let descriptor = CONTRACT.get_message_by_name(message_name).expect("the contract has all generated messages");
+/// Checks the limits, and rewrites the request if necessary so that it is safe to decode.
+fn enforce_limits(message_name: &str, encoded: Bytes) -> Result<Bytes, Status> {
+    let descriptor = DESCRIPTORS.get_message_by_name(message_name).expect("the contract has all generated messages");
     let bytes_max = DECODED_BYTES_BASE + DECODED_FACTOR * encoded.len();
-    let size = Size::of(&descriptor, &encoded)?;
+    let size = DecodedSize::measure(&descriptor, &encoded)?;
     for (field, count) in &size.lists {
         check_entries(field, *count).map_err(|message| invalid(field, message))?;
     }
@@ -52,19 +53,19 @@ fn bounded(message_name: &str, encoded: Bytes) -> Result<Bytes, Status> {
     let mut rewritten = Vec::with_capacity(TEXT_FACTOR * encoded.len());
     rewrite(&descriptor, &encoded, &mut rewritten)?;
     rewritten.shrink_to_fit();
-    // The texts exist twice while they are decoded.
+    // The JSON strings exist twice while they are decoded.
     let bytes_max = bytes_max.saturating_sub(rewritten.len().saturating_sub(encoded.len()) * 2).max(DECODED_BYTES_BASE);
-    match Size::of(&descriptor, &rewritten)? {
-        Size { object_bytes, largest: Some((_, field)), .. } if object_bytes > bytes_max => {
+    match DecodedSize::measure(&descriptor, &rewritten)? {
+        DecodedSize { object_bytes, largest: Some((_, field)), .. } if object_bytes > bytes_max => {
             Err(invalid(&field, too_many_values()))
         }
         _ => Ok(rewritten.into()),
     }
 }
 
-/// What a request would decode to.
+/// An estimate of a request's memory use after decoding.
 #[derive(Default)]
-struct Size {
+struct DecodedSize {
     /// The entries of each list. They are summed over the request, because protobuf merges a message that occurs twice.
     lists: Vec<(FieldDescriptor, usize)>,
     object_bytes: usize,
@@ -72,13 +73,13 @@ struct Size {
     largest: Option<(usize, FieldDescriptor)>,
 }
 
-impl Size {
-    fn of(descriptor: &MessageDescriptor, message: &[u8]) -> Result<Self, Malformed> {
+impl DecodedSize {
+    fn measure(descriptor: &MessageDescriptor, message: &[u8]) -> Result<Self, MalformedProtobufError> {
         let mut size = Self::default();
         size.add(descriptor, message).map(|()| size)
     }
 
-    fn add(&mut self, descriptor: &MessageDescriptor, message: &[u8]) -> Result<(), Malformed> {
+    fn add(&mut self, descriptor: &MessageDescriptor, message: &[u8]) -> Result<(), MalformedProtobufError> {
         for record in records(message) {
             let record = record?;
             let Some(field) = descriptor.get_field(record.number) else { continue };
@@ -114,7 +115,7 @@ impl Size {
 }
 
 /// Appends the message, with text in place of each object that has a field for it.
-fn rewrite(descriptor: &MessageDescriptor, message: &[u8], out: &mut Vec<u8>) -> Result<(), Malformed> {
+fn rewrite(descriptor: &MessageDescriptor, message: &[u8], out: &mut Vec<u8>) -> Result<(), MalformedProtobufError> {
     let mut objects = Vec::new();
     for record in records(message) {
         let record = record?;
@@ -129,7 +130,7 @@ fn rewrite(descriptor: &MessageDescriptor, message: &[u8], out: &mut Vec<u8>) ->
         }
     }
     for (number, text_number) in objects {
-        // A text that the caller sent takes precedence over the object.
+        // JSON text that the caller sent takes precedence over the object.
         if protobuf::last(message, text_number)?.is_empty() {
             object::append_as_text(message, number, text_number, out)?;
         }
@@ -145,9 +146,9 @@ fn invalid(field: &FieldDescriptor, message: String) -> Status {
     Status::with_error_details(Code::InvalidArgument, fault.to_string(), details)
 }
 
-impl From<Malformed> for Status {
+impl From<MalformedProtobufError> for Status {
     /// The code is that of tonic's own codec.
-    fn from(_: Malformed) -> Self {
+    fn from(_: MalformedProtobufError) -> Self {
         Self::internal("failed to decode Protobuf message: a field is truncated or invalid")
     }
 }

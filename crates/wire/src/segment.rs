@@ -1,8 +1,8 @@
-//! Events as the client libraries of Segment, RudderStack and Jitsu write them, and as JSON with the names of the contract: a JSON object →
-//! `baton.v1.Event`.
+//! Converts a JSON object to `baton.v1.Event`. It accepts the *calls* (events) of the client libraries of Segment,
+//! RudderStack and Jitsu, and JSON with Baton's own field names.
 //!
-//! Names of fields count in any spelling: `userId`, `user_id`, `UserID`. What nobody knows here is never a reason to refuse an event: it
-//! is kept in `context`, but for what the libraries tell their own servers.
+//! Field names match in any spelling: `userId`, `user_id`, `UserID`. An unknown field never causes a rejection. It is
+//! kept in `context`, unless it is meant for the library's own server.
 
 mod calls;
 mod request;
@@ -18,44 +18,44 @@ use crate::pb::v1::{Event, EventType};
 pub use calls::calls;
 pub use request::{CALL_BYTES_MAX, Call, Endpoint, Request, as_json};
 
-/// What libraries tell their own servers: who may write, where else an event goes, what they are.
-const FOR_SERVERS: [&str; 7] = ["writekey", "integrations", "metadata", "channel", "version", "projectid", "sourceid"];
+/// Fields meant for a library's own server: credentials, routing and library metadata.
+const IGNORED_FIELDS: [&str; 7] =
+    ["writekey", "integrations", "metadata", "channel", "version", "projectid", "sourceid"];
 
-/// What a JSON object says, field by field.
+/// The parsed fields of one call.
 #[derive(Debug, Default)]
-struct Said {
+struct CallFields {
     customer_id: Option<String>,
-    /// Who it is until somebody knows.
+    /// The visitor's id before they are identified.
     anonymous_id: Option<String>,
     message_id: Option<String>,
     kind: Option<EventType>,
-    /// What happened.
+    /// The event's name.
     event: Option<String>,
-    /// The page or screen, or what happened.
+    /// The name of the page or screen, or else of the event.
     name: Option<String>,
-    times: time::Times,
+    times: time::CallTimes,
     historical: bool,
     properties: Option<Map<String, Value>>,
     context: Option<Map<String, Value>>,
     traits: Option<Map<String, Value>>,
     /// Fields of the call that Segment's servers put among the properties, with their names there.
-    asides: Vec<(&'static str, Value)>,
-    /// What has no meaning here.
-    others: Vec<(String, Value)>,
+    extra_properties: Vec<(&'static str, Value)>,
+    unknown_fields: Vec<(String, Value)>,
 }
 
-/// The event that a JSON object says. The error names the field and says what to write instead.
+/// Parses a JSON object as an event. The error names the field and suggests a fix.
 pub fn event(object: Map<String, Value>) -> Result<Event, String> {
-    let mut call = Said::default();
+    let mut call = CallFields::default();
     for (name, value) in object {
         if !value.is_null() {
-            call.take(name, value)?;
+            call.set_field(name, value)?;
         }
     }
     call.event()
 }
 
-/// Takes away whatever says that field of an event, such as `customer_id`, so that something else can.
+/// Removes every alias of an event field, such as `customer_id`, so that the caller can set it.
 pub fn clear(object: &mut Map<String, Value>, field: &str) {
     let names: &[&str] = match field {
         "customer_id" => &["customerid", "userid", "distinctid", "anonymousid"],
@@ -68,19 +68,19 @@ pub fn clear(object: &mut Map<String, Value>, field: &str) {
     object.retain(|name, _| !names.contains(&folded(name).as_str()));
 }
 
-/// Whether a field of that name has a meaning of its own.
+/// Whether `name` is a recognised field of a call.
 pub fn is_field(name: &str) -> bool {
-    let mut call = Said::default();
-    call.take(name.to_owned(), Value::Bool(true)).is_err() || call.others.is_empty()
+    let mut call = CallFields::default();
+    call.set_field(name.to_owned(), Value::Bool(true)).is_err() || call.unknown_fields.is_empty()
 }
 
-/// The name of a field whatever its spelling.
+/// Normalises a field name to lower-case letters and digits.
 pub fn folded(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
 }
 
-impl Said {
-    fn take(&mut self, name: String, value: Value) -> Result<(), String> {
+impl CallFields {
+    fn set_field(&mut self, name: String, value: Value) -> Result<(), String> {
         match folded(&name).as_str() {
             "customerid" | "userid" | "distinctid" => self.customer_id = id(&name, value)?,
             "anonymousid" => self.anonymous_id = id(&name, value)?,
@@ -96,16 +96,16 @@ impl Said {
             "properties" => self.properties = Some(fields(&name, value)?),
             "context" => self.context = Some(fields(&name, value)?),
             "traits" => self.traits = Some(fields(&name, value)?),
-            "groupid" => self.asides.push(("group_id", value)),
-            "previousid" => self.asides.push(("previous_id", value)),
-            "category" => self.asides.push(("category", value)),
-            folded if FOR_SERVERS.contains(&folded) => {}
-            _ => self.others.push((name, value)),
+            "groupid" => self.extra_properties.push(("group_id", value)),
+            "previousid" => self.extra_properties.push(("previous_id", value)),
+            "category" => self.extra_properties.push(("category", value)),
+            folded if IGNORED_FIELDS.contains(&folded) => {}
+            _ => self.unknown_fields.push((name, value)),
         }
         Ok(())
     }
 
-    /// RudderStack's library for Python says what is known of a customer in the context alone.
+    /// RudderStack's Python library sends the traits of an `identify` only in the context.
     fn traits_of_identify(&mut self) {
         if self.traits.is_none()
             && let Some(Value::Object(traits)) = self.context.as_mut().and_then(|context| context.remove("traits"))
@@ -127,9 +127,9 @@ impl Said {
         if kind == EventType::Identify {
             self.traits_of_identify();
         }
-        let (timestamp, sent_at) = self.times.said();
-        let (properties, properties_json) = object(with(self.properties, self.asides));
-        let (context, context_json) = object(with(self.context, self.others));
+        let (timestamp, sent_at) = self.times.into_event_times();
+        let (properties, properties_json) = object(with_defaults(self.properties, self.extra_properties));
+        let (context, context_json) = object(with_defaults(self.context, self.unknown_fields));
         let (traits, traits_json) = object(self.traits);
         Ok(Event {
             customer_id,
@@ -151,8 +151,11 @@ impl Said {
     }
 }
 
-/// The object with more fields; its own ones stay.
-fn with<N: Into<String>>(object: Option<Map<String, Value>>, more: Vec<(N, Value)>) -> Option<Map<String, Value>> {
+/// Adds the fields of `more` that the object does not have.
+fn with_defaults<N: Into<String>>(
+    object: Option<Map<String, Value>>,
+    more: Vec<(N, Value)>,
+) -> Option<Map<String, Value>> {
     if more.is_empty() {
         return object;
     }
@@ -167,13 +170,13 @@ fn object(fields: Option<Map<String, Value>>) -> (Option<Struct>, String) {
     fields.map(into_exact).map_or_else(Default::default, |(fields, text)| (Some(fields), text))
 }
 
-/// Whether an event of a type that has no names says the type once more, as some libraries do.
+/// Whether `name` merely repeats an event type that takes no name, as some libraries send it.
 fn repeats_kind(name: &str, kind: EventType) -> bool {
     let has_names = matches!(kind, EventType::Track | EventType::Page | EventType::Screen);
     !has_names && event_type(name) == Ok(kind)
 }
 
-/// The type by its name, such as `track`.
+/// Parses the name of an event type, such as `track`.
 pub fn event_type(name: &str) -> Result<EventType, String> {
     let word = name.trim().to_ascii_uppercase();
     EventType::from_str_name(&format!("EVENT_TYPE_{}", word.trim_start_matches("EVENT_TYPE_")))
@@ -181,7 +184,7 @@ pub fn event_type(name: &str) -> Result<EventType, String> {
         .ok_or_else(|| format!("unknown event type `{name}`: expected track, identify, page, screen, group or alias"))
 }
 
-/// An id, which may be written as a number. A blank one is none.
+/// Parses an id from a string or a number. A blank id gives `None`.
 fn id(name: &str, value: Value) -> Result<Option<String>, String> {
     let id = match value {
         Value::String(text) => text,
@@ -216,7 +219,7 @@ fn flag(name: &str, value: &Value) -> Result<bool, String> {
 fn fields(name: &str, value: Value) -> Result<Map<String, Value>, String> {
     match value {
         Value::Object(fields) => Ok(fields),
-        // PHP writes an empty object so.
+        // PHP serialises an empty object as an empty list.
         Value::Array(items) if items.is_empty() => Ok(Map::new()),
         other => Err(format!("`{name}` is {other}: expected an object, such as {{\"total\": 8}}")),
     }

@@ -1,11 +1,11 @@
-//! The slot table, as a client learns it.
+//! Rebuilds the slot table, which maps hashes of customer ids to shards, from the shards that the API reports.
 
 use baton_model::ids::{ShardId, Slot};
 use baton_model::slots::SlotTable;
 
 use crate::pb::admin::v1 as admin;
 
-/// The table of those shards. `None` unless they are all shards of a cluster.
+/// Returns the slot table, or `None` unless `shards` are all the shards of a cluster.
 pub fn table(shards: &[admin::Shard]) -> Option<SlotTable> {
     // Earlier releases report no slots, and cannot split.
     if shards.iter().zip(0..).all(|(shard, id)| shard.id == id) && (1..=Slot::COUNT.into()).contains(&shards.len()) {

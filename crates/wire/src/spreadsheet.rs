@@ -1,7 +1,7 @@
 //! Rows of a response as CSV, in which no cell can act as a formula.
 //!
-//! Each field is a column, in the order of the contract. A nested message gives columns such as `credited.value`, and a list of counts
-//! or buckets one for each name or bound, such as `refused.holdout`. Other lists are joined with spaces.
+//! Each field is a column, in the order of the contract. A nested message gives columns such as `credited.value`, and a
+//! list of counts or buckets one for each name or bound, such as `refused.holdout`. Other lists are joined with spaces.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,11 @@ use serde_json::Value;
 use crate::json;
 use crate::pb::v1 as pb;
 
-/// What makes a spreadsheet run a cell as a formula.
+/// The leading characters that make a spreadsheet treat a cell as a formula.
 pub const FORMULA_STARTS: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
-/// A cell that no spreadsheet runs as a formula. A phone number stays as it is, because it runs nothing and other tools need it so.
+/// Escapes a cell so that it is not run as a formula. A phone number is unchanged, because it is harmless and other
+/// tools need it verbatim.
 pub fn as_text(cell: String) -> String {
     let is_number = cell.strip_prefix('+').is_some_and(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()));
     if cell.trim_start_matches([' ', '\n']).starts_with(FORMULA_STARTS) && !is_number {

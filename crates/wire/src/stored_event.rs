@@ -1,16 +1,16 @@
-//! Events as their customers took them: [`StoredEvent`] → `baton.v1.Event`.
+//! Converts a [`StoredEvent`] from a customer's history to `baton.v1.Event`.
 
 use baton_model::history::StoredEvent;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 
-use crate::event::{kind_to_pb, name_to_pb, packed_to_pb};
+use crate::event::{encoded_fields_to_pb, kind_to_pb, name_to_pb};
 use crate::pb::v1 as pb;
 
-/// The event of that customer. Its `timestamp` is what the client wrote, else when it was taken to have happened.
+/// Converts an event. Its `timestamp` is the one that the client sent, or else the time that Baton assigned.
 pub fn to_pb(customer: &CustomerId, event: &StoredEvent) -> pb::Event {
-    let (properties, properties_json) = packed_to_pb(&event.properties);
-    let (context, context_json) = packed_to_pb(&event.context);
+    let (properties, properties_json) = encoded_fields_to_pb(&event.properties);
+    let (context, context_json) = encoded_fields_to_pb(&event.context);
     pb::Event {
         customer_id: customer.to_string(),
         message_id: event.message_id.to_string(),
@@ -26,7 +26,7 @@ pub fn to_pb(customer: &CustomerId, event: &StoredEvent) -> pb::Event {
     }
 }
 
-/// The same with the traits that the event set.
+/// Like [`to_pb`], but includes the traits that the event set.
 pub fn with_traits(customer: &CustomerId, event: &StoredEvent, traits: &Fields) -> pb::Event {
     pb::Event {
         traits: (!traits.is_empty()).then(|| crate::fields::to_pb(traits)),

@@ -1,11 +1,11 @@
-//! One line for people about each thing that happened: what, to what, until when, why. Times are in UTC.
+//! One-line summaries of events and decision records for people. Times are in UTC.
 
 mod clock;
 mod experiment;
+mod key_properties;
 mod model;
+mod refusal;
 pub mod sentence;
-mod telling;
-mod why;
 
 use baton_model::decision::{DecisionOutcome, DecisionRecord, EnrolmentRef, SendStatusChange};
 use baton_model::event::EventKind;
@@ -20,10 +20,11 @@ pub use experiment::{
     experiment_notes, insight_notes, lift_in_words, money, net_lift, verdict_in_words, verdict_lift, verdict_name,
     what_to_check,
 };
+use key_properties::summarise_properties;
 pub use model::model_state;
-use telling::telling;
 
-/// What an event was and what it was about, such as `track Order Completed: order_id=o-7, total=59.9`; of one that stated traits, those.
+/// Summarises an event, as in `track Order Completed: order_id=o-7, total=59.9`. If it set traits, they are shown
+/// instead of its properties.
 pub fn event(event: &StoredEvent, traits: &Fields) -> String {
     let said = match event.kind {
         EventKind::Track | EventKind::Page | EventKind::Screen => format!("{} {}", event.kind.name(), event.name),
@@ -35,12 +36,12 @@ pub fn event(event: &StoredEvent, traits: &Fields) -> String {
     format!("{said}{historical}{about}")
 }
 
-/// The most telling traits or properties of an event.
+/// Formats the most informative traits or properties of an event.
 pub fn event_values(event: &StoredEvent, traits: &Fields) -> String {
-    if traits.is_empty() { telling(&event.properties.to_fields()) } else { telling(traits) }
+    if traits.is_empty() { summarise_properties(&event.properties.to_fields()) } else { summarise_properties(traits) }
 }
 
-/// What a record says, such as `push tips deferred until 2026-05-02T06:00:00Z: quiet_hours`.
+/// Summarises a decision record, as in `push tips deferred until 2026-05-02T06:00:00Z: quiet_hours`.
 pub fn record(record: &DecisionRecord) -> String {
     match &record.verdict {
         DecisionOutcome::Entered(EnrolmentRef { journey, .. }) => format!("entered {journey}"),
@@ -58,7 +59,7 @@ pub fn record(record: &DecisionRecord) -> String {
         DecisionOutcome::Exited { enrolled, step, reason, goal } => {
             let place = step.as_ref().map(|step| format!(" at {step}")).unwrap_or_default();
             let goal = if *goal { ", goal reached" } else { "" };
-            // Whoever left over a message learns which check refused it.
+            // If a refused message caused the exit, show the check that refused it.
             let refused = record.checks.iter().find(|check| !check.passed && check.name == "message");
             let reason = refused.map_or(reason, |check| &check.detail);
             format!("left {}{place}: {reason}{goal}", enrolled.journey)
@@ -67,7 +68,7 @@ pub fn record(record: &DecisionRecord) -> String {
             let worth = value.as_ref().map(|value| format!(", worth {}", plain(value))).unwrap_or_default();
             format!("reached the goal of {}{worth}", enrolled.journey)
         }
-        DecisionOutcome::Send { channel, step, fate, .. } => send(channel, step, fate, record.next),
+        DecisionOutcome::Send { channel, step, fate: status, .. } => send(channel, step, status, record.next),
         DecisionOutcome::NoSend { step, reason, .. } => format!("no message sent at {step}: {reason}"),
         DecisionOutcome::Segment { segment, entered: true } => format!("entered segment {segment}"),
         DecisionOutcome::Segment { segment, entered: false } => format!("left segment {segment}"),
@@ -77,9 +78,9 @@ pub fn record(record: &DecisionRecord) -> String {
     }
 }
 
-fn send(channel: &ChannelId, step: &StepId, fate: &SendStatusChange, next: Option<Timestamp>) -> String {
+fn send(channel: &ChannelId, step: &StepId, status: &SendStatusChange, next: Option<Timestamp>) -> String {
     let until = next.map(|next| format!(" until {next}")).unwrap_or_default();
-    match fate {
+    match status {
         SendStatusChange::Released => format!("{channel} {step} released for delivery"),
         SendStatusChange::Deferred(reason) => format!("{channel} {step} deferred{until}: {reason}"),
         SendStatusChange::Dropped(reason) => format!("{channel} {step} dropped: {reason}"),
@@ -106,7 +107,7 @@ fn step_and_visit(step: &StepId, visit: Visit) -> String {
     if visit > Visit(1) { format!("{step} (visit {visit})") } else { step.to_string() }
 }
 
-/// A text without its quotes; anything else as JSON.
+/// Formats a string without quotes, and any other value as JSON.
 fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }

@@ -1,8 +1,8 @@
 //! Unary calls over bytes.
 //!
-//! tonic's client and server are generic over their messages, and so would be compiled again for each method, in each crate
-//! that calls or serves them. Here messages are encoded before, and decoded after, one codec of bytes, with which tonic is compiled once.
-//! `build.rs` sends the generated clients and servers this way.
+//! tonic's client and server are generic over their messages, and so would be compiled again for each method, in each
+//! crate that calls or serves them. Here messages are encoded before, and decoded after, one codec of bytes, with which
+//! tonic is compiled once. `build.rs` sends the generated clients and servers this way.
 
 use std::future::Future;
 
@@ -20,7 +20,7 @@ use tonic_prost::ProstCodec;
 
 use crate::hidden_links::hide_links;
 
-/// Makes a call of a generated client. The codec only names the messages.
+/// Makes a unary call for a generated client. The codec argument only determines the message types.
 pub(crate) async fn call<T, Q, A>(
     client: &mut Grpc<T>,
     request: Request<Q>,
@@ -35,26 +35,26 @@ where
     A: Message + Default,
 {
     let request = request.map(|message| encoded(&message));
-    let (metadata, answer, extensions) = client.unary(request, path, BytesCodec).await?.into_parts();
-    let answer = A::decode(answer).map_err(|error| undecodable(&error))?;
-    Ok(Response::from_parts(metadata, answer, extensions))
+    let (metadata, response, extensions) = client.unary(request, path, BytesCodec).await?.into_parts();
+    let response = A::decode(response).map_err(|error| undecodable(&error))?;
+    Ok(Response::from_parts(metadata, response, extensions))
 }
 
 /// A method of a generated server. Only decoding, the call and encoding are compiled for each method.
-pub(crate) struct Method {
+pub(crate) struct UnaryHandler {
     response_name: fn() -> String,
-    handler: Box<dyn FnMut(Request<Bytes>) -> Result<Answer, Status> + Send>,
+    handler: Box<dyn FnMut(Request<Bytes>) -> Result<ResponseFuture, Status> + Send>,
 }
 
-type Answer = BoxFuture<Response<Bytes>, Status>;
+type ResponseFuture = BoxFuture<Response<Bytes>, Status>;
 
-impl Method {
+impl UnaryHandler {
     pub(crate) fn new<S, Q>(mut service: S) -> Self
     where
         S: UnaryService<Q, Response: Message + Name, Future: Future + Send + 'static> + Send + 'static,
         Q: Message + Name + Default,
     {
-        let handler = move |request: Request<Bytes>| -> Result<Answer, Status> {
+        let handler = move |request: Request<Bytes>| -> Result<ResponseFuture, Status> {
             let (metadata, extensions, message) = request.into_parts();
             let response = service.call(Request::from_parts(metadata, extensions, crate::request::decode(message)?));
             Ok(Box::pin(async move {
@@ -72,22 +72,22 @@ pub async fn serve_encoded<A: Message + Name + 'static>(
     (request_max, response_max): (usize, usize),
     handle: impl Fn(Request<Bytes>) -> BoxFuture<Response<A>, Status> + Send + 'static,
 ) -> tonic::codegen::http::Response<Body> {
-    let handler = move |request| -> Result<Answer, Status> {
+    let handler = move |request| -> Result<ResponseFuture, Status> {
         let response = handle(request);
         Ok(Box::pin(async move { Ok(response.await?.map(|message| encoded(&message))) }))
     };
     let server = tonic::server::Grpc::new(BytesCodec).max_decoding_message_size(request_max);
     server
         .max_encoding_message_size(response_max)
-        .unary(Method { response_name: A::full_name, handler: Box::new(handler) }, request)
+        .unary(UnaryHandler { response_name: A::full_name, handler: Box::new(handler) }, request)
         .await
 }
 
-impl UnaryService<Bytes> for Method {
+impl UnaryService<Bytes> for UnaryHandler {
     type Response = Bytes;
-    type Future = Answer;
+    type Future = ResponseFuture;
 
-    fn call(&mut self, request: Request<Bytes>) -> Answer {
+    fn call(&mut self, request: Request<Bytes>) -> ResponseFuture {
         let links = request.extensions().get::<SignedLinks>().cloned();
         let response_name = self.response_name;
         let started = (self.handler)(request);
@@ -105,12 +105,12 @@ fn encoded(message: &impl Message) -> Bytes {
     message.encode_to_vec().into()
 }
 
-/// What tonic's own codec says.
+/// Returns the status that tonic's own codec gives for a decoding error.
 fn undecodable(error: &DecodeError) -> Status {
     Status::internal(error.to_string())
 }
 
-/// Messages as they travel.
+/// A codec that passes encoded messages through unchanged.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct BytesCodec;
 

@@ -75,7 +75,7 @@ impl ActorObserver for ShardObserver {
     }
 
     fn attempted(&self, channel: &ChannelId, outcome: &'static str, took: Duration) {
-        self.metrics.delivered(channel, outcome);
+        self.metrics.record_delivery(channel, outcome);
         self.metrics.accepted.1.inc_by(u64::from(outcome == "accepted"));
         self.metrics.delivery.observe(took.as_secs_f64());
     }
@@ -95,7 +95,7 @@ impl ActorObserver for ShardObserver {
 
 impl Drop for ShardObserver {
     fn drop(&mut self) {
-        self.metrics.forget(self.shard);
+        self.metrics.remove_shard(self.shard);
         self.waiting.forget(self.shard);
     }
 }

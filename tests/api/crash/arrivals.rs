@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_providers::file;
-use baton_providers::sink::Receipts;
+use baton_providers::sink::SinkReceipts;
 use serde_json::Value;
 
 use crate::harness::{Node, Sinks};
@@ -40,7 +40,7 @@ impl Arrivals {
         arrivals
     }
 
-    fn add_file(&mut self, sink: &file::Attempts) {
+    fn add_file(&mut self, sink: &file::FileAttempts) {
         assert!(!sink.attempts.is_empty(), "nothing came to the file");
         let mut permits = BTreeSet::new();
         for attempt in &sink.attempts {
@@ -53,7 +53,7 @@ impl Arrivals {
         self.attempts += sink.attempts.len() as u64;
     }
 
-    fn add(&mut self, receipts: &Receipts, read: impl Fn(&[u8]) -> Arrival) {
+    fn add(&mut self, receipts: &SinkReceipts, read: impl Fn(&[u8]) -> Arrival) {
         assert!(receipts.sends() > 0, "nothing came to the sink");
         assert_eq!(receipts.rejected(), 0, "everything that came was in order");
         for send in receipts.send_ids() {

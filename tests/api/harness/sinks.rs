@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use baton_providers::Secret;
-use baton_providers::sink::{HttpSink, MailSink};
+use baton_providers::sink::{HttpSink, SmtpSink};
 
 /// What nodes sign with.
 const SECRET: &str = "whsec_YmF0b24gdGVzdHMsIG5vdCBhIHNlY3JldCBhdCBhbGw=";
@@ -11,14 +11,14 @@ const SECRET: &str = "whsec_YmF0b24gdGVzdHMsIG5vdCBhIHNlY3JldCBhdCBhbGw=";
 /// Both sinks, running in the test itself: they outlive every node.
 pub(crate) struct Sinks {
     pub(crate) hook: HttpSink,
-    pub(crate) mail: MailSink,
+    pub(crate) mail: SmtpSink,
 }
 
 impl Sinks {
     pub(crate) async fn start() -> Self {
         let address = SocketAddr::from(([127, 0, 0, 1], 0));
         let hook = HttpSink::start(address, &Secret::new(SECRET)).await.unwrap();
-        Self { hook, mail: MailSink::start(address).await.unwrap() }
+        Self { hook, mail: SmtpSink::start(address).await.unwrap() }
     }
 
     /// Has a node deliver the channel `hook_channel` to the webhook receiver and the channel `email` to the mail catcher.

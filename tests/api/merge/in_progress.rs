@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baton_providers::sink::Answer;
+use baton_providers::sink::ScriptedResponse;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::caller::Caller;
@@ -49,7 +49,7 @@ async fn a_message_that_the_sign_in_triggers_waits_for_the_visitors_consent_and_
 }
 
 /// Ada has signed in while the provider gives these answers to the visitor's first message.
-async fn sign_in_during(answers: &[Answer]) -> (Sinks, Node, Caller) {
+async fn sign_in_during(answers: &[ScriptedResponse]) -> (Sinks, Node, Caller) {
     let sinks = Sinks::start().await;
     sinks.hook.script(answers.iter().copied());
     let node = Node::start_with(&sinks.sections("app")).await;
@@ -66,7 +66,7 @@ async fn sign_in_during(answers: &[Answer]) -> (Sinks, Node, Caller) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_the_provider_keeps_refusing_does_not_delay_the_merge() {
-    let (sinks, _node, caller) = sign_in_during(&[Answer::Refuse(503, None); 100]).await;
+    let (sinks, _node, caller) = sign_in_during(&[ScriptedResponse::Refuse(503, None); 100]).await;
     let is_merged = async || {
         let found: Value = caller.tries(&format!("customer get {VISITOR} -o json")).await.ok()?.parse().unwrap();
         (found["customer_id"] == "ada").then_some(())
@@ -80,7 +80,7 @@ async fn a_message_that_the_provider_keeps_refusing_does_not_delay_the_merge() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_visitor_who_waits_for_a_slow_provider_sends_no_offer_and_is_erased_with_the_account() {
-    let (sinks, node, caller) = sign_in_during(&[Answer::TakeAndStall(Duration::from_mins(5)); 100]).await;
+    let (sinks, node, caller) = sign_in_during(&[ScriptedResponse::AcceptAndStall(Duration::from_mins(5)); 100]).await;
     let refers_to_ada = async || {
         let preview = caller.does(&format!("customer erase {VISITOR} --reason test --dry-run")).await;
         preview.contains("1 event,").then_some(())

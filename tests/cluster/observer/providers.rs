@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use baton_local_cluster::Config;
-use baton_providers::sink::{HttpSink, MailSink, Receipts};
+use baton_providers::sink::{HttpSink, SinkReceipts, SmtpSink};
 use serde_json::{Value, json};
 use tests::ad_platform::AdPlatform;
 use tests::stand_in::{Asked, StandIn, Told};
@@ -47,7 +47,7 @@ struct Log {
 pub(super) struct Providers {
     pub(super) ads: AdPlatform,
     sms: StandIn,
-    mail: MailSink,
+    mail: SmtpSink,
     app: HttpSink,
     paid: HttpSink,
     log: Arc<Mutex<Log>>,
@@ -63,7 +63,7 @@ impl Providers {
         let log = Arc::<Mutex<Log>>::default();
         let shared = Arc::clone(&log);
         let sms = StandIn::start(move |asked| Told { after: latency, ..take_sms(&mut shared.lock().unwrap(), &asked) });
-        let mail = MailSink::start(SocketAddr::from(([127, 0, 0, 1], 0))).await.unwrap();
+        let mail = SmtpSink::start(SocketAddr::from(([127, 0, 0, 1], 0))).await.unwrap();
         let mut watcher = JoinSet::new();
         watcher.spawn(watch_mail(mail.receipts().clone(), Arc::clone(&log)));
         Self {
@@ -152,7 +152,7 @@ fn take_sms(log: &mut Log, asked: &Asked) -> Told {
 }
 
 /// The mail server keeps no times, so this notes when each mail is first seen.
-async fn watch_mail(receipts: Receipts, log: Arc<Mutex<Log>>) {
+async fn watch_mail(receipts: SinkReceipts, log: Arc<Mutex<Log>>) {
     let mut seen = BTreeMap::new();
     let mut total = 0;
     loop {

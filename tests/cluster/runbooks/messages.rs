@@ -1,6 +1,6 @@
 //! The runbooks about messages.
 
-use baton_providers::sink::MailSink;
+use baton_providers::sink::SmtpSink;
 use tests::waiting::eventually;
 
 use super::shell::Shell;
@@ -74,7 +74,7 @@ pub(super) fn order(shell: &Shell, customer: &str, parts: u8) {
     shell.run(&format!("baton event send {customer} 'Order Completed' --property total=40 {traits}"));
 }
 
-pub(super) async fn received(relay: &MailSink, count: usize) {
+pub(super) async fn received(relay: &SmtpSink, count: usize) {
     eventually(&format!("{count} mails arrive"), async || (relay.receipts().sends() >= count).then_some(())).await;
     assert_eq!(relay.receipts().sends(), count);
 }

@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use baton_providers::sink::MailSink;
+use baton_providers::sink::SmtpSink;
 use serde_json::Value;
 use tests::binary::baton;
 use tests::page;
@@ -43,8 +43,8 @@ impl Shell {
     }
 
     /// Starts the mail relay that the nodes are configured with.
-    pub(super) async fn start_relay(&self) -> MailSink {
-        MailSink::start(format!("{}.25:2525", self.network).parse().unwrap()).await.unwrap()
+    pub(super) async fn start_relay(&self) -> SmtpSink {
+        SmtpSink::start(format!("{}.25:2525", self.network).parse().unwrap()).await.unwrap()
     }
 
     pub(super) fn lose_disk(&self, host: u8) {

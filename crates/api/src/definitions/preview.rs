@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use baton_control::definitions::template_source;
 use baton_customer::{Customer, SampleOptions};
-use baton_delivery::links::Links;
+use baton_delivery::links::MessageLinks;
 use baton_jobs::unknown_id_error;
 use baton_journey::definitions::Definitions;
 use baton_journey::step::StepKind;
@@ -107,7 +107,7 @@ impl DefinitionService {
 /// The documents, settings and links with which a preview is prepared.
 struct PreviewContext {
     snapshot: EnvironmentSnapshot,
-    links: Links,
+    links: MessageLinks,
 }
 
 /// The inputs of a preview, ready to be rendered.
@@ -187,7 +187,7 @@ impl PreviewContext {
         if let Some((journey, step)) =
             sample.step.as_ref().and_then(|(id, step)| Some((current.journeys.get(id)?, step)))
         {
-            message.extend(journey.message_fields(step, |form| self.links.form_of_a_test(form)));
+            message.extend(journey.message_fields(step, |form| self.links.test_form_link(form)));
         }
         let event = sample.event.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
         let request = RenderRequest {
@@ -198,7 +198,7 @@ impl PreviewContext {
             language,
             unsubscribe: self
                 .links
-                .of_a_test()
+                .test_link()
                 .filter(|_| sample.step.as_ref().is_none_or(|step| has_topic(current, step))),
             variables: TemplateVariables {
                 customer: std::iter::once(("id".to_owned(), id)).chain(profile.traits.clone()).collect(),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_control::access::{NodeGatekeeper, hash};
-use baton_delivery::links::Links;
+use baton_delivery::links::MessageLinks;
 use baton_model::access::{AccessError, KeyHash, Principal, Role};
 use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
@@ -29,7 +29,7 @@ const ISSUER_BYTES: usize = 32;
 
 /// Issues inbox keys and reads them. Nothing is stored.
 pub(crate) struct InboxKeys {
-    pub(crate) links: Links,
+    pub(crate) links: MessageLinks,
     pub(crate) guard: Arc<NodeGatekeeper>,
     pub(crate) clock: Arc<dyn Clock>,
 }

@@ -147,11 +147,11 @@ impl MessageService {
             RenderedMessage::Request(ServiceRequest { method, url, headers, body })
         } else {
             // The real links would let a reader change the customer's subscriptions, or answer for them.
-            let unsubscribe = permitted.topic.as_ref().and_then(|_| self.links.of_a_test());
+            let unsubscribe = permitted.topic.as_ref().and_then(|_| self.links.test_link());
             let request = RenderRequest {
                 unsubscribe,
                 ..render_request(customer, kind, permitted, &self.definitions.newest(), |form| {
-                    self.links.form_of_a_test(form)
+                    self.links.test_form_link(form)
                 })
             };
             let rendered = self.definitions.templates().render(&request);

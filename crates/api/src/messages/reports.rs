@@ -1,7 +1,7 @@
 //! Records delivery reports: what happened to a message after it was sent.
 
 use baton_customer::{CustomerCommand, was_attempted};
-use baton_delivery::reputation::Stream;
+use baton_delivery::reputation::ReputationStream;
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::printable::one_line;
@@ -87,7 +87,7 @@ impl MessageService {
         // A message with `to` is transactional for its customer, whatever its journey is.
         let of_journey =
             self.definitions.newest().current().journeys.get(&record.kind.journey).map(|journey| journey.category);
-        let stream = Stream::of(
+        let stream = ReputationStream::new(
             record.kind.channel.clone(),
             of_journey.filter(|_| !record.kind.is_to_customer()).unwrap_or(record.kind.category),
         );
@@ -100,7 +100,7 @@ impl MessageService {
         let at = at.unwrap_or_else(|| self.clock.now());
         self.customers.execute(customer, CustomerCommand::Report { send, status, at, detail, attempted }).await?;
         if let Some(sent_at) = sent_at {
-            self.providers.reputation.reported(&stream, self.system.topology().lineage(shard), sent_at, reported);
+            self.providers.reputation.record_report(&stream, self.system.topology().lineage(shard), sent_at, reported);
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Answers requests for the items of a recommender.
 
-use baton_delivery::items::{Basis, Recommended};
+use baton_delivery::items::{RecommendationBasis, RecommendedItem};
 use baton_journey::recommender::{COUNT_DEFAULT, COUNT_MAX};
 use baton_learning::recommender::LATEST_MAX;
 use baton_model::text_id::CustomerId;
@@ -30,10 +30,12 @@ impl ModelService {
             return Err(invalid_field("item_ids", format!("are too many: expected at most {LATEST_MAX}")).into());
         }
         let basis = match customer {
-            None => Basis::Items(request.item_ids),
+            None => RecommendationBasis::Items(request.item_ids),
             Some(customer) => match self.publisher.customers.customer(&customer).await {
-                Ok(known) => Basis::Customer(recommender.basket(known.history(), self.publisher.clock.now()).items),
-                Err(QueryError::NotFound { .. }) => Basis::Customer(Vec::new()),
+                Ok(known) => {
+                    RecommendationBasis::Customer(recommender.basket(known.history(), self.publisher.clock.now()).items)
+                }
+                Err(QueryError::NotFound { .. }) => RecommendationBasis::Customer(Vec::new()),
                 Err(error) => return Err(error.into()),
             },
         };
@@ -45,7 +47,7 @@ impl ModelService {
             fields: Some(fields::to_pb(&all)),
             fields_json: fields::exact_text(&all),
         };
-        let pick = |Recommended { id, fields, reason, because }| pb::Recommendation {
+        let pick = |RecommendedItem { id, fields, reason, because }| pb::Recommendation {
             item: Some(item((id, fields))),
             reason: reason.to_owned(),
             because: because.map(item),

@@ -139,7 +139,7 @@ mod tests {
             let mut now = Timestamp::UNIX_EPOCH;
             for request in requests.chars() {
                 match request {
-                    'w' => seen.record_signature_check(&Err(SignatureError::Wrong(String::new())), now),
+                    'w' => seen.record_signature_check(&Err(SignatureError::Mismatch(String::new())), now),
                     'u' => seen.record_signature_check(&Err(SignatureError::Missing(String::new())), now),
                     '+' => seen.record_signature_check(&Ok(()), now),
                     _ => now += SignedDuration::from_hours(if request == 'h' { 1 } else { 24 }),

@@ -16,7 +16,9 @@ use baton_model::source::{
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use baton_ports::events::{EventOutcome, IngestEvent};
-use baton_source::{Customers, Draft, Gap, ItemPlace, Left, Source, Unreadable, renew_opt_outs};
+use baton_source::{
+    CustomerResolver, DraftEvent, ItemPosition, OmittedField, PayloadError, Source, UnmappedItem, renew_opt_outs,
+};
 use jiff::Timestamp;
 use ring::rand::{SystemRandom, generate};
 use tokio::time::{Instant, sleep};
@@ -43,10 +45,10 @@ pub struct SourceBatch {
     pub source: Arc<Source>,
     payloads: Vec<SourcePayload>,
     /// Events without a customer yet, each with the index of its payload and its number within that payload.
-    drafts: Vec<(usize, u32, Draft)>,
+    drafts: Vec<(usize, u32, DraftEvent)>,
     /// The events that have no final result yet.
     pub(crate) events: Vec<ResolvedEvent>,
-    pub(crate) skipped: Vec<(usize, Left)>,
+    pub(crate) skipped: Vec<(usize, UnmappedItem)>,
     /// The payloads that name an erased customer. No excerpt of them is kept.
     erased: BTreeSet<usize>,
     /// Why the last payload cannot be read at all, if it cannot.
@@ -60,9 +62,9 @@ pub struct SourceBatch {
 pub(crate) struct ResolvedEvent {
     payload: usize,
     origin: String,
-    place: ItemPlace,
+    place: ItemPosition,
     has_id: bool,
-    pub(crate) gaps: Vec<Gap>,
+    pub(crate) gaps: Vec<OmittedField>,
     pub(crate) event: IngestEvent,
 }
 
@@ -88,12 +90,12 @@ impl SourceBatch {
             match source.map(&payload, format) {
                 Ok(mapped) => {
                     batch.drafts.extend((0..).zip(mapped.drafts).map(|(number, draft)| (place, number, draft)));
-                    batch.skipped.extend(mapped.left.into_iter().map(|left| (place, left)));
+                    batch.skipped.extend(mapped.unmapped.into_iter().map(|left| (place, left)));
                     batch.bytes += mapped.weight;
                 }
-                Err(Unreadable(reason)) => {
+                Err(PayloadError(reason)) => {
                     batch.unreadable = Some(reason.clone());
-                    batch.set_aside(place, ItemPlace::default(), reason);
+                    batch.set_aside(place, ItemPosition::default(), reason);
                 }
             }
             batch.payloads.push(payload);
@@ -126,7 +128,7 @@ impl SourceBatch {
         finder: &CustomerService,
         resolved: &mut ResolvedCustomers,
     ) -> Result<(), String> {
-        let is_new = |(payload, number, _): &&(usize, u32, Draft)| {
+        let is_new = |(payload, number, _): &&(usize, u32, DraftEvent)| {
             !resolved.contains_key(&(self.payloads[*payload].offset, *number))
         };
         let wanted: BTreeSet<&LookupAddress> =
@@ -151,17 +153,17 @@ impl SourceBatch {
                     "{}.customer: the address did not match exactly one customer when the record was first read",
                     draft.origin
                 )),
-                None => customers.whose(&draft),
+                None => customers.resolve(&draft),
             };
             if draft.addresses().next().is_some() {
                 resolved.insert(key, whose.as_ref().ok().cloned());
             }
             match whose {
                 Ok(customer) => {
-                    customers.note(&customer, &draft);
+                    customers.record_addresses(&customer, &draft);
                     self.add(payload, customer, draft);
                 }
-                Err(reason) => self.set_aside(payload, draft.place, reason),
+                Err(reason) => self.set_aside(payload, draft.position, reason),
             }
         }
         Ok(())
@@ -227,10 +229,10 @@ impl SourceBatch {
             of_kind.sort_by_key(|(payload, _)| *payload);
             last.extend(of_kind.split_off(of_kind.len().saturating_sub(SkippedItem::SAMPLES_MAX)));
         }
-        let leftover = |(payload, Left { kind, place, reason }): &(usize, Left)| {
+        let leftover = |(payload, UnmappedItem { kind, position: place, reason }): &(usize, UnmappedItem)| {
             let is_erased = self.erased.contains(payload);
             let payload = &self.payloads[*payload];
-            let item = self.source.later_item(payload, place);
+            let item = self.source.later_item_json(payload, place);
             let body = if is_erased { &[] } else { item.as_ref().map_or(&payload.body[..], String::as_bytes) };
             let mut excerpt = String::from_utf8_lossy(&body[..body.len().min(EXCERPT_BYTES_MAX)]).into_owned();
             excerpt.extend((body.len() > EXCERPT_BYTES_MAX).then_some('…'));
@@ -241,7 +243,12 @@ impl SourceBatch {
         last.into_iter().map(leftover).collect()
     }
 
-    fn add(&mut self, payload: usize, customer: CustomerId, Draft { origin, place, event, has_id, gaps, .. }: Draft) {
+    fn add(
+        &mut self,
+        payload: usize,
+        customer: CustomerId,
+        DraftEvent { origin, position: place, event, has_id, omitted_fields: gaps, .. }: DraftEvent,
+    ) {
         self.events.push(ResolvedEvent {
             payload,
             origin,
@@ -252,20 +259,20 @@ impl SourceBatch {
         });
     }
 
-    fn set_aside(&mut self, payload: usize, place: ItemPlace, reason: String) {
-        self.skipped.push((payload, Left { kind: SkippedItemKind::SetAside, place, reason }));
+    fn set_aside(&mut self, payload: usize, place: ItemPosition, reason: String) {
+        self.skipped.push((payload, UnmappedItem { kind: SkippedItemKind::SetAside, position: place, reason }));
     }
 
     /// Warns operators about fields that were dropped from an event.
     fn warn(&self, warnings: &EventWarnings, item: &ResolvedEvent) {
-        for Gap { field, reason, .. } in item.gaps.iter().filter(|gap| gap.is_unfit) {
+        for OmittedField { field, reason, .. } in item.gaps.iter().filter(|gap| gap.is_invalid) {
             let message = format!("source `{}` omitted this field: {reason}", self.source.id);
             warnings.record(&EventWarning::new("unfit", field, message), Some(&item.event.customer));
         }
     }
 }
 
-async fn look_up(finder: &CustomerService, addresses: Vec<LookupAddress>) -> Result<Customers, String> {
+async fn look_up(finder: &CustomerService, addresses: Vec<LookupAddress>) -> Result<CustomerResolver, String> {
     let began = Instant::now();
     loop {
         match finder.find_all(addresses.clone()).await {

@@ -13,7 +13,7 @@ use baton_ports::errors::QueryError;
 use baton_ports::events::IngestEvent;
 use baton_rpc::request::{check_workspace, invalid_field, parse_optional_id};
 use baton_rpc::status::RpcError;
-use baton_source::{Gap, Left, Scheme, Signed, Source};
+use baton_source::{OmittedField, SignatureScheme, SignedRequest, Source, UnmappedItem};
 use baton_wire::event::CustomerEvent;
 use baton_wire::limits::PAYLOAD_BYTES_MAX;
 use baton_wire::pb::v1 as pb;
@@ -46,7 +46,10 @@ impl SourceService {
             None => single_source(&definitions, &source_ids(&files))?,
         });
         let source = definitions.event_source(source.id.as_str()).unwrap_or(source);
-        let name = Scheme::name_of(None, Signed { url: "", headers: &payload.headers, body: &payload.body });
+        let name = SignatureScheme::request_fingerprint(
+            None,
+            SignedRequest { url: "", headers: &payload.headers, body: &payload.body },
+        );
         let id = source.id.clone();
         let mut waiting = VecDeque::from([SourcePayload { name, ..payload }]);
         let format = self.system.format();
@@ -56,11 +59,12 @@ impl SourceService {
             .await
             .map_err(|reason| QueryError::FailedPrecondition { reason })?;
         let event = |ResolvedEvent { gaps, event: IngestEvent { customer, event }, .. }| {
-            let left_out = gaps.into_iter().map(|gap: Gap| format!("{} is omitted: {}", gap.field, gap.reason));
+            let left_out =
+                gaps.into_iter().map(|gap: OmittedField| format!("{} is omitted: {}", gap.field, gap.reason));
             let notes = left_out.chain(self.ingest_warnings(&event, &definitions)).collect();
             pb::TriedEvent { event: Some(CustomerEvent { customer, event }.into()), notes }
         };
-        let leftover = |(_, Left { kind, reason, .. })| pb::Leftover {
+        let leftover = |(_, UnmappedItem { kind, reason, .. })| pb::Leftover {
             set_aside: kind == SkippedItemKind::SetAside,
             reason,
             ..pb::Leftover::default()

@@ -9,7 +9,7 @@ use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::forward::fan_out::NodeResponse;
 use baton_rpc::status::RpcError;
-use baton_source::{Origin, Source};
+use baton_source::{Source, SourceOrigin};
 use baton_storage::records;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -65,7 +65,7 @@ impl SourceService {
             ..Default::default()
         };
         let mut counts = seen.counts;
-        if let Origin::Topic(topic) = &source.origin {
+        if let SourceOrigin::Topic(topic) = &source.origin {
             let path = topic.path();
             status.origin = format!("{} {path}", topic.kind.name());
             counts = SourceCounts::default();

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use baton_config::LoadedConfig;
 use baton_ctl::{CliError, CliExit, CommandOutput};
-use baton_delivery::providers::{Trial, Tried};
+use baton_delivery::providers::{ProviderTrial, ProviderTrialResult};
 use baton_model::printable::one_line;
 use baton_model::send::Category;
 use baton_ports::channel::{HostedTemplate, ProviderOutcome};
@@ -86,19 +86,20 @@ impl TestProviderArgs {
         let Self { name, to, subject, text, category, held, language, parameters, config } = self;
         refuse_endpoint_flag(&name)?;
         let loaded = LoadedConfig::load(config.as_deref(), &[]).map_err(|error| refused(&error))?;
-        let trial = Trial {
+        let trial = ProviderTrial {
             provider: name,
             to,
             subject,
             text,
-            held: held.map(|name| HostedTemplate { name, language, parameters }),
+            hosted_template: held.map(|name| HostedTemplate { name, language, parameters }),
             category: match category.as_str() {
                 "marketing" => Category::Marketing,
                 "service" => Category::Service,
                 _ => Category::Transactional,
             },
         };
-        let Tried { exchange, own_tracking } = trial.run(&loaded.config).await.map_err(|error| refused(&error))?;
+        let ProviderTrialResult { exchange, own_tracking } =
+            trial.run(&loaded.config).await.map_err(|error| refused(&error))?;
         let (said, exit) = match &exchange.outcome {
             ProviderOutcome::Accepted { provider_message_id } => {
                 (provider_message_id.as_deref().unwrap_or_default(), CliExit::Success)
@@ -117,8 +118,8 @@ impl TestProviderArgs {
         let tracking =
             own_tracking.as_ref().map(|what| format!("the recipe cannot turn off the provider's own tracking: {what}"));
         let verdict = if said.is_empty() { outcome.to_owned() } else { format!("{outcome}: {said}") };
-        let parts = [marked(">", &exchange.request), marked("<", &exchange.answer), tracking, Some(verdict)];
-        let value = json!({"request": exchange.request, "answer": exchange.answer, "outcome": outcome, "said": said, "own_tracking": own_tracking});
+        let parts = [marked(">", &exchange.request), marked("<", &exchange.response), tracking, Some(verdict)];
+        let value = json!({"request": exchange.request, "answer": exchange.response, "outcome": outcome, "said": said, "own_tracking": own_tracking});
         let mut answer = CommandOutput::new(value, parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n"));
         answer.exit = exit;
         Ok(answer)

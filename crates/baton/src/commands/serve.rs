@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use baton_config::LoadedConfig;
 use baton_control::membership::bootstrap::BootstrapError;
 use baton_ctl::{CliError, CliExit};
-use baton_delivery::providers::ProviderError;
+use baton_delivery::providers::ProviderSetupError;
 use baton_node::{BootstrapMode, RunningNode, StartError};
 use serde_json::{Value, json};
 
@@ -61,7 +61,7 @@ impl ServeArgs {
 /// Returns advice for a start-up error whose message has none.
 fn advice(error: &StartError) -> &'static str {
     match error {
-        StartError::Provider(ProviderError::File { .. }) => "check the path and its write permissions",
+        StartError::Provider(ProviderSetupError::File { .. }) => "check the path and its write permissions",
         StartError::Provider(_) | StartError::Join(BootstrapError::InvalidConfig { .. }) => FIX_ADVICE,
         StartError::Join(_) => "fix the problem and start the node again",
         StartError::Rpc(_) | StartError::Http(_) | StartError::Port { .. } => {

@@ -13,7 +13,7 @@ use baton_config::{
 use baton_ctl::{ClusterConnection, Endpoints};
 use baton_model::identity::MergeMode;
 use baton_providers::Secret;
-use baton_providers::sink::{HttpSink, MailSink, Receipts};
+use baton_providers::sink::{HttpSink, SinkReceipts, SmtpSink};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
@@ -59,7 +59,7 @@ pub(super) struct DemoCluster {
     pub connection: ClusterConnection,
     nodes: TemporaryCluster,
     app: HttpSink,
-    email: MailSink,
+    email: SmtpSink,
     _directory: TempDir,
 }
 
@@ -70,7 +70,7 @@ impl DemoCluster {
         let address = SocketAddr::from(ANY_PORT);
         let secret = Secret::new(WEBHOOK_SECRET);
         let app = HttpSink::start(address, &secret).await.context("cannot start the webhook receiver")?;
-        let mail = MailSink::start(address).await.context("cannot start the SMTP server")?;
+        let mail = SmtpSink::start(address).await.context("cannot start the SMTP server")?;
         let config = Config {
             node: NodeConfig { grpc: address, peer: address, http: address, ..NodeConfig::default() },
             cluster: ClusterConfig {
@@ -186,7 +186,7 @@ impl DemoCluster {
 
     /// The distinct sends that arrived, by channel.
     pub fn received(&self) -> BTreeMap<&'static str, BTreeSet<String>> {
-        let ids = |receipts: &Receipts| receipts.send_ids().iter().map(ToString::to_string).collect();
+        let ids = |receipts: &SinkReceipts| receipts.send_ids().iter().map(ToString::to_string).collect();
         let [app, email] = CHANNELS;
         BTreeMap::from([(app, ids(self.app.receipts())), (email, ids(self.email.receipts()))])
     }
@@ -204,7 +204,7 @@ impl DemoCluster {
     }
 }
 
-fn delivery(app: &HttpSink, secret: Secret, mail: &MailSink) -> DeliveryConfig {
+fn delivery(app: &HttpSink, secret: Secret, mail: &SmtpSink) -> DeliveryConfig {
     let provider = |kind| ProviderSection { in_flight_max: 64, per_second: Some(10_000.0), timeout_seconds: 10, kind };
     let webhook = provider(ProviderKind::Webhook { url: app.url(), secret });
     let relay = provider(ProviderKind::Smtp {

@@ -1,4 +1,4 @@
-//! A client of librdkafka: its settings, and what it says when something fails.
+//! Configures a librdkafka client, and explains its errors.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -10,25 +10,25 @@ use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::{ClientConfig, ClientContext};
 
-/// So much of what librdkafka says is told.
+/// The length to which librdkafka's error messages are truncated.
 const REASON_CHARS_MAX: usize = 400;
 
-/// The most errors that are heard at once: a client makes a few a second.
+/// The limit of errors drained at once. A client produces a few per second.
 const ERRORS_MAX: usize = 1_000;
 
-/// As librdkafka's `CONFIGURATION.md` names them.
+/// Fixed settings, named as in librdkafka's `CONFIGURATION.md`.
 const SETTINGS: [(&str, &str); 11] = [
     ("client.id", "baton"),
     ("isolation.level", "read_committed"),
     ("enable.auto.commit", "false"),
     ("enable.auto.offset.store", "false"),
-    // Records that are gone are to be counted, not skipped.
+    // Deleted records must be counted as lost, not skipped silently.
     ("auto.offset.reset", "error"),
     ("allow.auto.create.topics", "false"),
     ("check.crcs", "true"),
     ("enable.metrics.push", "false"),
     ("socket.keepalive.enable", "true"),
-    // What is fetched ahead for one partition. When that is full, the default is to wait a second.
+    // The prefetch buffer of one partition. By default, the client would wait a second whenever it is full.
     ("queued.max.messages.kbytes", "2048"),
     ("fetch.queue.backoff.ms", "20"),
 ];
@@ -60,25 +60,25 @@ pub(super) fn config(connection: &BrokerConnection) -> ClientConfig {
     config
 }
 
-/// Why there is no client. The error of a setting repeats its value, which may be a secret.
-pub(super) fn refused(error: &KafkaError) -> BrokerError {
+/// Explains why a client cannot be created. librdkafka's own error quotes the setting's value, which may be a secret.
+pub(super) fn creation_error(error: &KafkaError) -> BrokerError {
     match error {
         KafkaError::ClientConfig(_, _, name, _) => BrokerError(format!("librdkafka rejected the value of `{name}`")),
         other => BrokerError(other.to_string()),
     }
 }
 
-pub(super) struct Client {
-    pub(super) consumer: BaseConsumer<Listener>,
+pub(super) struct KafkaClient {
+    pub(super) consumer: BaseConsumer<ErrorListener>,
 }
 
 /// Keeps the last cause that librdkafka gave: its errors say only that a broker cannot be reached, not why.
 #[derive(Default)]
-pub(super) struct Listener {
+pub(super) struct ErrorListener {
     cause: Mutex<Option<String>>,
 }
 
-impl ClientContext for Listener {
+impl ClientContext for ErrorListener {
     fn log(&self, _: RDKafkaLogLevel, facility: &str, message: &str) {
         tracing::debug!(facility, message, "librdkafka");
     }
@@ -90,18 +90,18 @@ impl ClientContext for Listener {
     }
 }
 
-impl ConsumerContext for Listener {}
+impl ConsumerContext for ErrorListener {}
 
-impl Client {
+impl KafkaClient {
     pub(super) fn new(config: &ClientConfig) -> Result<Self, BrokerError> {
         config
-            .create_with_context(Listener::default())
+            .create_with_context(ErrorListener::default())
             .map(|consumer| Self { consumer })
-            .map_err(|error| refused(&error))
+            .map_err(|error| creation_error(&error))
     }
 
-    /// Hears what went wrong since the last time, in a client that reads no records.
-    pub(super) fn hear_errors(&self) {
+    /// Polls the pending errors of a client that reads no records.
+    pub(super) fn drain_errors(&self) {
         for _ in 0..ERRORS_MAX {
             if self.consumer.poll(Duration::from_millis(1)).is_none() {
                 return;

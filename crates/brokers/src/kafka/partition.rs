@@ -1,4 +1,4 @@
-//! One partition, read one fetch ahead by a thread that ends when nobody listens any more.
+//! Reads one Kafka partition on a thread that stays one fetch ahead, and ends when its receiver is dropped.
 
 use std::thread;
 use std::time::Duration;
@@ -17,19 +17,18 @@ use rdkafka::message::{BorrowedMessage, Headers};
 use rdkafka::{ClientConfig, Message as _, Offset, TopicPartitionList};
 use tokio::sync::mpsc;
 
-use super::client::Client;
-use crate::{ANSWER_MAX, FETCH_WAIT};
+use super::client::KafkaClient;
+use crate::{FETCH_WAIT, RESPONSE_TIMEOUT};
 
 struct KafkaPartition(mpsc::Receiver<Result<FetchedRecords, BrokerError>>);
 
-pub(super) fn open(config: ClientConfig, reading: ReaderSpec) -> Result<Box<dyn BrokerPartition>, BrokerError> {
+pub(super) fn open(config: ClientConfig, spec: ReaderSpec) -> Result<Box<dyn BrokerPartition>, BrokerError> {
     let (sender, fetches) = mpsc::channel(1);
     let read = move || {
-        let read = Client::new(&config).and_then(|client| {
-            read(&client, &reading, &sender).map_err(|error| client.explain(&reading.topic, &error))
-        });
+        let read = KafkaClient::new(&config)
+            .and_then(|client| read(&client, &spec, &sender).map_err(|error| client.explain(&spec.topic, &error)));
         if let Err(error) = read {
-            // Nobody may listen any more.
+            // The receiver may have been dropped.
             let _ = sender.blocking_send(Err(error));
         }
     };
@@ -43,16 +42,21 @@ impl BrokerPartition for KafkaPartition {
         self.0.recv().map(move |fetched| fetched.unwrap_or_else(ended)).boxed()
     }
 
-    /// Kafka keeps records by their age, whoever has read them.
+    /// Does nothing, because Kafka's retention does not depend on consumers.
     fn acknowledge(&mut self, _: u64) -> BoxFuture<'_, Result<(), BrokerError>> {
         futures::future::ok(()).boxed()
     }
 }
 
 /// The first record at or after an offset. The client must report the end of the partition.
-pub(super) fn first(client: &Client, topic: &str, partition: u32, from: u64) -> KafkaResult<Option<RecordStamp>> {
+pub(super) fn first_record(
+    client: &KafkaClient,
+    topic: &str,
+    partition: u32,
+    from: u64,
+) -> KafkaResult<Option<RecordStamp>> {
     assign(client, topic, partition, from)?;
-    for _ in 0..ANSWER_MAX.as_millis() / FETCH_WAIT.as_millis() {
+    for _ in 0..RESPONSE_TIMEOUT.as_millis() / FETCH_WAIT.as_millis() {
         match client.consumer.poll(FETCH_WAIT) {
             Some(Ok(message)) => return Ok(Some(record(&message).stamp())),
             Some(Err(KafkaError::PartitionEOF(_))) => return Ok(None),
@@ -63,24 +67,24 @@ pub(super) fn first(client: &Client, topic: &str, partition: u32, from: u64) -> 
     Err(KafkaError::MessageConsumption(RDKafkaErrorCode::OperationTimedOut))
 }
 
-fn assign(client: &Client, topic: &str, partition: u32, from: u64) -> KafkaResult<()> {
+fn assign(client: &KafkaClient, topic: &str, partition: u32, from: u64) -> KafkaResult<()> {
     let mut assigned = TopicPartitionList::new();
     assigned.add_partition_offset(topic, partition.cast_signed(), Offset::Offset(from.cast_signed()))?;
     client.consumer.assign(&assigned)
 }
 
 fn read(
-    client: &Client,
-    reading: &ReaderSpec,
+    client: &KafkaClient,
+    spec: &ReaderSpec,
     sender: &mpsc::Sender<Result<FetchedRecords, BrokerError>>,
 ) -> KafkaResult<()> {
-    assign(client, &reading.topic, reading.partition, reading.from)?;
-    let mut next = reading.from;
+    assign(client, &spec.topic, spec.partition, spec.from)?;
+    let mut next = spec.from;
     let mut was_interrupted = false;
     loop {
         let records = fetch(client, &mut was_interrupted)?;
         let has_reconnected = !records.is_empty() && std::mem::take(&mut was_interrupted);
-        // The position is also behind the markers of transactions, and behind those that were aborted.
+        // The consumer's position also advances past transaction markers and aborted records.
         let position = || Some(client.consumer.position().ok()?.elements().first()?.offset());
         next = match (records.last(), records.is_empty().then(position).flatten()) {
             (Some(last), _) => last.offset + 1,
@@ -93,8 +97,8 @@ fn read(
     }
 }
 
-/// The records that are there, or the first that comes within a moment.
-fn fetch(client: &Client, was_interrupted: &mut bool) -> KafkaResult<Vec<SourcePayload>> {
+/// Returns the available records, waiting briefly for the first.
+fn fetch(client: &KafkaClient, was_interrupted: &mut bool) -> KafkaResult<Vec<SourcePayload>> {
     let mut records = Vec::new();
     let mut bytes = 0;
     while records.len() < FETCH_RECORDS_MAX && bytes < FETCH_BYTES_MAX {
@@ -114,7 +118,8 @@ fn fetch(client: &Client, was_interrupted: &mut bool) -> KafkaResult<Vec<SourceP
     Ok(records)
 }
 
-/// librdkafka continues by itself, with another broker if need be; and nothing is asked of the group.
+/// Whether an error can be ignored: librdkafka reconnects by itself, to another broker if necessary, and the consumer
+/// group is not used.
 fn is_transient(error: &KafkaError) -> bool {
     use RDKafkaErrorCode::{BrokerTransportFailure, GroupAuthorizationFailed, Resolve};
     matches!(error, KafkaError::MessageConsumption(BrokerTransportFailure | Resolve | GroupAuthorizationFailed))

@@ -1,4 +1,4 @@
-//! The messages of one consumer, each acknowledged once it is not needed again.
+//! Reads the messages of one NATS consumer, and acknowledges each once it is no longer needed.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use tokio::task::coop::unconstrained;
 use tokio::time::timeout;
 
-use super::{extent, failed};
+use super::{broker_error, extent};
 use crate::FETCH_WAIT;
 
 pub(super) struct NatsPartition {
@@ -26,26 +26,26 @@ pub(super) struct NatsPartition {
     messages: pull::Stream,
     /// The sequence number that is expected.
     next: u64,
-    /// How many were delivered. The server counts, too: where it has more, one was lost on its way.
+    /// The number of messages received. If the server's count is higher, one was lost in transit.
     delivered: u64,
     unacknowledged: VecDeque<(u64, Acker)>,
-    /// The server delivers nothing while so many are unacknowledged.
+    /// The server pauses delivery while this many messages are unacknowledged.
     window: usize,
     client: Client,
-    /// How often the client had connected when the reading began.
+    /// The client's connection count when this reader started.
     connects: u64,
 
-    losses: Arc<Losses>,
-    /// Tasks that end with the reading.
+    disconnects: Arc<DisconnectTracker>,
+    /// Tasks that end with this reader.
     pub(super) background: JoinSet<()>,
 }
 
-/// The connections that a source has lost.
+/// Detects that a source repeatedly loses its connection at the same message.
 #[derive(Default)]
-pub(super) struct Losses {
-    /// The sequence number that it expected the last time.
+pub(super) struct DisconnectTracker {
+    /// The expected sequence number at the last disconnect.
     last_at: AtomicU64,
-    /// It was the same before, so a message may be the cause.
+    /// Whether the last two disconnects were at the same sequence number, so that a message may be the cause.
     pub(super) is_repeated: AtomicBool,
 }
 
@@ -56,7 +56,7 @@ impl NatsPartition {
         messages: pull::Stream,
         from: u64,
         window: usize,
-        losses: Arc<Losses>,
+        disconnects: Arc<DisconnectTracker>,
     ) -> Self {
         let connects = client.statistics().connects.load(Ordering::Relaxed);
         let unacknowledged = VecDeque::new();
@@ -70,7 +70,7 @@ impl NatsPartition {
             window,
             client,
             connects,
-            losses,
+            disconnects,
             background,
         }
     }
@@ -79,10 +79,10 @@ impl NatsPartition {
         let mut records = Vec::new();
         let mut bytes = 0;
         let expected = self.next;
-        // The client drops its connection when it cannot parse a message, and tells no reader.
+        // The client silently drops its connection when it cannot parse a message.
         if self.client.statistics().connects.load(Ordering::Relaxed) != self.connects {
-            let is_repeated = self.losses.last_at.swap(self.next, Ordering::Relaxed) == self.next;
-            self.losses.is_repeated.store(is_repeated, Ordering::Relaxed);
+            let is_repeated = self.disconnects.last_at.swap(self.next, Ordering::Relaxed) == self.next;
+            self.disconnects.is_repeated.store(is_repeated, Ordering::Relaxed);
             return Err(BrokerError("the connection was lost".to_owned()));
         }
         // An empty fetch makes the reader acknowledge what it has.
@@ -90,7 +90,9 @@ impl NatsPartition {
         let mut coming = if is_full { None } else { timeout(FETCH_WAIT, self.messages.next()).await.ok() };
         while let Some(message) = coming.take() {
             let message = message.ok_or_else(|| BrokerError("the consumer has stopped".to_owned()))?;
-            if let Some(record) = self.take(message.map_err(|error| failed("cannot receive messages", error))?)? {
+            if let Some(record) =
+                self.accept_message(message.map_err(|error| broker_error("cannot receive messages", error))?)?
+            {
                 bytes += record.body.len();
                 records.push(record);
             }
@@ -98,11 +100,12 @@ impl NatsPartition {
                 coming = unconstrained(self.messages.next()).now_or_never();
             }
         }
-        // Single messages may be deleted. Where the stream begins behind a gap, they were lost to its limits.
+        // A gap may come from deleting single messages. If the stream now starts after the gap, its retention limits
+        // removed them.
         let after_gap = records.iter().zip(expected..).position(|(record, expected)| record.offset != expected);
-        if let Some(place) = after_gap {
-            let info = self.stream.get_info().await.map_err(|error| failed("cannot query the stream", error))?;
-            if extent(&info.state).start > expected + place as u64 {
+        if let Some(index) = after_gap {
+            let info = self.stream.get_info().await.map_err(|error| broker_error("cannot query the stream", error))?;
+            if extent(&info.state).start > expected + index as u64 {
                 return Err(BrokerError("messages were removed from the stream before they were read".to_owned()));
             }
         }
@@ -110,9 +113,10 @@ impl NatsPartition {
         Ok(FetchedRecords { records, next: self.next, has_reconnected: false })
     }
 
-    /// The record of a message; `None` for one of a work queue that was taken before and not acknowledged.
-    fn take(&mut self, message: Message) -> Result<Option<SourcePayload>, BrokerError> {
-        let info = message.info().map_err(|error| failed("received a message without stream metadata", error))?;
+    /// Converts a message to a record. Returns `None` for a work queue's message that was processed earlier but not
+    /// acknowledged.
+    fn accept_message(&mut self, message: Message) -> Result<Option<SourcePayload>, BrokerError> {
+        let info = message.info().map_err(|error| broker_error("received a message without stream metadata", error))?;
         self.delivered += 1;
         if info.consumer_sequence != self.delivered || info.delivered > 1 {
             return Err(BrokerError("a message was lost in transit".to_owned()));
@@ -144,7 +148,7 @@ impl BrokerPartition for NatsPartition {
     fn acknowledge(&mut self, before: u64) -> BoxFuture<'_, Result<(), BrokerError>> {
         let acknowledge = async move {
             while let Some((_, acker)) = self.unacknowledged.pop_front_if(|(offset, _)| *offset < before) {
-                acker.ack().await.map_err(|error| failed("cannot acknowledge a message", error))?;
+                acker.ack().await.map_err(|error| broker_error("cannot acknowledge a message", error))?;
             }
             Ok(())
         };

@@ -1,7 +1,8 @@
 //! Gets past messages whose headers are not UTF-8.
 //!
-//! The client drops its connection when a consumer delivers one. The request for a single message returns the headers in Base64, so this
-//! reads one message at a time until none has been unreadable for a while. It then fails, and its reader opens a consumer again.
+//! The client drops its connection when a consumer delivers one. The request for a single message returns the headers
+//! in Base64, so this reads one message at a time until none has been unreadable for a while. It then fails, and its
+//! reader opens a consumer again.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,33 +17,34 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 
-use super::{UNACKNOWLEDGED_MAX, extent, failed};
+use super::{UNACKNOWLEDGED_MAX, broker_error, extent};
 
 /// The most requests of one fetch.
 const FETCH_REQUESTS_MAX: usize = 100;
 
-pub(super) struct SingleMessages {
+pub(super) struct SingleMessageReader {
     context: Context,
     stream: Stream,
     /// The first sequence number that the reader needs.
     from: u64,
-    /// The next one to request. A work queue's consumer begins at its oldest message, so an unreadable one must not stay there.
+    /// The next sequence number to request. A work queue's consumer starts at its oldest message, so an unreadable one
+    /// must not stay there.
     next: u64,
     is_queue: bool,
     /// The unreadable messages of a work queue, which are deleted instead of being acknowledged.
     unreadable: VecDeque<u64>,
-    /// How many more readable messages in a row end the reading.
+    /// How many more consecutive readable messages make this reader stop.
     remaining: usize,
-    /// An empty fetch has made the reader store its offset.
+    /// Whether an empty fetch has made the caller store its offset.
     is_stored: bool,
 }
 
 #[derive(serde::Deserialize)]
-struct Found {
+struct GetMessageResponse {
     message: RawMessage,
 }
 
-impl SingleMessages {
+impl SingleMessageReader {
     pub(super) fn new(client: Client, stream: Stream, from: u64, is_queue: bool) -> Self {
         let next = if is_queue { extent(&stream.cached_info().state).start } else { from };
         Self {
@@ -69,7 +71,7 @@ impl SingleMessages {
                 self.remaining = 0;
                 break;
             };
-            let record = self.take(message)?;
+            let record = self.accept_message(message)?;
             bytes += record.body.len();
             records.extend((record.offset >= self.from).then_some(record));
         }
@@ -84,18 +86,19 @@ impl SingleMessages {
             self.next
         );
         let response = self.context.request(subject, &serde_json::json!({"seq": self.next, "next_by_subj": ">"})).await;
-        match response.map_err(|error| failed(&problem, error))? {
-            Response::Ok(Found { message }) => Ok(Some(message)),
+        match response.map_err(|error| broker_error(&problem, error))? {
+            Response::Ok(GetMessageResponse { message }) => Ok(Some(message)),
             Response::Err { error } if error.error_code() == ErrorCode::NO_MESSAGE_FOUND => Ok(None),
-            Response::Err { error } => Err(failed(problem, error)),
+            Response::Err { error } => Err(broker_error(problem, error)),
         }
     }
 
-    fn take(
+    fn accept_message(
         &mut self,
         RawMessage { subject, sequence, payload, headers, time }: RawMessage,
     ) -> Result<SourcePayload, BrokerError> {
-        let decode = |text| BASE64_STANDARD.decode(text).map_err(|error| failed("cannot decode a message", error));
+        let decode =
+            |text| BASE64_STANDARD.decode(text).map_err(|error| broker_error("cannot decode a message", error));
         let block = decode(headers.unwrap_or_default())?;
         self.next = sequence + 1;
         self.remaining -= 1;
@@ -121,7 +124,7 @@ impl SingleMessages {
     }
 }
 
-impl BrokerPartition for SingleMessages {
+impl BrokerPartition for SingleMessageReader {
     fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords, BrokerError>> {
         self.fetch_some().boxed()
     }
@@ -130,7 +133,7 @@ impl BrokerPartition for SingleMessages {
         async move {
             while let Some(sequence) = self.unreadable.pop_front_if(|sequence| *sequence < before) {
                 self.stream.delete_message(sequence).await.map_err(|error| {
-                    failed(format_args!("cannot delete message {sequence}, whose headers are not UTF-8"), error)
+                    broker_error(format_args!("cannot delete message {sequence}, whose headers are not UTF-8"), error)
                 })?;
             }
             Ok(())

@@ -1,22 +1,22 @@
-//! Nodes that did not answer, and for how long they are left in peace.
+//! Tracks *suspect* nodes, which did not respond and are avoided with exponential backoff.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::address::Address;
 
-/// How long a node is suspect that failed once: a process that is started again needs about as long.
-const FIRST: Duration = Duration::from_millis(500);
+/// How long a node is suspect after one failure, which is about the duration of a restart.
+const SUSPICION_MIN: Duration = Duration::from_millis(500);
 
-/// No node is suspect for longer without having been asked again.
-const LONGEST: Duration = Duration::from_secs(30);
+/// The longest time that a node is avoided before it is tried again.
+const SUSPICION_MAX: Duration = Duration::from_secs(30);
 
-/// Calls that were in flight together fail together; they count once.
-const SAME_FAILURE: Duration = Duration::from_millis(100);
+/// Failures within this window count once, because concurrent calls fail together.
+const SAME_FAILURE_WINDOW: Duration = Duration::from_millis(100);
 
-/// The suspects.
+/// The nodes that have failed since they last responded.
 #[derive(Debug, Default)]
-pub(crate) struct Suspicions {
+pub(crate) struct SuspectNodes {
     suspects: BTreeMap<Address, Suspect>,
 }
 
@@ -26,29 +26,28 @@ struct Suspect {
     failures: u32,
 }
 
-impl Suspicions {
-    /// Whether the node is to be left in peace.
-    pub(super) fn holds(&self, address: &Address, now: Duration) -> bool {
+impl SuspectNodes {
+    /// Whether the node should be avoided.
+    pub(super) fn is_suspect(&self, address: &Address, now: Duration) -> bool {
         now < self.until(address)
     }
 
-    /// Until when; zero if it never failed.
+    /// Returns until when the node is suspect, or zero if it has no recorded failure.
     pub(super) fn until(&self, address: &Address) -> Duration {
         self.suspects.get(address).map_or(Duration::ZERO, |suspect| {
             let doublings = suspect.failures.saturating_sub(1);
-            suspect.since + FIRST.saturating_mul(2_u32.saturating_pow(doublings)).min(LONGEST)
+            suspect.since + SUSPICION_MIN.saturating_mul(2_u32.saturating_pow(doublings)).min(SUSPICION_MAX)
         })
     }
 
-    /// It failed.
-    pub(super) fn raise(&mut self, address: &Address, now: Duration) {
+    pub(super) fn record_failure(&mut self, address: &Address, now: Duration) {
         let suspect = self.suspects.entry(address.clone()).or_insert(Suspect { since: now, failures: 0 });
-        if suspect.failures == 0 || now >= suspect.since + SAME_FAILURE {
+        if suspect.failures == 0 || now >= suspect.since + SAME_FAILURE_WINDOW {
             *suspect = Suspect { since: now, failures: suspect.failures.saturating_add(1) };
         }
     }
 
-    /// It answered.
+    /// Forgets the failures of a node that has responded.
     pub(super) fn clear(&mut self, address: &Address) {
         self.suspects.remove(address);
     }

@@ -1,4 +1,5 @@
-//! Nodes that serve what the client needs, on real sockets, each in a runtime of its own, so that it can die at once.
+//! A fake cluster that serves the client's calls on real sockets. Each node has its own runtime, so that it can be
+//! killed at once.
 
 mod node;
 
@@ -14,28 +15,28 @@ use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
 use tonic::Status;
 
-/// The shards of these clusters.
+/// The number of shards.
 const SHARDS: u32 = 6;
 
-/// What all nodes know.
-pub(super) struct State {
-    /// By shard: its leader and the activation.
+/// The state that all fake nodes share.
+pub(super) struct FakeClusterState {
+    /// The leader and epoch of each shard.
     pub(super) leaders: Vec<(u64, u64)>,
     pub(super) gives_hints: bool,
-    pub(super) tells_leaders: bool,
+    pub(super) reports_leaders: bool,
     nodes: BTreeMap<u64, SocketAddr>,
     dead: BTreeSet<u64>,
-    /// The node that takes no batch any more.
-    pub(super) ending: Option<u64>,
-    /// Events as they were taken.
-    taken: Vec<pb::Event>,
-    detours: usize,
-    answered_by: BTreeSet<u64>,
+    /// The node that refuses all batches, if any.
+    pub(super) shutting_down: Option<u64>,
+    /// The events in order of acceptance.
+    accepted: Vec<pb::Event>,
+    forwarded_events: usize,
+    responders: BTreeSet<u64>,
     settings_fault: Option<(u32, Status)>,
     settings_calls: u32,
 }
 
-impl State {
+impl FakeClusterState {
     pub(super) fn lead_everything(&mut self, node: u64) {
         for (leader, epoch) in &mut self.leaders {
             *leader = node;
@@ -45,23 +46,23 @@ impl State {
 }
 
 pub(super) struct FakeCluster {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<FakeClusterState>>,
     runtimes: BTreeMap<u64, Runtime>,
 }
 
 impl FakeCluster {
     /// Starts nodes 1 to `count`, which lead the shards in turn.
     pub(super) async fn start(count: u64) -> Self {
-        let state = Arc::new(Mutex::new(State {
+        let state = Arc::new(Mutex::new(FakeClusterState {
             leaders: (0..u64::from(SHARDS)).map(|shard| (shard % count + 1, 1)).collect(),
             gives_hints: true,
-            tells_leaders: true,
+            reports_leaders: true,
             nodes: BTreeMap::new(),
             dead: BTreeSet::new(),
-            ending: None,
-            taken: Vec::new(),
-            detours: 0,
-            answered_by: BTreeSet::new(),
+            shutting_down: None,
+            accepted: Vec::new(),
+            forwarded_events: 0,
+            responders: BTreeSet::new(),
             settings_fault: None,
             settings_calls: 0,
         }));
@@ -78,11 +79,11 @@ impl FakeCluster {
         self.state.lock().unwrap().nodes[&id].to_string()
     }
 
-    pub(super) fn set(&self, change: impl FnOnce(&mut State)) {
+    pub(super) fn set(&self, change: impl FnOnce(&mut FakeClusterState)) {
         change(&mut self.state.lock().unwrap());
     }
 
-    /// All connections break, and nobody listens any more.
+    /// Breaks a node's connections and closes its listener.
     pub(super) async fn kill(&mut self, id: u64) {
         self.state.lock().unwrap().dead.insert(id);
         self.runtimes.remove(&id).unwrap().shutdown_background();
@@ -92,20 +93,20 @@ impl FakeCluster {
         }
     }
 
-    /// Events that came to a node that does not lead their shard.
-    pub(super) fn detours(&self) -> usize {
-        self.state.lock().unwrap().detours
+    /// Returns how many events arrived at a node that does not lead their shard.
+    pub(super) fn forwarded_events(&self) -> usize {
+        self.state.lock().unwrap().forwarded_events
     }
 
-    pub(super) fn answered_by_all(&self) -> bool {
+    pub(super) fn all_nodes_responded(&self) -> bool {
         let state = self.state.lock().unwrap();
-        state.answered_by.len() == state.nodes.len()
+        state.responders.len() == state.nodes.len()
     }
 
-    /// By customer, the numbers of the events of one set in the order in which they were taken.
+    /// Returns, by customer, the numbers of the events of `set` in order of acceptance.
     pub(super) fn order_of(&self, set: &str) -> BTreeMap<String, Vec<usize>> {
         let mut order: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-        for event in &self.state.lock().unwrap().taken {
+        for event in &self.state.lock().unwrap().accepted {
             if let Some(number) = event.message_id.strip_prefix(&format!("{set}/")) {
                 order.entry(event.customer_id.clone()).or_default().push(number.parse().unwrap());
             }
@@ -113,7 +114,7 @@ impl FakeCluster {
         order
     }
 
-    /// The next calls for the settings fail so.
+    /// Makes the next `times` calls of `GetSettings` fail with `fault`.
     pub(super) fn fail_settings(&self, times: u32, fault: &Status) {
         let mut state = self.state.lock().unwrap();
         state.settings_fault = Some((times, fault.clone()));
@@ -133,7 +134,7 @@ impl Drop for FakeCluster {
     }
 }
 
-/// A set of events of 20 customers.
+/// Returns `count` events of 20 customers, labelled with `set`.
 pub(super) fn events(set: &str, count: usize) -> Vec<pb::Event> {
     let event = |number: usize| pb::Event {
         customer_id: format!("customer-{}", number % 20),

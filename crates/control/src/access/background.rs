@@ -62,7 +62,7 @@ impl NodeGatekeeper {
             tracing::info!(target: LOG_TARGET, "this cluster is secured: calls require TLS and an API key");
         }
         self.is_secured.store(true, Ordering::Relaxed);
-        self.metrics.access.closed.set(1);
+        self.metrics.access.secured.set(1);
         while !identity.closed {
             let mut secured = identity.clone();
             let directory = directory.clone();

@@ -215,7 +215,7 @@ impl IncarnationTracker {
             return RecallResponse::default();
         }
         if self.lost_starts.lock().unwrap_or_else(PoisonError::into_inner).insert(lost.id) {
-            self.metrics.disks_put_back.inc();
+            self.metrics.disk_rollbacks.inc();
             tracing::error!(
                 away = %request.from,
                 "this node resumed from an older disk while another node was down: writes that the two had \

@@ -1,4 +1,4 @@
-//! The best items of a recommender that its catalog has and its filter accepts.
+//! Selects the best items from a recommender's *fit* (its trained model) that exist in its catalog and pass its filter.
 
 use std::time::Duration;
 
@@ -13,17 +13,17 @@ use baton_rules::EvaluationBudget;
 use futures::future::join_all;
 use tokio::time::Instant;
 
-use super::{CatalogItems, IDS_MAX, id_of};
+use super::{CatalogItems, IDS_MAX, parse_item_id};
 
 /// The most items of a fit that are looked up for one recommendation.
 const CANDIDATES_MAX: usize = 200;
 
-/// After this time, a slow service is asked only for the fallback.
+/// After this time, only the fallback items are still looked up in a slow service.
 const LOOKUPS_WITHIN: Duration = Duration::from_secs(5);
 
-/// What items are recommended for.
+/// The input of a recommendation.
 #[derive(Debug, Clone)]
-pub enum Basis {
+pub enum RecommendationBasis {
     /// A customer who has these items, the latest first.
     Customer(Vec<String>),
     /// These items, such as those in a cart.
@@ -32,20 +32,20 @@ pub enum Basis {
 
 /// One recommended item.
 #[derive(Debug, Clone)]
-pub struct Recommended {
+pub struct RecommendedItem {
     /// Its id.
     pub id: String,
     /// Its fields in the catalog.
     pub fields: Fields,
     /// `similar`, `popular` or `fallback`.
     pub reason: &'static str,
-    /// The id and the fields of the item that a similar one goes with most.
+    /// For a `similar` item, the id and fields of the item that contributed most to it.
     pub because: Option<(String, Fields)>,
 }
 
-impl Basis {
-    /// From the value of a template's variable.
-    pub(super) fn of(name: &str, value: &Value) -> Result<Self, ItemsError> {
+impl RecommendationBasis {
+    /// Parses the value of the template variable `name`.
+    pub(super) fn from_variable(name: &str, value: &Value) -> Result<Self, ItemsError> {
         let own = value.at([RecommenderDefinition::OWN_ITEMS_FIELD]);
         let given = own.unwrap_or(value);
         let given = if let Value::List(list) = given { list.as_slice() } else { std::slice::from_ref(given) };
@@ -54,14 +54,14 @@ impl Basis {
                 "`vars.{name}` is not a valid item id: expected a string, a whole number, or a list of those"
             ))
         };
-        let ids: Vec<_> = given.iter().map(|one| id_of(one).ok_or_else(unfit)).collect::<Result<_, _>>()?;
+        let ids: Vec<_> = given.iter().map(|one| parse_item_id(one).ok_or_else(unfit)).collect::<Result<_, _>>()?;
         let ids = ids.iter().flatten().map(|id| id.as_str().to_owned());
         Ok(if own.is_some() { Self::Customer(ids.collect()) } else { Self::Items(ids.take(IDS_MAX).collect()) })
     }
 }
 
-impl Recommended {
-    /// As a template sees it.
+impl RecommendedItem {
+    /// Converts the item to the value that a template sees.
     pub(super) fn into_value(self, fit: u32) -> Value {
         let because = self.because.map_or(Value::Null, |(_, fields)| Value::Map(fields));
         let mut fields = self.fields;
@@ -73,14 +73,15 @@ impl Recommended {
 }
 
 impl CatalogItems {
-    /// The number of the latest fit, or 0, and at most `count` items by it. The recommender and its catalog are those of `documents`.
+    /// Returns the number of the fit in effect (0 if there is none), and up to `count` items. The recommender and its
+    /// catalog come from `documents`.
     pub async fn recommend(
         &self,
         documents: &Definitions,
         id: &RecommenderId,
-        basis: &Basis,
+        basis: &RecommendationBasis,
         count: usize,
-    ) -> Result<(u32, Vec<Recommended>), ItemsError> {
+    ) -> Result<(u32, Vec<RecommendedItem>), ItemsError> {
         let known =
             documents.recommenders.get(id).and_then(|it| Some((it, documents.catalogs.get_key_value(&it.catalog)?)));
         let (recommender, catalog) =
@@ -91,15 +92,15 @@ impl CatalogItems {
             .await
             .map_err(|error| ItemsError::Unavailable(error.to_string()))?;
         let (fit, picks) = match (table.as_ref().map(|(number, table)| (*number, &**table)), basis) {
-            (Some((fit, Table::Recommender(learned))), Basis::Customer(own)) => {
+            (Some((fit, Table::Recommender(learned))), RecommendationBasis::Customer(own)) => {
                 (fit, learned.for_customer(own, CANDIDATES_MAX))
             }
-            (Some((fit, Table::Recommender(learned))), Basis::Items(given)) => {
+            (Some((fit, Table::Recommender(learned))), RecommendationBasis::Items(given)) => {
                 (fit, learned.like(given, CANDIDATES_MAX))
             }
             _ => (0, Vec::new()),
         };
-        let (Basis::Customer(excluded) | Basis::Items(excluded)) = basis;
+        let (RecommendationBasis::Customer(excluded) | RecommendationBasis::Items(excluded)) = basis;
         let fallback =
             recommender.fallback.iter().map(ItemId::as_str).filter(|id| excluded.iter().all(|known| known != id));
         let picks = picks
@@ -108,23 +109,23 @@ impl CatalogItems {
         let picks: Vec<_> = picks.collect();
         let fallback: Vec<_> = fallback.map(|id| (id, None, "fallback")).collect();
         let began = Instant::now();
-        let mut chosen = Vec::<Recommended>::new();
+        let mut chosen = Vec::<RecommendedItem>::new();
         let is_in_time = || began.elapsed() < LOOKUPS_WITHIN;
         let mut groups = picks.chunks(count.max(1));
         let mut fallback = Some(fallback.as_slice());
         while let Some(some) = groups.next().filter(|_| is_in_time()).or_else(|| fallback.take()) {
-            let found = join_all(some.iter().map(|(id, ..)| self.listed(catalog, id))).await;
+            let found = join_all(some.iter().map(|(id, ..)| self.find_item(catalog, id))).await;
             for (&(id, source, reason), fields) in some.iter().zip(found) {
                 let is_wanted =
-                    |fields: &Fields| passes(recommender, fields) && chosen.iter().all(|known| known.id != id);
+                    |fields: &Fields| passes_filter(recommender, fields) && chosen.iter().all(|known| known.id != id);
                 let Some(fields) = fields.filter(is_wanted) else { continue };
                 let mut because = None;
                 if let Some(source) = source {
                     let bare = || Fields::from_iter([("id".to_owned(), Value::from(source))]);
-                    let known = if is_in_time() { self.listed(catalog, source).await } else { None };
+                    let known = if is_in_time() { self.find_item(catalog, source).await } else { None };
                     because = Some((source.to_owned(), known.unwrap_or_else(bare)));
                 }
-                chosen.push(Recommended { id: id.to_owned(), fields, reason, because });
+                chosen.push(RecommendedItem { id: id.to_owned(), fields, reason, because });
                 if chosen.len() == count {
                     return Ok((fit, chosen));
                 }
@@ -133,15 +134,16 @@ impl CatalogItems {
         Ok((fit, chosen))
     }
 
-    /// An item, unless the catalog lacks it or cannot say. No message waits for an item that it did not ask for.
-    async fn listed(&self, (name, catalog): (&CatalogId, &Catalog), id: &str) -> Option<Fields> {
+    /// Returns `None` if the item is unknown or the lookup fails, so that a message never waits for an item that it did
+    /// not request.
+    async fn find_item(&self, (name, catalog): (&CatalogId, &Catalog), id: &str) -> Option<Fields> {
         let id = ItemId::new(id).ok()?;
         let uploaded = self.uploaded(name.clone(), vec![id.clone()]).await.ok()?.remove(&id);
         self.item((name, &Catalog { fallback: None, ..catalog.clone() }), Some(&id), uploaded).await.ok()?
     }
 }
 
-fn passes(recommender: &RecommenderDefinition, item: &Fields) -> bool {
+fn passes_filter(recommender: &RecommenderDefinition, item: &Fields) -> bool {
     let item = Value::Map(item.clone());
     let accepts = |filter: &baton_rules::Formula| {
         filter.evaluate(&[&item], &mut EvaluationBudget::default()).is_ok_and(|value| *value == Value::Bool(true))

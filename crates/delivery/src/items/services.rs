@@ -1,6 +1,6 @@
-//! The services behind catalogs, and what this node remembers of their answers.
+//! Fetches catalog items from external services, and caches them.
 //!
-//! An item is asked for once at a time, however many messages wait for it. While a service fails, its last answer holds.
+//! Concurrent lookups of one item share a request. While a service fails, its last result is used.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -19,77 +19,78 @@ use quick_cache::sync::Cache;
 
 use crate::providers::standalone_delivery;
 
-/// The most bytes of answers on a node, and about how many that is. Those that are asked for least leave.
+/// The cache's capacity in bytes, and its estimated number of entries. The least used entries are evicted.
 const CACHE_BYTES: u64 = 32 << 20;
 const CACHE_ITEMS: usize = 32_000;
 
-/// For how long an item is not asked for again after a failure: else each message would wait for the time limit.
-const REST: Duration = Duration::from_secs(5);
+/// How long an item is not requested again after a failure. Otherwise every message would wait for the timeout.
+const FAILURE_BACKOFF: Duration = Duration::from_secs(5);
 
-/// All but what RFC 3986 calls unreserved, so that an id stays one piece of the URL.
+/// All characters except RFC 3986's unreserved ones, so that an id stays one component of the URL.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// The item, if the service knows it; or why it does not say.
-type Answer = Result<Option<Fields>, String>;
+/// The item, `None` if the service does not know it, or the reason why the lookup failed.
+type LookupResult = Result<Option<Fields>, String>;
 
-/// Who asks, and for which URL.
-type Question = (Vec<String>, String);
+/// The names of the providers that make the call, and the URL.
+type CacheKey = (Vec<String>, String);
 
-/// Asks services.
-pub struct Services {
+/// A caching client for the services behind catalogs.
+pub struct CatalogServiceClient {
     courier: Arc<ProviderCourier>,
     clock: Arc<dyn Clock>,
-    cache: Cache<Question, Arc<Cached>, Bytes>,
+    cache: Cache<CacheKey, Arc<CachedLookup>, LookupWeighter>,
 }
 
-struct Cached {
-    answer: Answer,
+struct CachedLookup {
+    result: LookupResult,
     at: MachineTime,
-    /// The service failed then; the answer is an older one, if there was one.
+    /// Whether the request at `at` failed. `result` is then the previous result, if there was one.
     has_failed: bool,
 }
 
 #[derive(Clone)]
-struct Bytes;
+struct LookupWeighter;
 
-impl Weighter<Question, Arc<Cached>> for Bytes {
-    fn weight(&self, (_, url): &Question, cached: &Arc<Cached>) -> u64 {
-        let answer = cached.answer.as_ref().map_or_else(String::len, |item| item.as_ref().map_or(0, weight));
-        (size_of::<(Question, Cached)>() + url.len() + answer) as u64
+impl Weighter<CacheKey, Arc<CachedLookup>> for LookupWeighter {
+    fn weight(&self, (_, url): &CacheKey, cached: &Arc<CachedLookup>) -> u64 {
+        let result = cached.result.as_ref().map_or_else(String::len, |item| item.as_ref().map_or(0, weight));
+        (size_of::<(CacheKey, CachedLookup)>() + url.len() + result) as u64
     }
 }
 
-impl Services {
+impl CatalogServiceClient {
     /// Starts with an empty cache.
     pub fn new(courier: Arc<ProviderCourier>, clock: Arc<dyn Clock>) -> Self {
-        Self { courier, clock, cache: Cache::with_weighter(CACHE_ITEMS, CACHE_BYTES, Bytes) }
+        Self { courier, clock, cache: Cache::with_weighter(CACHE_ITEMS, CACHE_BYTES, LookupWeighter) }
     }
 
-    /// What the service says of an item, or has said.
-    pub(super) async fn ask(&self, service: &CatalogEndpoint, id: &ItemId) -> Answer {
-        // They would lead to another place than the one that is written.
+    /// Returns an item from the cache or from the service.
+    pub(super) async fn look_up(&self, service: &CatalogEndpoint, id: &ItemId) -> LookupResult {
+        // These ids would change the path of the URL.
         if matches!(id.as_str(), "." | "..") {
             return Ok(None);
         }
         let url = service
             .url
             .replace(CatalogEndpoint::ID_PLACEHOLDER, &utf8_percent_encode(id.as_str(), ESCAPED).to_string());
-        let question = (service.providers.clone(), url);
+        let key = (service.providers.clone(), url);
         let now = self.clock.machine_now();
-        let is_old =
-            |cached: &Arc<Cached>| now.since(cached.at) >= if cached.has_failed { REST } else { service.cache };
-        let old = self.cache.remove_if(&question, is_old).and_then(|(_, cached)| cached.answer.clone().ok());
-        let asked = async {
-            let answer = self.get(service, question.1.clone()).await;
-            let has_failed = answer.is_err();
-            let answer = answer.or_else(|reason| old.ok_or(reason));
-            Ok::<_, Infallible>(Arc::new(Cached { answer, at: self.clock.machine_now(), has_failed }))
+        let is_old = |cached: &Arc<CachedLookup>| {
+            now.since(cached.at) >= if cached.has_failed { FAILURE_BACKOFF } else { service.cache }
         };
-        let Ok(cached) = self.cache.get_or_insert_async(&question, asked).await;
-        cached.answer.clone()
+        let old = self.cache.remove_if(&key, is_old).and_then(|(_, cached)| cached.result.clone().ok());
+        let asked = async {
+            let result = self.fetch(service, key.1.clone()).await;
+            let has_failed = result.is_err();
+            let result = result.or_else(|reason| old.ok_or(reason));
+            Ok::<_, Infallible>(Arc::new(CachedLookup { result, at: self.clock.machine_now(), has_failed }))
+        };
+        let Ok(cached) = self.cache.get_or_insert_async(&key, asked).await;
+        cached.result.clone()
     }
 
-    async fn get(&self, service: &CatalogEndpoint, url: String) -> Answer {
+    async fn fetch(&self, service: &CatalogEndpoint, url: String) -> LookupResult {
         let headers = [("accept".to_owned(), "application/json".to_owned())].into();
         let request =
             RenderedMessage::Request(ServiceRequest { method: "GET".to_owned(), url, headers, body: Fields::new() });

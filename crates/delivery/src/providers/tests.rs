@@ -1,9 +1,9 @@
-//! Providers that cannot be, beside what is said about them; none of it opens anything.
+//! Tests of the errors for invalid provider configurations. No file or connection is opened.
 
 use super::*;
 
 #[test]
-fn a_provider_that_cannot_be_is_named_with_its_key_and_what_to_write() {
+fn configuration_errors_name_the_provider_key_and_fix() {
     let webhook = "type = 'webhook'\nurl = 'http://127.0.0.1:1/'\nsecret = 'whsec_YQ=='\n";
     let relay = "type = 'smtp'\nhost = 'localhost'\nport = 25\nfrom = 'a@b.example'\n";
     let table = [
@@ -31,7 +31,7 @@ fn a_provider_that_cannot_be_is_named_with_its_key_and_what_to_write() {
     ];
     for (provider, expected) in table {
         let config: DeliveryConfig = toml::from_str(&format!("[providers.one]\n{provider}")).unwrap();
-        let said = Providers::of(&config).err().map(|error| error.to_string()).unwrap_or_default();
+        let said = ConfiguredProviders::from_config(&config).err().map(|error| error.to_string()).unwrap_or_default();
         assert!(said.starts_with(expected) && said.is_empty() == expected.is_empty(), "{provider}{said}");
         assert!(!said.contains("s3cret"), "{said}");
     }

@@ -1,4 +1,4 @@
-//! One message by one provider of a configuration, without a node.
+//! Sends one test message through a configured provider, without a running node.
 
 use std::sync::Arc;
 
@@ -15,38 +15,39 @@ use baton_ports::channel::{DeliveryAttempt, EmailMessage, HostedTemplate, Render
 use baton_ports::clock::Clock;
 use baton_ports::public_paths::{PROVIDERS, TEST_TOKEN, UNSUBSCRIBE};
 use baton_provider_recipe::Recipe;
-use baton_providers::http::Exchange;
+use baton_providers::http::HttpExchange;
 
 use super::Transport;
-use super::{ProviderError, Providers, wrong};
+use super::{ConfiguredProviders, ProviderSetupError, key_error};
 
-/// A message to try a provider with.
+/// A test message for a provider.
 #[derive(Debug, Clone)]
-pub struct Trial {
+pub struct ProviderTrial {
     /// The provider, as the configuration names it.
     pub provider: String,
     /// The address.
     pub to: String,
-    /// The subject of a mail, the title of a push message.
+    /// The subject of an email, or the title of a push message.
     pub subject: String,
     /// The text.
     pub text: String,
-    /// What goes out in its place.
-    pub held: Option<HostedTemplate>,
+    /// A template stored at the provider, to send instead of the text.
+    pub hosted_template: Option<HostedTemplate>,
     /// Some recipes send marketing messages differently.
     pub category: Category,
 }
 
-/// What came of it.
+/// The result of a [`ProviderTrial`].
 #[derive(Debug, Clone)]
-pub struct Tried {
-    /// Request and answer are those of providers with a recipe.
-    pub exchange: Exchange,
-    /// What of the provider's own tracking its recipe cannot turn off.
+pub struct ProviderTrialResult {
+    /// The outcome, and for a recipe provider also the request and response.
+    pub exchange: HttpExchange,
+    /// Describes any tracking by the provider that its recipe cannot turn off.
     pub own_tracking: Option<String>,
 }
 
-/// Stands in for the references of a cluster, whose key is not available without a node. A cluster ignores reports that name it.
+/// Creates placeholder send references, because the cluster's key is unavailable without a node. A cluster ignores
+/// reports that contain them.
 struct TestReferences {
     public_url: Option<String>,
 }
@@ -61,19 +62,20 @@ impl CallbackReferences for TestReferences {
     }
 }
 
-impl Trial {
-    /// The recipe of the provider with that name. If none is configured, the name is that of a built-in recipe or the path of a file.
-    pub fn recipe(config: &Config, name: &str) -> Result<Recipe, ProviderError> {
+impl ProviderTrial {
+    /// The recipe of the provider with that name. If none is configured, the name is that of a built-in recipe or the
+    /// path of a file.
+    pub fn recipe(config: &Config, name: &str) -> Result<Recipe, ProviderSetupError> {
         let written = match config.delivery.providers.get(name).map(|provider| &provider.kind) {
             Some(ProviderKind::Http(provider)) => &provider.recipe,
-            Some(_) => return Err(wrong(name, "type", "is not `http`, so the provider has no recipe")),
+            Some(_) => return Err(key_error(name, "type", "is not `http`, so the provider has no recipe")),
             None => name,
         };
-        read_recipe(written).map_err(|reason| wrong(name, "recipe", reason))
+        read_recipe(written).map_err(|reason| key_error(name, "recipe", reason))
     }
 
     /// Makes one attempt. No other provider of the configuration is looked at.
-    pub async fn run(self, config: &Config) -> Result<Tried, ProviderError> {
+    pub async fn run(self, config: &Config) -> Result<ProviderTrialResult, ProviderSetupError> {
         let public_url = config.public.url.clone();
         let config = &config.delivery;
         let Some(configured) = config.providers.get(&self.provider) else {
@@ -84,10 +86,10 @@ impl Trial {
                 let known = baton_journey::suggestions::one_of(&known);
                 format!("pass the configuration file with `--config`, and choose from its providers ({known})")
             };
-            return Err(ProviderError::Absent { name: self.provider, advice });
+            return Err(ProviderSetupError::NotConfigured { name: self.provider, advice });
         };
         let names = [self.provider.clone()];
-        let mut providers = Providers::of(&DeliveryConfig {
+        let mut providers = ConfiguredProviders::from_config(&DeliveryConfig {
             providers: [(self.provider.clone(), configured.clone())].into(),
             ..DeliveryConfig::default()
         })?;
@@ -95,7 +97,7 @@ impl Trial {
         let own_tracking = recipe.and_then(|recipe| recipe.own_tracking.clone());
         let is_mail = matches!(configured.kind, ProviderKind::Smtp { .. })
             || recipe.is_some_and(|recipe| recipe.channel == ChannelKind::Email);
-        let Self { to, subject, text, held, category, .. } = self;
+        let Self { to, subject, text, hosted_template: held, category, .. } = self;
         let message = if is_mail {
             RenderedMessage::Email(EmailMessage {
                 from: None,
@@ -122,15 +124,15 @@ impl Trial {
             providers.transports.pop_if(|(it, ..)| matches!(it, Transport::Http(_)))
         {
             let provider = provider.with_references(Some(Arc::new(TestReferences { public_url })));
-            return Ok(Tried { exchange: provider.exchange(&delivery).await, own_tracking });
+            return Ok(ProviderTrialResult { exchange: provider.exchange(&delivery).await, own_tracking });
         }
         let outcome =
-            providers.courier(clock, None)?.attempt(&delivery.channel.clone(), &names, delivery).await.outcome;
-        Ok(Tried { exchange: Exchange { request: None, answer: None, outcome }, own_tracking })
+            providers.into_courier(clock, None)?.attempt(&delivery.channel.clone(), &names, delivery).await.outcome;
+        Ok(ProviderTrialResult { exchange: HttpExchange { request: None, response: None, outcome }, own_tracking })
     }
 }
 
-/// The attempt at a message that is no customer's send.
+/// Creates a delivery attempt for a message that belongs to no customer.
 pub fn standalone_delivery(message: RenderedMessage, clock: &dyn Clock) -> DeliveryAttempt {
     DeliveryAttempt {
         sensitive: SensitiveValues::default(),

@@ -1,4 +1,5 @@
-//! What customers write. A keyword holds for the number; everything is an event of the customer who has the address.
+//! Handles replies from customers. A keyword such as STOP applies to the phone number, and every reply becomes an event
+//! of the customer who has the address.
 
 use std::sync::Arc;
 
@@ -20,74 +21,75 @@ use baton_model::text_id::{ChannelId, CustomerId};
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::channel::{ProviderOutcome, RenderedMessage, ShortMessage};
 use baton_ports::events::{EventOutcome, IngestEvent};
-use baton_provider_recipe::{Keyword, Reply};
+use baton_provider_recipe::{InboundReply, ReplyKeyword};
 
 use super::{ProviderCallbacks, retry};
 use crate::holders::holders;
-use crate::persist::persist;
+use crate::retries::ingest_with_retries;
 use crate::surveys;
 
-/// How much of a text and of a subject is kept: a mail may quote everything before it.
+/// The stored length of a reply's text and subject. An email may quote the whole thread.
 const TEXT_BYTES_MAX: usize = 8_000;
 const SUBJECT_BYTES_MAX: usize = 1_000;
 
 impl ProviderCallbacks {
-    /// Keywords come first: they need no shard.
-    pub(super) async fn take_replies(
+    /// Applies the replies of one webhook. Keywords are handled first, because they need no shard.
+    pub(super) async fn apply_replies(
         &self,
         provider: &str,
         known: &RecipeAccount,
-        replies: &[Reply],
+        replies: &[InboundReply],
     ) -> Result<(), InternalCallError> {
         let kind = known.account.recipe.channel;
         for reply in replies {
-            if let Some((number, keyword @ (Keyword::Stop | Keyword::Start))) = keyword(reply, kind) {
+            if let Some((number, keyword @ (ReplyKeyword::Stop | ReplyKeyword::Start))) = keyword(reply, kind) {
                 let by = provider.parse().map_err(|error| InternalCallError { reason: format!("{error}") })?;
                 let request = OptOutRequest {
                     number,
-                    is_stopped: keyword == Keyword::Stop,
+                    is_stopped: keyword == ReplyKeyword::Stop,
                     at: reply.at,
                     by,
                     id: Some(format!("reply {}", reply.id)),
                 };
                 if retry(|| self.calls.set_opt_out(request.clone())).await? {
-                    self.confirm(provider, known, reply, keyword);
+                    self.confirm_keyword(provider, known, reply, keyword);
                 }
             }
         }
         for reply in replies {
             let keyword = keyword(reply, kind).map(|(_, keyword)| keyword);
             let customers = holders(&self.list, &self.calls, &sender(reply, kind)).await?;
-            // An address that so many share is nobody's.
+            // An address that so many customers share identifies none of them.
             let customers = if customers.len() < AddressHolders::MAX { customers } else { Vec::new() };
             let mut is_new = customers.is_empty();
-            let mut writers = Vec::new();
+            let mut authors = Vec::new();
             for customer in customers {
-                writers.push((self.last_message(&customer, kind).await?, customer));
+                authors.push((self.last_message(&customer, kind).await?, customer));
             }
             let event = event(provider, kind, reply, keyword);
             if keyword.is_none()
-                && writers.len() > 1
-                && let Some(writer) = Box::pin(self.writer_among(&writers, reply, kind, &event)).await?
+                && authors.len() > 1
+                && let Some(writer) = Box::pin(self.choose_author(&authors, reply, kind, &event)).await?
             {
-                writers.retain(|(_, customer)| *customer == writer);
+                authors.retain(|(_, customer)| *customer == writer);
             }
-            for (last, customer) in writers {
+            for (last, customer) in authors {
                 let answered = last.filter(|_| keyword.is_none() && !reply.is_automatic);
-                is_new |= self.tell(customer, event.clone(), kind, answered).await?;
+                is_new |= self.ingest_reply(customer, event.clone(), kind, answered).await?;
             }
-            if keyword == Some(Keyword::Help) && is_new {
-                self.confirm(provider, known, reply, Keyword::Help);
+            if keyword == Some(ReplyKeyword::Help) && is_new {
+                self.confirm_keyword(provider, known, reply, ReplyKeyword::Help);
             }
         }
         Ok(())
     }
 
-    /// Of customers who share an address, the one who was last messaged there. A repeated reply stays with the one who has it.
-    async fn writer_among(
+    /// Among customers who share an address, chooses the one who was last messaged there. A duplicate reply goes to the
+    /// customer who already has it.
+    async fn choose_author(
         &self,
         holders: &[(Option<SentMessage>, CustomerId)],
-        reply: &Reply,
+        reply: &InboundReply,
         kind: ChannelKind,
         event: &Event,
     ) -> Result<Option<CustomerId>, InternalCallError> {
@@ -126,8 +128,8 @@ impl ProviderCallbacks {
         }))
     }
 
-    /// Gives a customer the event, which replies to their `last` message. Returns `false` if they had it.
-    async fn tell(
+    /// Ingests `event` as the customer's reply to their `last` message. Returns `false` for a duplicate.
+    async fn ingest_reply(
         &self,
         customer: CustomerId,
         mut event: Event,
@@ -135,12 +137,12 @@ impl ProviderCallbacks {
         last: Option<SentMessage>,
     ) -> Result<bool, InternalCallError> {
         if let Some(last) = last.as_ref().filter(|_| kind != ChannelKind::Email)
-            && surveys::take_reply((&self.definitions, &self.calls), &customer, last, &event).await?
+            && surveys::record_reply((&self.definitions, &self.calls), &customer, last, &event).await?
         {
             event.properties = event.properties.with(SURVEY_ANSWER, Value::Bool(true));
         }
         let at = event.timestamp;
-        match persist(&self.calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
+        match ingest_with_retries(&self.calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
             Some(EventOutcome::Accepted(_)) => {}
             Some(EventOutcome::Duplicate | EventOutcome::Rejected { .. }) => return Ok(false),
             _ => return Err(InternalCallError { reason: "a reply has not been accepted yet".to_owned() }),
@@ -152,8 +154,9 @@ impl ProviderCallbacks {
         Ok(true)
     }
 
-    /// Answers a keyword, unless the provider has: one attempt, for which nobody waits, also to a number that has just stopped.
-    fn confirm(&self, provider: &str, known: &RecipeAccount, reply: &Reply, keyword: Keyword) {
+    /// Replies to a keyword, unless the provider already has. Makes one attempt in the background, even if the number
+    /// has just opted out.
+    fn confirm_keyword(&self, provider: &str, known: &RecipeAccount, reply: &InboundReply, keyword: ReplyKeyword) {
         let Some(text) = known.confirmation(keyword).filter(|_| !reply.is_confirmed) else { return };
         let note = ShortMessage {
             to: format!("+{}", reply.from.as_str()),
@@ -180,12 +183,12 @@ impl ProviderCallbacks {
     }
 }
 
-/// The keyword that a reply from a number is.
-fn keyword(reply: &Reply, kind: ChannelKind) -> Option<(OptOutNumber, Keyword)> {
+/// Returns the sender's number and the keyword, if the reply is a keyword from a phone number.
+fn keyword(reply: &InboundReply, kind: ChannelKind) -> Option<(OptOutNumber, ReplyKeyword)> {
     OptOutNumber::new(kind, reply.from.as_str()).zip(reply.keyword)
 }
 
-fn sender(reply: &Reply, kind: ChannelKind) -> CanonicalAddress {
+fn sender(reply: &InboundReply, kind: ChannelKind) -> CanonicalAddress {
     let text = reply.from.as_str();
     match reply.from.kind() {
         AddressKind::Phone => destination::international(kind, text),
@@ -194,7 +197,7 @@ fn sender(reply: &Reply, kind: ChannelKind) -> CanonicalAddress {
     }
 }
 
-fn event(provider: &str, kind: ChannelKind, reply: &Reply, keyword: Option<Keyword>) -> Event {
+fn event(provider: &str, kind: ChannelKind, reply: &InboundReply, keyword: Option<ReplyKeyword>) -> Event {
     let cut = |text: &'_ str, bytes_max| text[..text.floor_char_boundary(bytes_max)].to_owned();
     let properties = [
         ("type", Some(kind.name().to_owned())),

@@ -1,4 +1,5 @@
-//! Events with a browser key: whole if the site has signed the customer's id, and else what anybody may say.
+//! Checks events that are sent with a public browser key. They are fully trusted only if the site has signed the
+//! customer id.
 
 use baton_customer::restrict_unsigned;
 use baton_model::access::{ApiKey, SigningSecret};
@@ -10,21 +11,22 @@ use baton_ports::intake::{ClaimedIdentity, InvalidCall, PostedEvent};
 use jiff::Timestamp;
 use ring::hmac;
 
-/// The event as far as it can be believed, and what the site should know of it. That a visitor is not signed for is no news.
-pub(super) fn as_trusted(
+/// Restricts an event that has no valid signature, and returns a warning for the site. An anonymous visitor's event
+/// that loses nothing causes no warning.
+pub(super) fn apply_key_trust(
     key: &ApiKey,
     PostedEvent { mut event, identity }: PostedEvent,
     taxonomy: &Taxonomy,
     now: Timestamp,
 ) -> Result<(IngestEvent, Option<EventWarning>), InvalidCall> {
-    // Labels come from Baton or from a service.
+    // Only Baton and services may set classifier labels.
     if event.event.context.contains(CLASSIFIERS) {
         let mut context = event.event.context.to_fields();
         context.remove(CLASSIFIERS);
         event.event.context = context.into();
     }
     if let ClaimedIdentity::Signed(signature) = &identity
-        && key.signing_secrets(now).any(|secret| signs(secret, &event.customer, signature))
+        && key.signing_secrets(now).any(|secret| is_valid_signature(secret, &event.customer, signature))
     {
         return Ok((event, None));
     }
@@ -40,8 +42,8 @@ pub(super) fn as_trusted(
     Ok((event, Some(EventWarning::new("unsigned", "context.userHash", message))))
 }
 
-/// Whether that is the HMAC-SHA256 of the id, in hex. It takes the same time wherever they differ.
-fn signs(secret: &SigningSecret, customer: &CustomerId, signature: &str) -> bool {
+/// Checks in constant time that `signature` is the hexadecimal HMAC-SHA256 of the customer id.
+fn is_valid_signature(secret: &SigningSecret, customer: &CustomerId, signature: &str) -> bool {
     let byte = |at| u8::from_str_radix(signature.get(at..at + 2)?, 16).ok();
     let tag: Option<Vec<u8>> = (0..signature.len()).step_by(2).map(byte).collect();
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret.0.as_bytes());
@@ -53,14 +55,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_signature_is_that_of_rfc_4231() {
+    fn signature_matches_the_rfc_4231_vector() {
         const TAG: &str = "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843";
         let secret = SigningSecret("Jefe".to_owned());
         let data = CustomerId::new("what do ya want for nothing?").unwrap();
-        assert!(signs(&secret, &data, TAG) && signs(&secret, &data, &TAG.to_uppercase()));
-        assert!(!signs(&secret, &CustomerId::new("ada").unwrap(), TAG));
+        assert!(is_valid_signature(&secret, &data, TAG) && is_valid_signature(&secret, &data, &TAG.to_uppercase()));
+        assert!(!is_valid_signature(&secret, &CustomerId::new("ada").unwrap(), TAG));
         for wrong in ["", &TAG[..62], &TAG[..63], &format!("{TAG}00"), "äö"] {
-            assert!(!signs(&secret, &data, wrong), "{wrong}");
+            assert!(!is_valid_signature(&secret, &data, wrong), "{wrong}");
         }
     }
 }

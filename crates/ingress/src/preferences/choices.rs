@@ -1,4 +1,4 @@
-//! What the preference page shows and offers.
+//! Builds the topics and recipient details that the preference page shows.
 
 use std::collections::BTreeSet;
 
@@ -11,21 +11,21 @@ use baton_model::text_id::TopicId;
 use baton_model::value::Fields;
 use baton_ports::preferences::{ChannelChoice, LinkRecipient, TopicChoice, TopicPreferences};
 
-use super::Statements;
+use super::TopicStatements;
 
-pub(super) fn choices(of_link: &TopicId, stated: &Statements, definitions: &Definitions) -> TopicPreferences {
+pub(super) fn choices(link_topic: &TopicId, stated: &TopicStatements, definitions: &Definitions) -> TopicPreferences {
     let listed = definitions.taxonomy.topics.keys().filter(|topic| !is_hidden(topic, definitions));
     let mut topics: Vec<_> = listed.map(|topic| choice(topic, stated, definitions)).collect();
     topics.sort_by_cached_key(|topic| topic.name.to_lowercase());
     TopicPreferences {
-        topic: choice(of_link, stated, definitions),
+        topic: choice(link_topic, stated, definitions),
         topics,
         recipient: LinkRecipient::default(),
         why: None,
     }
 }
 
-pub(super) fn choice(topic: &TopicId, stated: &Statements, definitions: &Definitions) -> TopicChoice {
+pub(super) fn choice(topic: &TopicId, stated: &TopicStatements, definitions: &Definitions) -> TopicChoice {
     let taxonomy = &definitions.taxonomy;
     let texts = definitions.topic_texts.get(topic).cloned().unwrap_or_default();
     let known = taxonomy.topics.get(topic);
@@ -34,7 +34,7 @@ pub(super) fn choice(topic: &TopicId, stated: &Statements, definitions: &Definit
     let all_kinds: BTreeSet<_> = taxonomy.channels.values().map(|channel| channel.kind).collect();
     let on = |kind: &ChannelKind| {
         let id = taxonomy.topic_on(topic, *kind)?;
-        let subscribed = gets(&id, stated, Some(Subscription::Subscribed));
+        let subscribed = is_subscribed(&id, stated, Some(Subscription::Subscribed));
         ((kinds.len() > 1 && kinds.contains(kind)) || !subscribed).then_some(ChannelChoice {
             id,
             kind: *kind,
@@ -43,17 +43,17 @@ pub(super) fn choice(topic: &TopicId, stated: &Statements, definitions: &Definit
     };
     TopicChoice {
         id: topic.clone(),
-        name: texts.name.unwrap_or_else(|| readable(topic)),
+        name: texts.name.unwrap_or_else(|| default_topic_name(topic)),
         description: texts.description.unwrap_or_default(),
-        subscribed: gets(topic, stated, known.map(|known| known.default)),
+        subscribed: is_subscribed(topic, stated, known.map(|known| known.default)),
         since: stated.get(topic).filter(|stated| stated.value == Subscription::Subscribed).map(|stated| stated.at),
         languages: texts.languages,
         channels: all_kinds.iter().filter_map(on).collect(),
     }
 }
 
-/// The default of something that a form can turn on or off; `None` if the form cannot. A topic may have been hidden since the form was
-/// shown, so leaving it must still work.
+/// Returns a topic's default, or `None` if a form may not set the topic to `wanted`. A topic may have been hidden since
+/// the form was shown, so unsubscribing from it must still work.
 pub(super) fn default_of(id: &TopicId, wanted: bool, definitions: &Definitions) -> Option<Subscription> {
     if definitions.taxonomy.is_topic_on_channel(id.as_str()) {
         return Some(Subscription::Subscribed);
@@ -61,8 +61,8 @@ pub(super) fn default_of(id: &TopicId, wanted: bool, definitions: &Definitions) 
     definitions.taxonomy.topics.get(id).filter(|_| !(wanted && is_hidden(id, definitions))).map(|topic| topic.default)
 }
 
-/// Whether the customer gets a topic: as stated, or by its default. One that is no longer published has none.
-pub(super) fn gets(topic: &TopicId, stated: &Statements, default: Option<Subscription>) -> bool {
+/// Whether the customer is subscribed, explicitly or by default. A topic that is no longer published has no default.
+pub(super) fn is_subscribed(topic: &TopicId, stated: &TopicStatements, default: Option<Subscription>) -> bool {
     stated.get(topic).map(|known| known.value).or(default) == Some(Subscription::Subscribed)
 }
 
@@ -84,8 +84,8 @@ fn is_hidden(topic: &TopicId, definitions: &Definitions) -> bool {
     definitions.topic_texts.get(topic).is_some_and(|texts| texts.hidden)
 }
 
-/// The name of a topic for which nobody wrote one: `cart_reminders` is `Cart reminders`.
-fn readable(topic: &TopicId) -> String {
+/// Derives a display name from a topic's id: `cart_reminders` becomes `Cart reminders`.
+fn default_topic_name(topic: &TopicId) -> String {
     let words = topic.as_str().replace(['_', '-'], " ");
     let mut letters = words.trim().chars();
     letters.next().map_or(words.clone(), |first| first.to_uppercase().chain(letters).collect())

@@ -1,4 +1,5 @@
-//! Double opt-in. A confirmation becomes a `Consent Changed` event whose properties are the proof, and whose id names the message.
+//! Double opt-in. A confirmation becomes a `Consent Changed` event whose properties are the proof, and whose id names
+//! the message.
 
 use baton_api::internal_client::{CustomerContactState, SentMessage};
 use baton_journey::definitions::Definitions;
@@ -12,8 +13,8 @@ use baton_ports::surveys::SubmissionOutcome;
 use jiff::SignedDuration;
 
 use super::choices::{choice, recipient};
-use super::{CALL_MAX, CustomerPreferences, Statements, event, unavailable};
-use crate::persist::{persist, retry};
+use super::{CALL_TIMEOUT, CustomerPreferences, TopicStatements, event, unavailable};
+use crate::retries::{ingest_with_retries, retry};
 
 /// How long a link works after its message was sent.
 const LIFETIME: SignedDuration = SignedDuration::from_hours(7 * 24);
@@ -21,28 +22,29 @@ const LIFETIME: SignedDuration = SignedDuration::from_hours(7 * 24);
 /// The trait of a pending sign-up whose link has been used.
 const CONFIRMED: &str = "sign_up_confirmed";
 
-/// What a link that still works stands for.
-pub(super) struct Pending {
+/// The customer, message and requested consent behind a valid confirmation link.
+pub(super) struct PendingConfirmation {
     customer: CustomerId,
     traits: Fields,
-    subscriptions: Statements,
+    subscriptions: TopicStatements,
     address: CanonicalAddress,
     message: SentMessage,
-    asked: Confirmation,
+    confirmation: Confirmation,
 }
 
-impl Pending {
-    pub(super) fn shown(&self, definitions: &Definitions) -> PendingOptIn {
-        let topic = self.asked.topic.as_ref().map(|topic| choice(topic, &self.subscriptions, definitions));
+impl PendingConfirmation {
+    pub(super) fn to_page(&self, definitions: &Definitions) -> PendingOptIn {
+        let topic = self.confirmation.topic.as_ref().map(|topic| choice(topic, &self.subscriptions, definitions));
         PendingOptIn { recipient: recipient(Some(&self.address), &self.traits), topic }
     }
 }
 
 impl CustomerPreferences {
-    /// `None` if the message is too old, or the customer no longer has its address: the link proves nothing about another one.
-    pub(super) async fn pending(&self, link: &str) -> Result<Option<Pending>, PreferencesError> {
-        let (customer, send, address) = self.links.confirming(link).ok_or(PreferencesError::InvalidLink)?;
-        let known = retry(|| self.calls.customer(&customer, CALL_MAX)).await.map_err(unavailable)?;
+    /// Resolves a confirmation link. Returns `None` if the message is too old, or the customer no longer has its
+    /// address: the link proves nothing about another address.
+    pub(super) async fn pending(&self, link: &str) -> Result<Option<PendingConfirmation>, PreferencesError> {
+        let (customer, send, address) = self.links.open_confirmation_link(link).ok_or(PreferencesError::InvalidLink)?;
+        let known = retry(|| self.calls.customer(&customer, CALL_TIMEOUT)).await.map_err(unavailable)?;
         if known.is_parked {
             return Err(unavailable("the customer is parked, so their address may be out of date"));
         }
@@ -58,16 +60,16 @@ impl CustomerPreferences {
             return Ok(None);
         };
         let SentMessage { version, journey, step, .. } = message.clone();
-        let asked = self.definitions.run_blocking(move |library, _| {
+        let confirmation = self.definitions.run_blocking(move |library, _| {
             Ok(library.message_step(version, &journey, &step).and_then(|step| step.confirm.clone()))
         });
-        Ok(asked.await.map_err(unavailable)?.map(|asked| Pending {
+        Ok(confirmation.await.map_err(unavailable)?.map(|confirmation| PendingConfirmation {
             customer,
             traits,
             subscriptions,
             address,
             message,
-            asked,
+            confirmation,
         }))
     }
 
@@ -87,35 +89,39 @@ impl CustomerPreferences {
         let sign_up = pending.customer.clone();
         let customer = self.subscriber(&pending.address.text, pending.message.id).await?;
         let subscriptions =
-            retry(|| self.calls.customer(&customer, CALL_MAX)).await.map_err(unavailable)?.subscriptions;
-        let answered = self.grant(Pending { customer, subscriptions, ..pending }, statement).await?;
+            retry(|| self.calls.customer(&customer, CALL_TIMEOUT)).await.map_err(unavailable)?.subscriptions;
+        let answered = self.grant(PendingConfirmation { customer, subscriptions, ..pending }, statement).await?;
         self.set_trait(sign_up, CONFIRMED, CONFIRMED, Value::Bool(true)).await?;
         Ok(answered)
     }
 
-    async fn grant(&self, pending: Pending, statement: String) -> Result<SubmissionOutcome, PreferencesError> {
-        let Pending { customer, subscriptions, address, message, asked, .. } = pending;
+    async fn grant(
+        &self,
+        pending: PendingConfirmation,
+        statement: String,
+    ) -> Result<SubmissionOutcome, PreferencesError> {
+        let PendingConfirmation { customer, subscriptions, address, message, confirmation, .. } = pending;
         let id = message.id.to_string();
         let sent_at = message.at.to_string();
         // The profile keeps the source after the event has expired.
         let source = format!("double opt-in by {}, message {id} sent {sent_at}", address.kind.name());
-        let on_channel = asked
+        let on_channel = confirmation
             .topic
             .as_ref()
             .and_then(|topic| self.definitions.newest().current().taxonomy.topic_on(topic, address.kind));
         let on_channel =
             on_channel.filter(|subject| subscriptions.get(subject).is_some_and(|stated| stated.at < message.at));
-        let subscription = asked.topic.iter().chain(&on_channel).map(|topic| {
+        let subscription = confirmation.topic.iter().chain(&on_channel).map(|topic| {
             let properties = [
                 ("topic", topic.as_str()),
                 ("status", "subscribed"),
                 ("source", &source),
-                ("consent", asked.purpose.as_str()),
+                ("consent", confirmation.purpose.as_str()),
             ];
             event(&format!("{CONFIRMATION_ID_PREFIX}{id} {topic}"), "Subscription Changed", &properties)
         });
         let proof = [
-            ("purpose", asked.purpose.as_str()),
+            ("purpose", confirmation.purpose.as_str()),
             ("status", "granted"),
             ("source", &source),
             ("address", &address.text),
@@ -125,7 +131,7 @@ impl CustomerPreferences {
         // The consent comes last, so that a journey which it starts finds the subscription.
         let events = subscription.chain([event(&format!("{CONFIRMATION_ID_PREFIX}{id}"), "Consent Changed", &proof)]);
         let events: Vec<_> = events.map(|event| IngestEvent { customer: customer.clone(), event }).collect();
-        match persist(&self.calls, &events.iter().collect::<Vec<_>>()).await.pop() {
+        match ingest_with_retries(&self.calls, &events.iter().collect::<Vec<_>>()).await.pop() {
             Some(EventOutcome::Accepted(_)) => Ok(SubmissionOutcome::Recorded),
             Some(EventOutcome::Duplicate) => Ok(SubmissionOutcome::AlreadyRecorded),
             Some(EventOutcome::Rejected { .. }) => Ok(SubmissionOutcome::TooLate),

@@ -19,8 +19,8 @@ use baton_model::value::{Fields, Value};
 use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_ports::preferences::PreferencesError;
 
-use super::{CALL_MAX, CustomerPreferences, event, unavailable};
-use crate::persist::{persist, retry};
+use super::{CALL_TIMEOUT, CustomerPreferences, event, unavailable};
+use crate::retries::{ingest_with_retries, retry};
 
 /// Bounds the emails and the storage that a stranger can cause on one node. Further visitors are asked to come back.
 const PER_MINUTE_MAX: u32 = 60;
@@ -30,14 +30,14 @@ const PER_MINUTE_MAX: u32 = 60;
 pub struct SignUpRate(Mutex<(i64, u32)>);
 
 impl SignUpRate {
-    fn take(&self, minute: i64) -> bool {
+    fn try_acquire(&self, minute: i64) -> bool {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let count = if state.0 == minute { state.1 } else { 0 };
         *state = (minute, PER_MINUTE_MAX.min(count + 1));
         count < PER_MINUTE_MAX
     }
 
-    fn give_back(&self) {
+    fn release(&self) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         state.1 = state.1.saturating_sub(1);
     }
@@ -72,26 +72,26 @@ impl CustomerPreferences {
             .list
             .hasher()
             .map_err(unavailable)?
-            .address(ChannelKind::Email, &format!("{id} {}", mailbox(&address.text)));
+            .address(ChannelKind::Email, &format!("{id} {}", normalise_mailbox(&address.text)));
         let customer = format!("{SIGN_UP_PREFIX}{:032x}", hash.0).parse().map_err(unavailable)?;
 
-        if !self.sign_ups.take(now.as_second() / 60) {
+        if !self.sign_ups.try_acquire(now.as_second() / 60) {
             return Err(unavailable(format!("more than {PER_MINUTE_MAX} sign-ups in a minute")));
         }
 
         let event = event(&id, JOURNEY_STARTED, &[(JOURNEY_PROPERTY, journey.as_str()), ("email", &address.text)]);
-        match persist(&self.calls, &[&IngestEvent { customer, event }]).await.pop() {
+        match ingest_with_retries(&self.calls, &[&IngestEvent { customer, event }]).await.pop() {
             Some(EventOutcome::Accepted(_)) => Ok(()),
             Some(EventOutcome::Duplicate) => {
-                self.sign_ups.give_back();
+                self.sign_ups.release();
                 Ok(())
             }
             _ => Err(unavailable("a sign-up has not been accepted")),
         }
     }
 
-    /// The customer who has a confirmed address. A new one gets the address as their id, like an imported contact, unless
-    /// that id is taken or erased.
+    /// The customer who has a confirmed address. A new one gets the address as their id, like an imported contact,
+    /// unless that id is taken or erased.
     pub(super) async fn subscriber(&self, email: &str, message: SendId) -> Result<CustomerId, PreferencesError> {
         let address = Vec::from_iter(LookupAddress::new(AddressKind::Email, email));
         let holders =
@@ -101,7 +101,7 @@ impl CustomerPreferences {
         // Of several, one who has subscriptions is preferred, so that the address does not get each message twice.
         let mut ranked = Vec::new();
         for holder in holders.iter().flat_map(AddressHolders::identified) {
-            let known = retry(|| self.calls.customer(holder, CALL_MAX)).await.map_err(unavailable)?;
+            let known = retry(|| self.calls.customer(holder, CALL_TIMEOUT)).await.map_err(unavailable)?;
             ranked.push((known.subscriptions.values().all(|stated| stated.value != Subscription::Subscribed), holder));
         }
         if let Some((_, holder)) = ranked.into_iter().min() {
@@ -110,7 +110,7 @@ impl CustomerPreferences {
         for customer in
             [email.to_owned(), format!("subscriber-{message}")].iter().filter_map(|id| CustomerId::new(id).ok())
         {
-            if retry(|| self.calls.customer(&customer, CALL_MAX))
+            if retry(|| self.calls.customer(&customer, CALL_TIMEOUT))
                 .await
                 .map_err(unavailable)?
                 .traits
@@ -135,7 +135,7 @@ impl CustomerPreferences {
     ) -> Result<bool, PreferencesError> {
         let traits = [(name.to_owned(), value)].into_iter().collect();
         let event = Event { kind: EventKind::Identify, traits, ..event(event_id, "identify", &[]) };
-        match persist(&self.calls, &[&IngestEvent { customer, event }]).await.pop() {
+        match ingest_with_retries(&self.calls, &[&IngestEvent { customer, event }]).await.pop() {
             Some(EventOutcome::Accepted(_) | EventOutcome::Duplicate) => Ok(true),
             Some(EventOutcome::Rejected { .. }) => Ok(false),
             _ => Err(unavailable("a confirmation has not been accepted yet")),
@@ -143,8 +143,8 @@ impl CustomerPreferences {
     }
 }
 
-/// What the spellings that usually reach one inbox have in common: `ada+news@` is `ada@`. Gmail also ignores dots.
-fn mailbox(email: &str) -> String {
+/// Normalises the spellings that usually reach one inbox: `ada+news@` becomes `ada@`. Gmail also ignores dots.
+fn normalise_mailbox(email: &str) -> String {
     let (local, domain) = email.rsplit_once('@').unwrap_or((email, ""));
     let local = local.split('+').next().unwrap_or_default();
     if matches!(domain, "gmail.com" | "googlemail.com") {

@@ -1,4 +1,5 @@
-//! Three topics, what a customer has stated about them, and what they want.
+//! Tests of the page contents and the events for preference changes, with three topics. A statement is a customer's
+//! explicit choice about a topic.
 
 use baton_control::settings::days;
 use baton_journey::parse::parse_all;
@@ -25,8 +26,8 @@ fn topic(id: &str) -> TopicId {
     TopicId::new(id).unwrap()
 }
 
-/// What was stated, a second after 1970 each: `offers+` for yes, `offers-` for no.
-fn stated(words: &str) -> Statements {
+/// Parses statements, each dated one second after the Unix epoch: `offers+` subscribes and `offers-` unsubscribes.
+fn stated(words: &str) -> TopicStatements {
     let statement = |word: &str| {
         let id = word.trim_end_matches(['+', '-']);
         let is_no = word.ends_with('-');
@@ -37,7 +38,7 @@ fn stated(words: &str) -> Statements {
 }
 
 #[test]
-fn only_what_is_missing_is_stated() {
+fn only_missing_statements_are_recorded() {
     let choose = |words: &str| {
         PreferenceChange::Choose(
             stated(words).into_iter().map(|(id, on)| (id, on.value == Subscription::Subscribed)).collect(),
@@ -53,13 +54,13 @@ fn only_what_is_missing_is_stated() {
         ("", choose("offers- news+"), "news+ offers-"),
         ("offers-", choose("offers+ unpublished+"), "offers+"),
     ];
-    for (before, wish, expected) in table {
-        let missing = missing(&topic("offers"), &wish, &stated(before), &definitions());
+    for (before, change, expected) in table {
+        let missing = missing_statements(&topic("offers"), &change, &stated(before), &definitions());
         let sign = |value| if value == Subscription::Subscribed { '+' } else { '-' };
         let said: Vec<String> = missing.into_iter().map(|(id, value)| format!("{id}{}", sign(value))).collect();
-        assert_eq!(said.join(" "), expected, "{before} {wish:?}");
+        assert_eq!(said.join(" "), expected, "{before} {change:?}");
     }
-    let gone = missing(
+    let gone = missing_statements(
         &topic("gone"),
         &PreferenceChange::UnsubscribeFromAll,
         &stated("offers- news- cart_reminders-"),
@@ -69,7 +70,7 @@ fn only_what_is_missing_is_stated() {
 }
 
 #[test]
-fn topics_are_shown_as_their_documents_name_them_with_what_holds() {
+fn page_shows_topic_names_and_effective_subscriptions() {
     let seen = choices(&topic("offers"), &stated("news+ offers-"), &definitions());
     let topics: Vec<_> =
         seen.topics.iter().map(|topic| (&*topic.name, &*topic.description, topic.subscribed)).collect();
@@ -80,11 +81,11 @@ fn topics_are_shown_as_their_documents_name_them_with_what_holds() {
 }
 
 #[test]
-fn the_same_wish_is_the_same_event_until_something_else_is_stated() {
-    let event = |before: Option<i64>, wish| {
+fn repeated_change_has_the_same_event_id_until_another_statement() {
+    let event = |before: Option<i64>, change| {
         let stated =
             |second| StatedFact::new(Subscription::Subscribed, Timestamp::from_second(second).unwrap(), String::new());
-        statement(&topic("offers"), Subscription::Unsubscribed, before.map(stated).as_ref(), &wish, "")
+        subscription_event(&topic("offers"), Subscription::Unsubscribed, before.map(stated).as_ref(), &change, "")
     };
     let first = event(None, PreferenceChange::OneClick);
     assert_eq!(first.message_id, event(None, PreferenceChange::OneClick).message_id);

@@ -1,8 +1,12 @@
-//! The reader of one partition, for one epoch of the shard that keeps its offset.
+//! Reads one broker partition during one epoch (a leader's activation) of the shard that stores its offset.
 //!
-//! Invariants: the offset moves only behind records whose events are durable. No event is sent before a row pins the documents that made it
-//! and the customer who was found for it; so whoever reads the record again sends the same event, which is a repeat. Rows are written in
-//! the reader's epoch or not at all, so a reader that was replaced sends nothing that its successor does not know of.
+//! Invariants:
+//!
+//! * The offset advances only past records whose events are durable.
+//! * Before an event is sent, a row *pins* the version of the documents that produced it and the customer who was found
+//!   for it. Rereading the record therefore gives the same event, which is a duplicate.
+//! * Rows are written in the reader's epoch or not at all, so a replaced reader sends nothing that its successor does
+//!   not know of.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -20,54 +24,54 @@ use baton_model::source::{
 };
 use baton_ports::broker::{BrokerPartition, ReaderSpec};
 use baton_ports::record_store::Records;
-use baton_source::{Origin, Source, Start};
+use baton_source::{Source, SourceOrigin, StartPosition};
 use baton_storage::records;
 use baton_storage::records::scrubs::{ScrubId, ScrubStage};
 use baton_worker::shards::ServedShard;
 use tokio::time::{Instant, sleep};
 
-use super::Sources;
+use super::SourceRuntime;
 use super::recreation::is_recreated;
-use super::topics::TopicReading;
+use super::topics::TopicReader;
 
 /// The wait before a partition is opened again.
-const OPEN_AGAIN_AFTER: Duration = Duration::from_secs(1);
+const REOPEN_WAIT: Duration = Duration::from_secs(1);
 
-/// A partition without records counts as read once it has been open for so long.
-const SOUND_AFTER: Duration = Duration::from_secs(3);
+/// A partition without records counts as healthy once it has been open for this long.
+const HEALTHY_AFTER: Duration = Duration::from_secs(3);
 
-pub(super) struct Reader {
-    pub(super) reading: TopicReading,
+pub(super) struct PartitionReader {
+    pub(super) reading: TopicReader,
     pub(super) id: PartitionId,
-    /// Where to begin if it was never read.
-    pub(super) start: Start,
+    /// Where to start if the partition has never been read.
+    pub(super) start: StartPosition,
     pub(super) served: Arc<ServedShard>,
     pub(super) epoch: Epoch,
 }
 
-/// What the rows of a partition say, or are to say.
+/// The persistent state of a partition: its progress, and the items that produced no event.
 #[derive(Clone, PartialEq)]
-struct Rows {
+struct PartitionRows {
     progress: PartitionProgress,
-    leftovers: Vec<SkippedItem>,
+    skipped_items: Vec<SkippedItem>,
 }
 
-/// A partition that is open.
-struct Open {
+/// An open partition, with its current and its last stored rows.
+struct OpenPartition {
     partition: Box<dyn BrokerPartition>,
-    rows: Rows,
-    stored: Rows,
-    /// [`Reader::last_sweep`] when the leftovers were last known to be current.
+    rows: PartitionRows,
+    stored: PartitionRows,
+    /// The value of [`PartitionReader::last_sweep`] when the skipped items were last known to be current.
     last_sweep: Option<ScrubId>,
 }
 
-impl Reader {
+impl PartitionReader {
     /// Reads until it is dropped.
     pub(super) async fn run(self) {
         loop {
             let Err(problem) = self.read().await;
-            self.tell(Some(problem));
-            sleep(OPEN_AGAIN_AFTER).await;
+            self.report_problem(Some(problem));
+            sleep(REOPEN_WAIT).await;
         }
     }
 
@@ -82,21 +86,21 @@ impl Reader {
             let is_idle = fetched.records.is_empty();
             let mut waiting = VecDeque::from(fetched.records);
             while !waiting.is_empty() {
-                waiting = self.take_some(&mut open, waiting).await?;
+                waiting = self.process_batch(&mut open, waiting).await?;
             }
-            open.rows.move_to(fetched.next);
-            // Otherwise it is stored with the pin of the next records.
+            open.rows.advance_to(fetched.next);
+            // Otherwise the progress is stored with the pin of the next batch.
             if is_idle {
                 self.store(&mut open).await?;
             }
-            if !is_idle || opened.elapsed() >= SOUND_AFTER {
-                self.tell(None);
+            if !is_idle || opened.elapsed() >= HEALTHY_AFTER {
+                self.report_problem(None);
             }
         }
     }
 
-    async fn open(&self) -> Result<Open, String> {
-        let TopicReading { broker, topic, .. } = &self.reading;
+    async fn open(&self) -> Result<OpenPartition, String> {
+        let TopicReader { broker, topic, .. } = &self.reading;
         let id = self.id.clone();
         let last_sweep = self.last_sweep();
         let read = move |rows: &dyn Records| {
@@ -106,13 +110,13 @@ impl Reader {
                 records::restored_backup_id(rows)?.is_some(),
             ))
         };
-        let (known, leftovers, is_restored) = self.served.read(read).await.map_err(|error| error.to_string())?;
+        let (known, skipped_items, is_restored) = self.served.read(read).await.map_err(|error| error.to_string())?;
         if let Some(known) = &known {
-            self.see(known);
+            self.report_progress(known);
         }
         let extent = self.extent().await?;
         if known.is_none()
-            && self.start == Start::Latest
+            && self.start == StartPosition::Latest
             && broker.deletes_skipped(&topic.name).await.map_err(|error| error.0)?
         {
             return Err(format!(
@@ -120,11 +124,11 @@ impl Reader {
                 topic.name
             ));
         }
-        let rows = Rows { progress: self.within(known.clone(), &extent).await?, leftovers };
+        let rows = PartitionRows { progress: self.resume_progress(known.clone(), &extent).await?, skipped_items };
         if known.as_ref() != Some(&rows.progress) {
             self.write(&rows, false).await?;
         }
-        self.seen(|seen| seen.end = Some(extent.end));
+        self.update_activity(|activity| activity.end = Some(extent.end));
 
         let reading = ReaderSpec {
             cluster: self.sources().short_cluster_id(),
@@ -136,16 +140,21 @@ impl Reader {
             from: rows.progress.next,
         };
         let partition = broker.open(reading).await.map_err(|error| error.0)?;
-        Ok(Open { partition, stored: rows.clone(), rows, last_sweep })
+        Ok(OpenPartition { partition, stored: rows.clone(), rows, last_sweep })
     }
 
-    /// Where to go on in a partition that has these offsets.
-    async fn within(&self, known: Option<PartitionProgress>, extent: &Range<u64>) -> Result<PartitionProgress, String> {
+    /// Returns where to resume in a partition with the offsets `extent`. Records a loss if the topic was recreated or
+    /// unread records were removed.
+    async fn resume_progress(
+        &self,
+        known: Option<PartitionProgress>,
+        extent: &Range<u64>,
+    ) -> Result<PartitionProgress, String> {
         let source = &self.id.source;
         let partition = self.id.number;
         let mut progress = known.unwrap_or_else(|| PartitionProgress {
             partition: self.id.clone(),
-            next: if self.start == Start::Earliest { extent.start } else { extent.end },
+            next: if self.start == StartPosition::Earliest { extent.start } else { extent.end },
             pin: None,
             counts: SourceCounts::default(),
             loss: None,
@@ -182,92 +191,98 @@ impl Reader {
         self.sources().customers.system.format() >= DataFormat::SOURCE_IDENTITIES
     }
 
-    /// Takes as many of the first records as make a batch, and gives the others back.
-    async fn take_some(
+    /// Processes one batch from the front of `waiting`, and returns the remaining records.
+    async fn process_batch(
         &self,
-        open: &mut Open,
+        open: &mut OpenPartition,
         mut waiting: VecDeque<SourcePayload>,
     ) -> Result<VecDeque<SourcePayload>, String> {
         let sources = &self.reading.sources;
-        open.rows.move_to(waiting.front().map_or(0, |first| first.offset));
+        open.rows.advance_to(waiting.front().map_or(0, |first| first.offset));
         let pin = open.rows.progress.pin.take();
         let (version, source) = self.source(pin.as_ref().map(|pin| pin.version))?;
         let until = pin.as_ref().map_or(u64::MAX, |pin| pin.until);
         let format = self.sources().customers.system.format();
         let (mut batch, waiting) =
-            sources.aside(move || (SourceBatch::map(&source, &mut waiting, until, format), waiting)).await?;
+            sources.run_blocking(move || (SourceBatch::map(&source, &mut waiting, until, format), waiting)).await?;
         let mut pin = pin.unwrap_or(ReplayPin { until: batch.end(), version, found: ResolvedCustomers::new() });
         batch.resolve_customers(&sources.calls, &mut pin.found).await?;
         open.rows.progress.pin = Some(pin);
         open.rows.progress.mark = batch.mark(open.rows.progress.mark).filter(|_| self.writes_marks());
         self.store(open).await?;
         while let Err(problem) = sources.send(&mut batch).await {
-            self.tell(Some(problem));
+            self.report_problem(Some(problem));
         }
-        open.rows.move_to(batch.end());
+        open.rows.advance_to(batch.end());
         open.rows.progress.counts += batch.counts();
         SkippedItem::add_samples(
-            &mut open.rows.leftovers,
+            &mut open.rows.skipped_items,
             batch.skipped_items(self.sources().customers.clock.wall_now(), true),
         );
         self.sources().metrics.sources.count(&self.id.source, batch.counts(), 0);
         Ok(waiting)
     }
 
-    /// The source as of that version, or the newest if it still reads this topic.
+    /// Returns the source at the `pinned` version, or else at the newest. Fails if it is paused or does not read this
+    /// topic.
     fn source(&self, pinned: Option<DefinitionsVersion>) -> Result<(DefinitionsVersion, Arc<Source>), String> {
         let library = self.sources().customers.definitions.newest();
         let version = pinned.unwrap_or(library.current().version);
         let definitions =
             library.version(version).ok_or_else(|| format!("this node does not have version {version} yet"))?;
         let reads_it = |source: &Arc<Source>| {
-            !source.is_paused && matches!(&source.origin, Origin::Topic(topic) if topic.path() == self.id.topic)
+            !source.is_paused && matches!(&source.origin, SourceOrigin::Topic(topic) if topic.path() == self.id.topic)
         };
         let source = definitions.event_source(self.id.source.as_str()).filter(reads_it);
         Ok((version, source.ok_or("the source has just changed")?))
     }
 
-    /// The last scrub that has deleted all leftovers, or `None` while one is doing so. A reader must not write its copy of them back.
+    /// Returns the last scrub (a purge of erased data) that has deleted all skipped items, or `None` while one is doing
+    /// so. A reader must not write its copy of them back.
     fn last_sweep(&self) -> Option<ScrubId> {
         let topology = self.sources().customers.system.topology();
         let Some(scrub) = &topology.scrubs.last else { return Some(ScrubId::default()) };
         (scrub.stage != ScrubStage::Sweeping).then_some(scrub.id)
     }
 
-    /// Makes the rows durable, and tells the broker.
-    async fn store(&self, open: &mut Open) -> Result<(), String> {
+    /// Makes the rows durable, and acknowledges the records to the broker.
+    async fn store(&self, open: &mut OpenPartition) -> Result<(), String> {
         let last_sweep = self.last_sweep();
         if std::mem::replace(&mut open.last_sweep, last_sweep) != last_sweep || last_sweep.is_none() {
-            open.rows.leftovers.clear();
+            open.rows.skipped_items.clear();
         }
         if open.rows != open.stored {
-            self.write(&open.rows, open.rows.leftovers != open.stored.leftovers).await?;
+            self.write(&open.rows, open.rows.skipped_items != open.stored.skipped_items).await?;
             open.stored = open.rows.clone();
         }
         open.partition.acknowledge(open.stored.progress.next).await.map_err(|error| error.0)
     }
 
-    async fn write(&self, Rows { progress, leftovers }: &Rows, with_leftovers: bool) -> Result<(), String> {
+    async fn write(
+        &self,
+        PartitionRows { progress, skipped_items }: &PartitionRows,
+        with_skipped_items: bool,
+    ) -> Result<(), String> {
         if self.sources().customers.readiness.disk_is_low() {
             return Err("the disk is almost full".to_owned());
         }
         let mut writes = vec![records::progress_write(progress)];
-        writes.extend(with_leftovers.then(|| records::skipped_records_write(&self.id, leftovers)));
+        writes.extend(with_skipped_items.then(|| records::skipped_records_write(&self.id, skipped_items)));
         if !self.served.handle.write(self.epoch, writes).await {
             return Err(format!("shard {} cannot store the offset right now", self.served.shard));
         }
-        self.see(progress);
+        self.report_progress(progress);
         Ok(())
     }
 
-    fn see(&self, progress: &PartitionProgress) {
-        self.seen(|seen| (seen.next, seen.loss) = (Some(progress.next), progress.loss));
+    fn report_progress(&self, progress: &PartitionProgress) {
+        self.update_activity(|activity| (activity.next, activity.loss) = (Some(progress.next), progress.loss));
     }
 
-    /// Says why the partition is not read on, or that it is. The log has the first of several reasons in a row.
-    fn tell(&self, problem: Option<String>) {
-        self.seen(|seen| {
-            if let (None, Some(problem)) = (&seen.problem, &problem) {
+    /// Publishes why reading is stalled, or `None` if it is not. Only the first of consecutive problems is logged.
+    fn report_problem(&self, problem: Option<String>) {
+        self.update_activity(|activity| {
+            if let (None, Some(problem)) = (&activity.problem, &problem) {
                 tracing::warn!(
                     source = %self.id.source,
                     partition = self.id.number,
@@ -275,22 +290,24 @@ impl Reader {
                     "cannot continue reading a partition"
                 );
             }
-            seen.problem = problem;
+            activity.problem = problem;
         });
     }
 
-    fn seen(&self, note: impl FnOnce(&mut LocalPartitionState)) {
-        self.sources().activity.with(&self.id.source, |seen| seen.partitions.get_mut(&self.id.number).map(note));
+    fn update_activity(&self, update: impl FnOnce(&mut LocalPartitionState)) {
+        self.sources()
+            .activity
+            .with(&self.id.source, |activity| activity.partitions.get_mut(&self.id.number).map(update));
     }
 
-    fn sources(&self) -> &Sources {
+    fn sources(&self) -> &SourceRuntime {
         &self.reading.sources
     }
 }
 
-impl Rows {
-    /// Everything before that offset is done with.
-    fn move_to(&mut self, next: u64) {
+impl PartitionRows {
+    /// Marks all records before `next` as processed.
+    fn advance_to(&mut self, next: u64) {
         let progress = &mut self.progress;
         progress.next = progress.next.max(next);
         progress.pin.take_if(|pin| pin.until <= progress.next);

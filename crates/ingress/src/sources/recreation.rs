@@ -1,7 +1,8 @@
 //! Whether a partition is still the one that its stored offset belongs to.
 //!
-//! A recreated topic starts at its first offset again, and may pass the stored one before Baton looks. The Kafka client gives no topic
-//! id, and NATS can change the creation time of an intact stream, so the times of records are compared instead.
+//! A recreated topic starts at its first offset again, and may pass the stored one before Baton looks. The Kafka client
+//! gives no topic id, and NATS can change the creation time of an intact stream, so the times of records are compared
+//! instead.
 
 use std::ops::Range;
 
@@ -16,12 +17,14 @@ pub(super) async fn is_recreated<F: Future<Output = Result<Option<RecordStamp>, 
     if progress.next > extent.end || progress.mark.is_some_and(|mark| mark.last.offset >= extent.end) {
         return Ok(true);
     }
-    // If all records are behind the mark, all are read in either case.
+    // The mark identifies the last record that was read. If all records come after it, they are all read in either
+    // case.
     let Some(mark) = progress.mark.filter(|mark| mark.last.offset >= extent.start) else { return Ok(false) };
     if let Some(same) = sample(mark.last.offset).await?.filter(|record| record.offset == mark.last.offset) {
         return Ok(same != mark.last);
     }
-    // The marked record is compacted or out of reach. A record before it was seen, so it cannot be newer than all that were.
+    // The marked record is compacted or unavailable. In the same topic, an earlier record cannot be newer than every
+    // record read so far.
     let oldest = sample(extent.start).await?;
     Ok(oldest.is_some_and(|oldest| oldest.offset < mark.last.offset && oldest.millis > mark.latest_millis))
 }
@@ -33,7 +36,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn compaction_and_retention_are_told_from_a_new_topic() {
+    async fn compaction_and_retention_are_not_mistaken_for_recreation() {
         let progress = PartitionProgress {
             partition: PartitionId { source: "s".parse().unwrap(), topic: "t".to_owned(), number: 0 },
             next: 5,

@@ -230,7 +230,7 @@ impl WebhookSender {
             .admit(&route, 1, RETRY_MAX)
             .await
             .pop()
-            .ok_or_else(|| not_asked(providers.courier.obstacle(&route).reason))?;
+            .ok_or_else(|| not_asked(providers.courier.admission_blocker(&route).reason))?;
         slot.pace().await;
         let message = RenderedMessage::Feed(FeedNotice { kind, data_json: data.to_string() });
         match slot

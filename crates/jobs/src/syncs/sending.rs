@@ -359,8 +359,8 @@ impl SyncPass<'_> {
     fn unavailable_reason(&self, route: &DeliveryRoute) -> String {
         let earlier = self.service.progress.update(self.target(), |report| report.error.clone());
         let courier = &self.service.providers.courier;
-        let is_failing = courier.broken().contains(&self.target().provider.as_str());
-        earlier.filter(|_| is_failing).unwrap_or_else(|| courier.obstacle(route).reason)
+        let is_failing = courier.open_circuits().contains(&self.target().provider.as_str());
+        earlier.filter(|_| is_failing).unwrap_or_else(|| courier.admission_blocker(route).reason)
     }
 }
 

@@ -12,7 +12,7 @@ use baton_net::NodeCertificates;
 use baton_ports::errors::MembershipError;
 use baton_ports::readiness::{Readiness, ReadinessBlocker};
 use baton_rpc::server::bootstrap::{BootstrapServer, InitCluster};
-use baton_telemetry::NodeState;
+use baton_telemetry::NodeGauges;
 use tokio::sync::watch;
 
 use crate::start_error::StartError;
@@ -70,7 +70,7 @@ pub(super) async fn serve_probes_during<T>(
 ) -> Result<T, StartError> {
     let metrics = Arc::clone(&guard.metrics);
     let reason = obstacle.reason;
-    metrics.ask_node(move || Some(NodeState { obstacles: vec![reason], ..NodeState::default() }));
+    metrics.set_node_state_source(move || Some(NodeGauges { obstacles: vec![reason], ..NodeGauges::default() }));
     let web = HttpServer::bind(
         config.node.http,
         crate::http_access(guard),

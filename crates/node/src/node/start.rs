@@ -29,7 +29,7 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::membership::identity::NodeIdentity;
 use baton_control::peer_watch::PeerWatch;
 use baton_control::source_credentials::SourceCredentials;
-use baton_delivery::providers::Providers;
+use baton_delivery::providers::ConfiguredProviders;
 use baton_jobs::archive::ArchiveTarget;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_net::NodeCertificates;
@@ -62,7 +62,7 @@ pub(super) use self::servers::RunningServers;
 /// Rejects a configuration that [`start`] would reject, as far as that is possible without opening a directory or a
 /// port.
 pub(super) fn check(config: &Config) -> Result<(), StartError> {
-    Providers::of(&config.delivery)?;
+    ConfiguredProviders::from_config(&config.delivery)?;
     ArchiveTarget::from_config(&config.archive).map_err(StartError::Archive)?;
     SourceCredentials::from_config(config, broker_client)?;
     load_certificates(config)?;
@@ -71,7 +71,7 @@ pub(super) fn check(config: &Config) -> Result<(), StartError> {
 
 /// Starts a node and returns when its servers listen.
 pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<RunningNode, StartError> {
-    let providers = Providers::of(&config.delivery)?;
+    let providers = ConfiguredProviders::from_config(&config.delivery)?;
     let archive = ArchiveTarget::from_config(&config.archive).map_err(StartError::Archive)?;
     let credentials = SourceCredentials::from_config(&config, broker_client)?;
     let certificates = load_certificates(&config)?;
@@ -112,7 +112,7 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
     let vitals = start_vitals(&context, &leadership, &disk.readiness, peer_watch);
     let api = api::build(&context, (&disk, &raft), &started, vitals, credentials, archive);
     let asked = Arc::downgrade(&api.vitals);
-    context.metrics.ask_node(move || Some(asked.upgrade()?.state()));
+    context.metrics.set_node_state_source(move || Some(asked.upgrade()?.state()));
     let servers = servers::open(&context, &raft, &api, web)?;
     jobs::spawn(&context, &api, started.merges);
 

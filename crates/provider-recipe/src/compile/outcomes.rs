@@ -1,4 +1,4 @@
-//! The part of a recipe that is about webhooks.
+//! Compiles a recipe's `outcomes`, the section that describes the provider's webhooks.
 
 use std::collections::BTreeMap;
 
@@ -9,35 +9,37 @@ use baton_model::address::AddressKind;
 use baton_model::send::MessageStatus;
 use baton_model::taxonomy::ChannelKind;
 use baton_rules::OneOrMany;
-use baton_source::Scheme;
+use baton_source::SignatureScheme;
 
-use super::Compiler;
-use crate::document::{EventDocument, OutcomesDocument, RepliesDocument};
-use crate::expression::Expression;
-use crate::recipe::Key;
-use crate::reply::Replies;
-use crate::variables::{OF_KEYWORDS, OF_WEBHOOKS};
-use crate::verify::{Proof, TOKEN};
-use crate::webhook_report::{Each, EventLine, OriginFields, Outcomes};
+use super::RecipeCompiler;
+use crate::document::{OutcomesDocument, RepliesDocument, ReportRuleDocument};
+use crate::expression::RecipeExpression;
+use crate::recipe::AccountKeySpec;
+use crate::reply::ReplyMapping;
+use crate::variables::{KEYWORD_VARIABLES, WEBHOOK_VARIABLES};
+use crate::verify::{TOKEN, VerificationMethod};
+use crate::webhook_report::{ItemsPath, OriginFields, ReportRule, WebhookMapping};
 
-impl Compiler<'_> {
+impl RecipeCompiler<'_> {
     pub(super) fn outcomes(
         &mut self,
         document: OutcomesDocument,
         channel: ChannelKind,
-        keys: &BTreeMap<String, Key>,
-    ) -> Option<Outcomes> {
+        keys: &BTreeMap<String, AccountKeySpec>,
+    ) -> Option<WebhookMapping> {
         let path = DocumentPath::root().field("outcomes");
         let verify = self.tree.get("outcomes")?.get("verify")?;
         let written = if let YamlValue::List(items) = &verify.data { items } else { std::slice::from_ref(verify) };
-        let proofs: Vec<Proof> =
-            written.iter().filter_map(|node| self.take(&path.field("verify"), proof(node))).collect();
+        let proofs: Vec<VerificationMethod> = written
+            .iter()
+            .filter_map(|node| self.ok_or_report(&path.field("verify"), verification_method(node)))
+            .collect();
         self.require(
             !written.is_empty(),
             "outcomes.verify",
             "is empty: expected at least one method to verify that a webhook comes from the provider",
         );
-        let lacks_token = proofs.contains(&Proof::Twilio) && !keys.contains_key(TOKEN);
+        let lacks_token = proofs.contains(&VerificationMethod::Twilio) && !keys.contains_key(TOKEN);
         self.require(
             !lacks_token,
             "outcomes.verify",
@@ -49,28 +51,37 @@ impl Compiler<'_> {
         let replies = document.replies.and_then(|replies| self.replies(&replies, channel));
         let subscribe_url = self.optional(document.subscribe_url.as_ref(), &path.field("subscribe_url"));
         let origin = OriginFields {
-            recipient: self.several(document.recipient.as_ref().map_or(&[], |all| &all.0), &path.field("recipient")),
+            recipient: self
+                .expressions(document.recipient.as_ref().map_or(&[], |all| &all.0), &path.field("recipient")),
             user_agent: self.optional(document.user_agent.as_ref(), &path.field("user_agent")),
             machine: self.optional(document.machine.as_ref(), &path.field("machine")),
         };
-        Some(Outcomes { proofs, each: each?, events, origin, replies, subscribe_url, receipt: document.answer })
+        Some(WebhookMapping {
+            verification_methods: proofs,
+            each: each?,
+            events,
+            origin,
+            replies,
+            subscribe_url,
+            webhook_response: document.answer,
+        })
     }
 
-    fn event(&mut self, line: &EventDocument, all: &OutcomesDocument, at: usize) -> Option<EventLine> {
+    fn event(&mut self, line: &ReportRuleDocument, all: &OutcomesDocument, at: usize) -> Option<ReportRule> {
         let outer = DocumentPath::root().field("outcomes");
         let path = outer.field("events").item(at);
         let place = |is_own: bool, field: &str| if is_own { path.field(field) } else { outer.field(field) };
         if matches!(line.is, MessageStatus::Decided | MessageStatus::Failed | MessageStatus::NotSent) {
-            return self.refuse(
+            return self.report(
                 &path.field("is"),
                 "is not a status that a provider can report: use `undelivered` for a message that it gave up on",
             );
         }
-        let when = self.expression(&line.when, &path.field("when"), &OF_WEBHOOKS);
+        let when = self.expression(&line.when, &path.field("when"), &WEBHOOK_VARIABLES);
         let of_callback = OneOrMany(vec!["ref".to_owned()]);
         let reference = line.r#ref.as_ref().or(all.r#ref.as_ref()).unwrap_or(&of_callback);
-        Some(EventLine {
-            reference: self.several(&reference.0, &place(line.r#ref.is_some(), "ref")),
+        Some(ReportRule {
+            reference: self.expressions(&reference.0, &place(line.r#ref.is_some(), "ref")),
             id: self.optional(line.id.as_ref().or(all.id.as_ref()), &place(line.id.is_some(), "id")),
             at: self.optional(line.at.as_ref().or(all.at.as_ref()), &place(line.at.is_some(), "at")),
             detail: self
@@ -80,24 +91,24 @@ impl Compiler<'_> {
         })
     }
 
-    fn replies(&mut self, document: &RepliesDocument, channel: ChannelKind) -> Option<Replies> {
+    fn replies(&mut self, document: &RepliesDocument, channel: ChannelKind) -> Option<ReplyMapping> {
         let path = DocumentPath::root().field("outcomes").field("replies");
         let kind = match channel {
             ChannelKind::Email => AddressKind::Email,
             ChannelKind::Sms | ChannelKind::Whatsapp | ChannelKind::Voice => AddressKind::Phone,
             _ => {
-                return self.refuse(
+                return self.report(
                     &path,
                     "applies only to `email`, `sms`, `whatsapp` and `voice`, where customers can be found by address: remove it",
                 );
             }
         };
         let each = document.each.as_deref().and_then(|each| self.each(Some(each), &path));
-        let from = self.expression(&document.from, &path.field("from"), &OF_WEBHOOKS);
-        Some(Replies {
+        let from = self.expression(&document.from, &path.field("from"), &WEBHOOK_VARIABLES);
+        Some(ReplyMapping {
             when: self.optional(document.when.as_ref(), &path.field("when")),
             id: self.optional(document.id.as_ref(), &path.field("id")),
-            text: self.several(document.text.as_ref().map_or(&[], |text| &text.0), &path.field("text")),
+            text: self.expressions(document.text.as_ref().map_or(&[], |text| &text.0), &path.field("text")),
             subject: self.optional(document.subject.as_ref(), &path.field("subject")),
             payload: self.optional(document.payload.as_ref(), &path.field("payload")),
             email_id: self.optional(document.email_id.as_ref(), &path.field("email_id")),
@@ -105,7 +116,7 @@ impl Compiler<'_> {
             confirmed: document
                 .confirmed
                 .as_ref()
-                .and_then(|source| self.expression(source, &path.field("confirmed"), &OF_KEYWORDS)),
+                .and_then(|source| self.expression(source, &path.field("confirmed"), &KEYWORD_VARIABLES)),
             keyword: self.optional(document.keyword.as_ref(), &path.field("keyword")),
             automatic: self.optional(document.automatic.as_ref(), &path.field("automatic")),
             kind,
@@ -114,34 +125,34 @@ impl Compiler<'_> {
         })
     }
 
-    fn each(&mut self, written: Option<&str>, within: &DocumentPath) -> Option<Each> {
+    fn each(&mut self, written: Option<&str>, within: &DocumentPath) -> Option<ItemsPath> {
         let mut names = written.unwrap_or("body").trim().split('.').map(str::to_owned);
         let root = names.next();
         let names: Vec<String> = names.collect();
         let is_name = |name: &String| !name.is_empty() && !name.contains([' ', '(', '[']);
         if root.as_deref() == Some("body") && names.iter().all(is_name) {
-            return Some(Each(names));
+            return Some(ItemsPath(names));
         }
-        self.refuse(&within.field("each"), "is not a field path: expected a path such as `body.entry.changes`")
+        self.report(&within.field("each"), "is not a field path: expected a path such as `body.entry.changes`")
     }
 
-    fn optional(&mut self, source: Option<&String>, path: &DocumentPath) -> Option<Expression> {
-        self.expression(source?, path, &OF_WEBHOOKS)
+    fn optional(&mut self, source: Option<&String>, path: &DocumentPath) -> Option<RecipeExpression> {
+        self.expression(source?, path, &WEBHOOK_VARIABLES)
     }
 
-    fn several(&mut self, sources: &[String], path: &DocumentPath) -> Vec<Expression> {
-        sources.iter().filter_map(|source| self.expression(source, path, &OF_WEBHOOKS)).collect()
+    fn expressions(&mut self, sources: &[String], path: &DocumentPath) -> Vec<RecipeExpression> {
+        sources.iter().filter_map(|source| self.expression(source, path, &WEBHOOK_VARIABLES)).collect()
     }
 }
 
-fn proof(node: &YamlNode) -> Result<Proof, String> {
+fn verification_method(node: &YamlNode) -> Result<VerificationMethod, String> {
     if let Some(name) = node.as_str() {
-        return Proof::named(name);
+        return VerificationMethod::from_name(name);
     }
     let scheme = if node.get("signature").is_some() {
-        Scheme::of_ed25519(read(node).map_err(|error| error.message)?)
+        SignatureScheme::from_ed25519(read(node).map_err(|error| error.message)?)
     } else {
-        Scheme::of(&read(node).map_err(|error| error.message)?)
+        SignatureScheme::from_document(&read(node).map_err(|error| error.message)?)
     };
-    scheme.map(Proof::Signature).map_err(|(field, message)| format!("`{field}` {message}"))
+    scheme.map(VerificationMethod::Signature).map_err(|(field, message)| format!("`{field}` {message}"))
 }

@@ -1,32 +1,33 @@
-//! Whose fault the built-in recipes take an answer to be, and which reports end an address.
+//! Tests of how the built-in recipes classify responses, and which delivery reports suppress an address.
 
 use std::collections::BTreeMap;
 
 use baton_model::send::MessageStatus::{Bounced, Undelivered};
 use serde_json::{Value, json};
 
-use crate::Meaning::{self, AddressIsBad, OurFault, Postponed, Refused, Throttled};
-use crate::recipe::Key;
-use crate::{Account, HttpAnswer, Keyword, Recipe, WebhookReport, built_in};
+use crate::ResponseClass::{self, AccountProblem, InvalidAddress, Postponed, Refused, Throttled};
+use crate::recipe::AccountKeySpec;
+use crate::{HttpResponse, ProviderAccount, Recipe, ReplyKeyword, WebhookReport, built_in};
 
 fn recipe(name: &str) -> Recipe {
     Recipe::read(name, built_in().into_iter().find(|(known, _)| *known == name).unwrap().1).unwrap()
 }
 
-/// `message` has the variables that matter; it may override keys of the account.
-fn meaning(name: &str, status: u16, body: &Value, message: &Value) -> Option<Meaning> {
+/// Classifies a response with the built-in recipe `name`. `message` has the relevant variables, and may override
+/// account settings.
+fn classify(name: &str, status: u16, body: &Value, message: &Value) -> Option<ResponseClass> {
     let recipe = recipe(name);
-    let needed = recipe.keys.iter().filter(|(_, key)| matches!(key, Key::Needed));
+    let needed = recipe.keys.iter().filter(|(_, key)| matches!(key, AccountKeySpec::Required));
     let given: BTreeMap<_, _> = needed.map(|(name, _)| (name.as_str(), "value")).collect();
-    let account = Account::new(recipe.clone(), &given).unwrap();
+    let account = ProviderAccount::new(recipe.clone(), &given).unwrap();
     let value = |json: Value| serde_json::from_value(json).unwrap();
     let answer =
-        HttpAnswer { status, headers: value(json!({"x-amzn-errortype": body["type"]})), body: value(body.clone()) };
-    account.verdict(&answer, &serde_json::from_value(message.clone()).unwrap()).map(|verdict| verdict.meaning)
+        HttpResponse { status, headers: value(json!({"x-amzn-errortype": body["type"]})), body: value(body.clone()) };
+    account.verdict(&answer, &serde_json::from_value(message.clone()).unwrap()).map(|verdict| verdict.class)
 }
 
-fn news(name: &str, body: &Value) -> WebhookReport {
-    recipe(name).unverified_news(&BTreeMap::new(), body.to_string().as_bytes()).unwrap()
+fn parse_webhook(name: &str, body: &Value) -> WebhookReport {
+    recipe(name).parse_webhook_unverified(&BTreeMap::new(), body.to_string().as_bytes()).unwrap()
 }
 
 #[test]
@@ -46,18 +47,18 @@ fn a_sender_that_is_refused_pauses_the_provider_only_if_it_is_the_accounts() {
             json!({"type": "AccessDeniedException", "message": "arn:aws:ses:eu-west-1:1:identity/shop.example"}),
         ),
     ] {
-        for (is_default, expected) in [(true, OurFault), (false, Refused)] {
+        for (is_default, expected) in [(true, AccountProblem), (false, Refused)] {
             let message =
                 json!({"to": "ada@example.org", "from_address": "a@shop.example", "from_is_default": is_default});
-            assert_eq!(meaning(name, status, &body, &message), Some(expected), "{name}: {body}");
+            assert_eq!(classify(name, status, &body, &message), Some(expected), "{name}: {body}");
         }
     }
     let no_access = json!({"errors": [{"field": null, "message": "access forbidden"}]});
-    assert_eq!(meaning("sendgrid", 403, &no_access, &json!({"from_is_default": false})), Some(OurFault));
+    assert_eq!(classify("sendgrid", 403, &no_access, &json!({"from_is_default": false})), Some(AccountProblem));
 }
 
 #[test]
-fn an_answer_affects_only_what_caused_it() {
+fn error_response_affects_only_its_cause() {
     let device = json!({"error": {"message": "Quota exceeded.", "details": [{"errorCode": "QUOTA_EXCEEDED"}]}});
     let project =
         json!({"error": {"message": "Quota exceeded for quota metric", "details": [{"errorCode": "QUOTA_EXCEEDED"}]}});
@@ -65,14 +66,14 @@ fn an_answer_affects_only_what_caused_it() {
     let message =
         json!({"to": "+15550100", "from": "+15550199", "from_address": "a@shop.example", "from_is_default": true});
     for (name, status, body, expected) in [
-        ("whatsapp", 400, json!({"error": {"code": 100, "error_subcode": 33}}), OurFault),
-        ("whatsapp", 400, json!({"error": {"code": 133_010}}), OurFault),
+        ("whatsapp", 400, json!({"error": {"code": 100, "error_subcode": 33}}), AccountProblem),
+        ("whatsapp", 400, json!({"error": {"code": 133_010}}), AccountProblem),
         ("whatsapp", 400, json!({"error": {"code": 100}}), Refused),
-        ("twilio", 400, json!({"code": 21_659}), OurFault),
-        ("twilio", 400, json!({"code": 21_660}), OurFault),
-        ("twilio", 400, json!({"code": 21_661}), OurFault),
-        ("twilio", 400, json!({"code": 21_211}), AddressIsBad),
-        ("postmark", 422, json!({"ErrorCode": 1235}), OurFault),
+        ("twilio", 400, json!({"code": 21_659}), AccountProblem),
+        ("twilio", 400, json!({"code": 21_660}), AccountProblem),
+        ("twilio", 400, json!({"code": 21_661}), AccountProblem),
+        ("twilio", 400, json!({"code": 21_211}), InvalidAddress),
+        ("postmark", 422, json!({"ErrorCode": 1235}), AccountProblem),
         ("postmark", 422, json!({"ErrorCode": 412}), Refused),
         ("vonage", 200, json!({"messages": [{"status": "15"}]}), Refused),
         ("ses", 400, sandbox, Refused),
@@ -83,20 +84,20 @@ fn an_answer_affects_only_what_caused_it() {
         ("webpush", 429, json!(""), Postponed),
         ("webpush", 406, json!(""), Postponed),
         ("webpush", 503, json!(""), Postponed),
-        ("webpush", 404, json!(""), AddressIsBad),
+        ("webpush", 404, json!(""), InvalidAddress),
         ("telegram", 400, json!({"description": "Bad Request: chat not found"}), Refused),
         ("slack", 200, json!({"ok": false, "error": "channel_not_found"}), Refused),
         ("slack", 200, json!({"ok": false, "error": "is_archived"}), Refused),
     ] {
-        assert_eq!(meaning(name, status, &body, &message), Some(expected), "{name}: {status} {body}");
+        assert_eq!(classify(name, status, &body, &message), Some(expected), "{name}: {status} {body}");
     }
-    assert_eq!(meaning("twilio", 400, &json!({"code": 21_659}), &json!({"from": "12345"})), Some(Refused));
-    assert_eq!(meaning("twilio", 400, &json!({"code": 21_211}), &json!({"to": "01511234"})), Some(Refused));
-    assert_eq!(meaning("telegram", 429, &json!({}), &json!({"to": "-100"})), Some(Postponed));
+    assert_eq!(classify("twilio", 400, &json!({"code": 21_659}), &json!({"from": "12345"})), Some(Refused));
+    assert_eq!(classify("twilio", 400, &json!({"code": 21_211}), &json!({"to": "01511234"})), Some(Refused));
+    assert_eq!(classify("telegram", 429, &json!({}), &json!({"to": "-100"})), Some(Postponed));
 }
 
 #[test]
-fn a_failure_that_may_pass_is_no_bounce() {
+fn temporary_failure_is_not_a_bounce() {
     let sendgrid = |status| json!({"event": "bounce", "type": "bounce", "status": status, "baton": "r"});
     let mailgun = |code| {
         let status = json!({"enhanced-code": code});
@@ -111,12 +112,12 @@ fn a_failure_that_may_pass_is_no_bounce() {
         ("mailgun", mailgun("5.2.2"), Undelivered),
         ("mailgun", mailgun("5.1.1"), Bounced),
     ] {
-        assert_eq!(news(name, &body).reports[0].status, expected, "{name}: {body}");
+        assert_eq!(parse_webhook(name, &body).reports[0].status, expected, "{name}: {body}");
     }
 }
 
 #[test]
-fn mail_recipes_mark_automatic_replies() {
+fn email_recipes_mark_automatic_replies() {
     for (value, expected) in [("auto-replied", true), ("no", false)] {
         let pairs = json!([["Auto-Submitted", value]]).to_string();
         for (name, body) in [
@@ -130,7 +131,7 @@ fn mail_recipes_mark_automatic_replies() {
                 json!({"envelope": "{}", "from": "a@b", "text": "stop", "headers": format!("Auto-Submitted: {value}\n")}),
             ),
         ] {
-            let reply = news(name, &body).replies.remove(0);
+            let reply = parse_webhook(name, &body).replies.remove(0);
             assert_eq!((reply.is_automatic, reply.keyword), (expected, None), "{name}");
         }
     }
@@ -139,11 +140,14 @@ fn mail_recipes_mark_automatic_replies() {
 #[test]
 fn an_opt_out_is_found_or_counted_as_lost() {
     let custom = json!({"SmsStatus": "received", "From": "+1555", "Body": "enough", "OptOutType": "STOP"});
-    assert_eq!(news("twilio", &custom).replies[0].keyword, Some(Keyword::Stop));
+    assert_eq!(parse_webhook("twilio", &custom).replies[0].keyword, Some(ReplyKeyword::Stop));
     let by_username = |contact| {
         let contacts = json!([{"user_id": "US.1", "wa_id": "1999"}, contact]);
         let messages = json!([{"from_user_id": "US.2", "id": "1", "text": {"body": "stop"}}]);
-        news("whatsapp", &json!({"entry": [{"changes": [{"value": {"contacts": contacts, "messages": messages}}]}]}))
+        parse_webhook(
+            "whatsapp",
+            &json!({"entry": [{"changes": [{"value": {"contacts": contacts, "messages": messages}}]}]}),
+        )
     };
     assert_eq!(by_username(json!({"user_id": "US.2", "wa_id": "1555"})).replies[0].from.as_str(), "1555");
     assert_eq!(

@@ -1,22 +1,22 @@
-//! What `replies` reads from a webhook.
+//! Tests of how a recipe's `replies` section reads a webhook.
 
 use serde_json::json;
 
-use super::webhooks::news;
-use crate::mail_headers::is_automatic;
-use crate::{Keyword, WebhookReport};
+use super::webhooks::parse_webhook;
+use crate::email_headers::is_automatic;
+use crate::{ReplyKeyword, WebhookReport};
 
 fn read(outcomes: &str, body: &serde_json::Value) -> WebhookReport {
     let outcomes = format!("{{verify: password, {outcomes}}}");
-    news(&outcomes, &[("webhook_password", "open")], (&[], &body.to_string()), None).unwrap()
+    parse_webhook(&outcomes, &[("webhook_password", "open")], (&[], &body.to_string()), None).unwrap()
 }
 
 #[test]
 fn replies_inherit_each_unless_the_body_is_a_reply() {
     let outcomes = "each: body.data, id: item.id, events: [{when: has(item.status), is: delivered}], replies: {from: item.from, text: item.text}";
     let texts = |body| {
-        let news = read(outcomes, &body);
-        (news.replies.into_iter().map(|reply| reply.text).collect::<Vec<_>>().join(" "), news.ignored)
+        let parsed = read(outcomes, &body);
+        (parsed.replies.into_iter().map(|reply| reply.text).collect::<Vec<_>>().join(" "), parsed.ignored)
     };
     let report = json!({"id": 1, "status": "ok", "from": "+1999"});
     let reply = json!({"from": "+1555", "text": "inner"});
@@ -42,30 +42,30 @@ fn replies_without_an_id_differ_by_all_that_is_known_of_them() {
 }
 
 #[test]
-fn the_verdict_of_the_provider_comes_before_the_text() {
+fn provider_keyword_overrides_the_text() {
     for (text, verdict, expected) in [
-        ("leave me alone", Some("STOP"), Some(Keyword::Stop)),
-        ("cancel", Some("HELP"), Some(Keyword::Help)),
-        ("stop", Some("other"), Some(Keyword::Stop)),
-        ("start", None, Some(Keyword::Start)),
+        ("leave me alone", Some("STOP"), Some(ReplyKeyword::Stop)),
+        ("cancel", Some("HELP"), Some(ReplyKeyword::Help)),
+        ("stop", Some("other"), Some(ReplyKeyword::Stop)),
+        ("start", None, Some(ReplyKeyword::Start)),
         ("yes", None, None),
     ] {
         let body = json!({"from": "+1555", "text": text, "type": verdict});
-        let news = read("replies: {from: item.from, text: item.text, keyword: item.type}", &body);
-        assert_eq!(news.replies[0].keyword, expected, "{text}");
+        let parsed = read("replies: {from: item.from, text: item.text, keyword: item.type}", &body);
+        assert_eq!(parsed.replies[0].keyword, expected, "{text}");
     }
 }
 
 #[test]
-fn a_time_may_be_the_date_of_a_mail() {
+fn time_may_be_an_email_date() {
     for at in ["Tue, 14 Nov 2023 23:13:20 +0100", "14 Nov 2023 22:13:20 GMT", "Tue, 14 Nov 2023 22:13:20 +0000 (UTC)"] {
-        let news = read("replies: {from: item.from, at: item.at}", &json!({"from": "+1555", "at": at}));
-        assert_eq!(news.replies[0].at.map(jiff::Timestamp::as_second), Some(1_700_000_000), "{at}");
+        let parsed = read("replies: {from: item.from, at: item.at}", &json!({"from": "+1555", "at": at}));
+        assert_eq!(parsed.replies[0].at.map(jiff::Timestamp::as_second), Some(1_700_000_000), "{at}");
     }
 }
 
 #[test]
-fn automatic_mail_is_known_by_its_headers_in_any_form() {
+fn automatic_emails_are_detected_from_headers_in_any_form() {
     for (name, value, expected) in [
         ("Auto-Submitted", "auto-replied", true),
         ("auto-submitted", "Auto-Generated; by=tickets", true),

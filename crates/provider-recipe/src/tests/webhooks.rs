@@ -1,40 +1,40 @@
-//! Signatures against the examples that providers publish, and the items of a webhook.
+//! Tests of webhook signatures against the examples that providers publish, and of splitting a webhook into items.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::send::MessageStatus;
-use baton_source::Signed;
+use baton_source::SignedRequest;
 use jiff::Timestamp;
 use ring::hmac;
 use ring::signature::{Ed25519KeyPair, KeyPair};
 
-use super::{ANSWERS, HEAD, account};
-use crate::{Disbelief, Named, Webhook, WebhookReport};
+use super::{HEAD, RESPONSE_RULES, account};
+use crate::{ProviderWebhook, ReportedMessageRef, VerificationError, WebhookReport};
 
 const URL: &str = "https://example.com/myapp.php?foo=1&bar=2";
 
-pub(super) fn news(
+pub(super) fn parse_webhook(
     outcomes: &str,
     given: &[(&str, &str)],
     (headers, body): (&[(&str, &str)], &str),
     reference: Option<&str>,
-) -> Result<WebhookReport, Disbelief> {
-    let recipe = format!("{HEAD}{ANSWERS}request: {{post: 'https://a.example'}}\noutcomes: {outcomes}");
+) -> Result<WebhookReport, VerificationError> {
+    let recipe = format!("{HEAD}{RESPONSE_RULES}request: {{post: 'https://a.example'}}\noutcomes: {outcomes}");
     let form = [("content-type", "application/x-www-form-urlencoded")];
     let headers = headers.iter().chain(&form).map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    let webhook = Webhook {
-        signed: Signed { url: URL, headers: &headers, body: body.as_bytes() },
+    let webhook = ProviderWebhook {
+        signed: SignedRequest { url: URL, headers: &headers, body: body.as_bytes() },
         reference,
         password: Some("open"),
     };
     account(&recipe, &[&[("token", "12345")], given].concat())
-        .news(&webhook, Timestamp::from_second(1_731_705_121).unwrap())
+        .parse_webhook(&webhook, Timestamp::from_second(1_731_705_121).unwrap())
 }
 
 #[test]
-fn published_signatures_hold_and_not_for_another_body() {
+fn published_signatures_verify_only_with_their_body() {
     let check = |verify: &str, secret: &[(&str, &str)], headers: &[(&str, &str)], body: &str| {
         let believed =
-            |secret, body: &str| news(&format!("{{verify: {verify}}}"), secret, (headers, body), None).is_ok();
+            |secret, body: &str| parse_webhook(&format!("{{verify: {verify}}}"), secret, (headers, body), None).is_ok();
         assert!(believed(secret, body), "{verify}");
         assert!(!believed(secret, &body.replacen(['1', 'p'], "2", 1)), "{verify}: changed");
         assert!(secret.is_empty() || !believed(&[], body), "{verify}: without a secret");
@@ -76,13 +76,14 @@ fn published_signatures_hold_and_not_for_another_body() {
 }
 
 #[test]
-fn an_ed25519_signature_holds_for_its_key_body_and_time() {
+fn ed25519_signature_is_bound_to_key_body_and_time() {
     let outcomes = "{verify: {signature: ed25519, over: '{timestamp}|{body}', header: X-Sig, timestamp: X-Time, encoding: base64}}";
     let pair = |seed| Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap();
     let key = BASE64_STANDARD.encode(pair(1).public_key());
     let is_believed = |seed, time: &str, body| {
         let signature = BASE64_STANDARD.encode(pair(seed).sign(format!("{time}|a=1").as_bytes()));
-        news(outcomes, &[("webhook_secret", &key)], (&[("x-sig", &signature), ("x-time", time)], body), None).is_ok()
+        parse_webhook(outcomes, &[("webhook_secret", &key)], (&[("x-sig", &signature), ("x-time", time)], body), None)
+            .is_ok()
     };
     assert!(is_believed(1, "1731705121", "a=1"));
     assert!(!is_believed(2, "1731705121", "a=1"), "another key");
@@ -93,7 +94,7 @@ fn an_ed25519_signature_holds_for_its_key_body_and_time() {
 #[test]
 fn twilio_may_sign_the_url_with_or_without_its_port() {
     let account = account(
-        &format!("{HEAD}{ANSWERS}request: {{post: 'https://a.example'}}\noutcomes: {{verify: twilio}}"),
+        &format!("{HEAD}{RESPONSE_RULES}request: {{post: 'https://a.example'}}\noutcomes: {{verify: twilio}}"),
         &[("token", "12345")],
     );
     let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, b"12345");
@@ -105,8 +106,16 @@ fn twilio_may_sign_the_url_with_or_without_its_port() {
     ] {
         let signature = BASE64_STANDARD.encode(hmac::sign(&key, signed.as_bytes()));
         let headers = [("x-twilio-signature".to_owned(), signature)].into();
-        let webhook = Webhook { signed: Signed { url, headers: &headers, body: b"" }, reference: None, password: None };
-        assert_eq!(account.news(&webhook, Timestamp::UNIX_EPOCH).is_ok(), is_believed, "{url}, signed as {signed}");
+        let webhook = ProviderWebhook {
+            signed: SignedRequest { url, headers: &headers, body: b"" },
+            reference: None,
+            password: None,
+        };
+        assert_eq!(
+            account.parse_webhook(&webhook, Timestamp::UNIX_EPOCH).is_ok(),
+            is_believed,
+            "{url}, signed as {signed}"
+        );
     }
 }
 
@@ -125,18 +134,27 @@ const NESTED: &str = r#"{"entry": [
 
 #[test]
 fn each_passes_through_nested_lists() {
-    let told = news(OUTCOMES, &[("webhook_password", "open")], (&[], NESTED), None).unwrap();
+    let told = parse_webhook(OUTCOMES, &[("webhook_password", "open")], (&[], NESTED), None).unwrap();
     let reports: Vec<_> = told.reports.into_iter().map(|report| (report.message, report.status)).collect();
-    let by_ref = |text: &str| (Named::Reference(text.to_owned()), MessageStatus::Delivered);
-    assert_eq!(reports, [by_ref("xy"), (Named::Id("7".to_owned()), MessageStatus::Undelivered), by_ref("z")]);
+    let by_ref = |text: &str| (ReportedMessageRef::Reference(text.to_owned()), MessageStatus::Delivered);
+    assert_eq!(
+        reports,
+        [by_ref("xy"), (ReportedMessageRef::Id("7".to_owned()), MessageStatus::Undelivered), by_ref("z")]
+    );
     assert_eq!((told.ignored, told.replies[0].from.as_str()), (2, "1555"));
 }
 
 #[test]
-fn a_callback_address_speaks_of_its_own_message_alone() {
-    let told = news(OUTCOMES, &[("webhook_password", "another")], (&[], NESTED), Some("mine")).unwrap();
-    assert!(told.reports.iter().all(|report| report.message == Named::Reference("mine".to_owned())), "{told:?}");
+fn callback_url_can_report_only_on_its_own_message() {
+    let told = parse_webhook(OUTCOMES, &[("webhook_password", "another")], (&[], NESTED), Some("mine")).unwrap();
+    assert!(
+        told.reports.iter().all(|report| report.message == ReportedMessageRef::Reference("mine".to_owned())),
+        "{told:?}"
+    );
     assert_eq!((told.reports.len(), told.replies.len()), (3, 0));
     let refused = "`webhook_password` is not configured; the token at the end of the callback URL is missing or wrong";
-    assert_eq!(news(OUTCOMES, &[], (&[], NESTED), None), Err(Disbelief::Unproven(refused.to_owned())));
+    assert_eq!(
+        parse_webhook(OUTCOMES, &[], (&[], NESTED), None),
+        Err(VerificationError::Unauthenticated(refused.to_owned()))
+    );
 }

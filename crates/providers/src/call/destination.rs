@@ -1,8 +1,8 @@
-//! The addresses that a call may go to. Whoever answers for the name of an allowed host must not lead a node to itself, or to the
-//! link-local services that tell a machine its credentials.
+//! Restricts the IP addresses that a call may reach (SSRF protection). The DNS records of an allowed host must not be
+//! able to point a node at itself, or at the link-local services that hand out a machine's credentials.
 //!
-//! Names are judged in the resolver of the connection, so the address that was judged is the one that is dialled. An address that a URL
-//! writes out passes no resolver, and is judged before the request is made.
+//! Host names are checked in the connection's resolver, so the checked address is the one that is dialled. An IP
+//! literal in a URL bypasses the resolver, and is checked before the request is made.
 
 use std::error::Error;
 use std::io;
@@ -12,9 +12,9 @@ use futures::future::BoxFuture;
 use reqwest::Url;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
-/// An address that is not asked.
+/// The host is, or resolves to, an address that must not be called.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Forbidden {
+pub(crate) enum ForbiddenAddressError {
     #[error(
         "the host resolves to the loopback address {0}: to call this machine, use `localhost` in the URL and in `hosts`"
     )]
@@ -25,53 +25,54 @@ pub(crate) enum Forbidden {
     Unspecified(IpAddr),
 }
 
-impl Forbidden {
-    /// The refusal of the resolver, if that is why a request failed.
-    pub(crate) fn behind(error: &reqwest::Error) -> Option<Self> {
+impl ForbiddenAddressError {
+    /// Returns the resolver's refusal, if it is among the causes of `error`.
+    pub(crate) fn find_in(error: &reqwest::Error) -> Option<Self> {
         let mut causes = std::iter::successors(error.source(), |&cause| cause.source());
         causes.find_map(|cause| cause.downcast_ref::<Self>().copied())
     }
 }
 
 /// Finds all addresses of a name.
-type Lookup = fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
+type DnsLookup = fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
 
-/// Resolves a name to those of its addresses that may be asked.
-pub(crate) struct Resolver(pub(crate) Lookup);
+/// A DNS resolver that returns only allowed addresses.
+pub(crate) struct FilteringResolver(pub(crate) DnsLookup);
 
-impl Resolver {
-    /// Over the resolver of the system.
+impl FilteringResolver {
+    /// Creates a resolver that filters the results of the system's resolver.
     pub(crate) fn system() -> Self {
         Self(|name| Box::pin(async move { tokio::net::lookup_host((name, 0_u16)).await.map(Iterator::collect) }))
     }
 }
 
-impl Resolve for Resolver {
+impl Resolve for FilteringResolver {
     fn resolve(&self, name: Name) -> Resolving {
         let found = (self.0)(name.as_str().to_owned());
         Box::pin(async move {
             let found = found.await?;
-            let addresses: Addrs = Box::new(allowed(name.as_str(), found)?.into_iter());
+            let addresses: Addrs = Box::new(allowed_addresses(name.as_str(), found)?.into_iter());
             Ok(addresses)
         })
     }
 }
 
-/// The host of a URL as `hosts` writes it: without a word about it, nothing is asked in the clear.
+/// Formats the host of a URL like an entry of the `hosts` setting. Any scheme but `https` is included, so plaintext
+/// must be allowed explicitly.
 pub(crate) fn host(url: &Url) -> String {
     let host = url.host_str().unwrap_or_default();
     let host = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
     if url.scheme() == "https" { host } else { format!("{}://{host}", url.scheme()) }
 }
 
-/// Judges the host of a URL, if it is an address.
-pub(crate) fn check_literal(url: &Url) -> Result<(), Forbidden> {
+/// Checks the host of a URL if it is an IP literal.
+pub(crate) fn check_literal(url: &Url) -> Result<(), ForbiddenAddressError> {
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     host.parse().map_or(Ok(()), |address| check(address, true))
 }
 
-/// The addresses of a name that may be asked; a refusal if it has only others.
-fn allowed(name: &str, mut found: Vec<SocketAddr>) -> Result<Vec<SocketAddr>, Forbidden> {
+/// Keeps the allowed addresses of `name`. Fails if it has only forbidden ones.
+fn allowed_addresses(name: &str, mut found: Vec<SocketAddr>) -> Result<Vec<SocketAddr>, ForbiddenAddressError> {
     let is_localhost = matches!(name, "localhost" | "localhost.");
     let refusal = found.iter().find_map(|address| check(address.ip(), is_localhost).err());
     found.retain(|address| check(address.ip(), is_localhost).is_ok());
@@ -81,27 +82,27 @@ fn allowed(name: &str, mut found: Vec<SocketAddr>) -> Result<Vec<SocketAddr>, Fo
     }
 }
 
-/// Loopback passes where the operator has written it out.
-fn check(address: IpAddr, is_written_out: bool) -> Result<(), Forbidden> {
+/// Checks one address. Loopback is allowed only if the operator named it explicitly, by IP literal or as `localhost`.
+fn check(address: IpAddr, is_explicit: bool) -> Result<(), ForbiddenAddressError> {
     let address = address.to_canonical();
     match address {
-        IpAddr::V4(v4) if v4.is_link_local() => Err(Forbidden::LinkLocal(address)),
-        IpAddr::V6(v6) if v6.is_unicast_link_local() => Err(Forbidden::LinkLocal(address)),
-        // A connection to it reaches this machine.
-        _ if address.is_unspecified() => Err(Forbidden::Unspecified(address)),
-        _ if address.is_loopback() && !is_written_out => Err(Forbidden::Loopback(address)),
+        IpAddr::V4(v4) if v4.is_link_local() => Err(ForbiddenAddressError::LinkLocal(address)),
+        IpAddr::V6(v6) if v6.is_unicast_link_local() => Err(ForbiddenAddressError::LinkLocal(address)),
+        // A connection to the unspecified address reaches this machine.
+        _ if address.is_unspecified() => Err(ForbiddenAddressError::Unspecified(address)),
+        _ if address.is_loopback() && !is_explicit => Err(ForbiddenAddressError::Loopback(address)),
         _ => Ok(()),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    //! Addresses are judged; nothing here opens a connection.
+    //! Tests of the address checks. None opens a connection.
 
     use super::*;
 
     #[test]
-    fn a_name_keeps_the_addresses_that_may_be_asked() {
+    fn resolution_keeps_only_allowed_addresses() {
         for (name, found, expected) in [
             ("crm.example", "192.0.2.1 10.0.0.1 fd00::1", "[192.0.2.1, 10.0.0.1, fd00::1]"),
             ("crm.example", "fe80::1 127.0.0.1 192.0.2.1", "[192.0.2.1]"),
@@ -112,7 +113,7 @@ mod tests {
             ("localhost", "::1 fe80::1 127.0.0.1", "[::1, 127.0.0.1]"),
         ] {
             let addresses = found.split(' ').map(|address| SocketAddr::new(address.parse().unwrap(), 0));
-            let judged = match allowed(name, addresses.collect()) {
+            let judged = match allowed_addresses(name, addresses.collect()) {
                 Ok(kept) => format!("{:?}", kept.iter().map(SocketAddr::ip).collect::<Vec<_>>()),
                 Err(refusal) => format!("{refusal:?}"),
             };
@@ -121,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn of_what_is_written_out_loopback_passes_and_link_local_does_not() {
+    fn literal_loopback_is_allowed_but_link_local_is_not() {
         let passes = |host: &str| check_literal(&Url::parse(&format!("http://{host}:8080/")).unwrap()).is_ok();
         for host in ["127.0.0.1", "[::1]", "192.0.2.1", "crm.example"] {
             assert!(passes(host), "{host}");

@@ -5,12 +5,12 @@ use baton_ports::items::ItemsError::{self, Permanent, Unavailable};
 use bytes::Bytes;
 use reqwest::header::AUTHORIZATION;
 
-use super::destination::Forbidden;
+use super::destination::ForbiddenAddressError;
 use super::{CallProvider, read_whole};
-use crate::webhook::lost;
+use crate::webhook::transport_failure;
 
 impl CallProvider {
-    pub(super) async fn file(&self, url: &str) -> Result<Bytes, ItemsError> {
+    pub(super) async fn download_file(&self, url: &str) -> Result<Bytes, ItemsError> {
         let path = url.split(['?', '#']).next().unwrap_or_default().to_ascii_lowercase();
         // Some servers decode a path before they resolve it.
         if path.replace("%2e", ".").replace("%2f", "/").replace("%5c", "/").split(['/', '\\']).any(|part| part == "..")
@@ -18,12 +18,12 @@ impl CallProvider {
             return Err(Permanent("the path of its URL contains `..`".to_owned()));
         }
         let headers = self.authorization.clone().map(|value| (AUTHORIZATION, value)).into_iter().collect();
-        let failed = |error: reqwest::Error| match Forbidden::behind(&error) {
+        let failed = |error: reqwest::Error| match ForbiddenAddressError::find_in(&error) {
             Some(forbidden) => Permanent(self.refuse(forbidden)),
-            None => Unavailable(lost(&error.without_url()).reason().to_owned()),
+            None => Unavailable(transport_failure(&error.without_url()).reason().to_owned()),
         };
         let response =
-            self.client.get(self.allowed(url).map_err(Permanent)?).headers(headers).send().await.map_err(failed)?;
+            self.client.get(self.allowed_url(url).map_err(Permanent)?).headers(headers).send().await.map_err(failed)?;
         let status = format!("the server responded with {}", response.status());
         match response.status().as_u16() {
             200 => {}

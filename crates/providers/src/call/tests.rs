@@ -1,4 +1,4 @@
-//! Calls to a service on loopback that says what the test wants.
+//! Tests of `CallProvider` against a scripted HTTP server on loopback.
 
 use std::net::SocketAddr;
 
@@ -9,8 +9,8 @@ use tokio::task::JoinHandle;
 use super::*;
 use crate::testing;
 
-/// Answers one request, and gives what was asked.
-async fn service(answer: &'static str) -> (String, JoinHandle<String>) {
+/// Starts a server that responds to one request. The task returns the request that it received.
+async fn service(response: &'static str) -> (String, JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let host = listener.local_addr().unwrap().to_string();
     let asked = tokio::spawn(async move {
@@ -21,31 +21,31 @@ async fn service(answer: &'static str) -> (String, JoinHandle<String>) {
             let count = connection.read(&mut bytes).await.unwrap();
             asked.extend_from_slice(&bytes[..count]);
         }
-        connection.write_all(answer.as_bytes()).await.unwrap();
+        connection.write_all(response.as_bytes()).await.unwrap();
         String::from_utf8(asked).unwrap()
     });
     (host, asked)
 }
 
-/// May ask that host. Every name leads to loopback.
+/// Creates a provider that may call `host`, and resolves every name to loopback.
 fn provider(host: &str) -> CallProvider {
     let authorization = Some(Secret::new("Bearer t0ken"));
     let name = "scores".to_owned();
     let hosts = vec![format!("http://{host}"), host.to_owned()];
     let connect_timeout = Duration::from_secs(2);
     let timeout = Duration::from_secs(5);
-    let resolver = Resolver(|_| Box::pin(async { Ok(vec![SocketAddr::from(([127, 0, 0, 1], 0))]) }));
+    let resolver = FilteringResolver(|_| Box::pin(async { Ok(vec![SocketAddr::from(([127, 0, 0, 1], 0))]) }));
     CallProvider::with_resolver(CallConfig { name, hosts, authorization, connect_timeout, timeout }, resolver).unwrap()
 }
 
 #[tokio::test]
-async fn what_a_service_answers_comes_back_whatever_it_is() {
-    for (answer, status, body) in [
+async fn responses_are_returned_uninterpreted() {
+    for (response, status, body) in [
         ("HTTP/1.1 200 OK\r\ncontent-length: 12\r\n\r\n{\"score\": 7}", 200, r#"{"score":7}"#),
         ("HTTP/1.1 403 Forbidden\r\ncontent-length: 2\r\n\r\nno", 403, r#""no""#),
         ("HTTP/1.1 404 Not Found\r\ncontent-length: 6\r\n\r\nnobody", 404, r#""nobody""#),
     ] {
-        let (host, asked) = service(answer).await;
+        let (host, asked) = service(response).await;
         let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/score"))).await;
         let ProviderOutcome::Responded { status: said, body: told } = outcome else { panic!("{outcome:?}") };
         assert_eq!((said, told.to_string().as_str()), (status, body));
@@ -58,7 +58,7 @@ async fn what_a_service_answers_comes_back_whatever_it_is() {
 }
 
 #[tokio::test]
-async fn a_service_that_is_busy_is_asked_again() {
+async fn busy_service_is_retried() {
     let (host, _) = service("HTTP/1.1 503 Busy\r\nretry-after: 3\r\ncontent-length: 0\r\n\r\n").await;
     let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/"))).await;
     assert_eq!(
@@ -68,7 +68,7 @@ async fn a_service_that_is_busy_is_asked_again() {
 }
 
 #[tokio::test]
-async fn a_login_that_is_not_known_is_ours_unless_the_journey_brought_it() {
+async fn rejected_credentials_are_retried_unless_the_journey_supplied_them() {
     for (own, expected) in [(None, "retry"), (Some("Authorization"), "answered")] {
         let (host, _) = service("HTTP/1.1 401 Unauthorized\r\ncontent-length: 4\r\n\r\nwho?").await;
         let mut delivery = testing::request(&format!("http://{host}/"));
@@ -79,9 +79,9 @@ async fn a_login_that_is_not_known_is_ours_unless_the_journey_brought_it() {
     }
 }
 
-/// The status alone does not say what a journey is to go on with.
+/// A journey cannot continue with the status alone.
 #[tokio::test]
-async fn half_an_answer_is_none_and_a_long_one_is_not_kept() {
+async fn truncated_and_oversized_responses_are_not_returned() {
     let (host, _) = service("HTTP/1.1 200 OK\r\ncontent-length: 12\r\n\r\n{\"sco").await;
     let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/"))).await;
     assert!(!matches!(outcome, ProviderOutcome::Responded { .. }), "{outcome:?}");
@@ -92,7 +92,7 @@ async fn half_an_answer_is_none_and_a_long_one_is_not_kept() {
 }
 
 #[tokio::test]
-async fn nobody_else_is_asked() {
+async fn unlisted_hosts_are_not_called() {
     let provider = CallProvider::new(CallConfig {
         name: "scores".to_owned(),
         hosts: vec!["api.example.com".to_owned()],
@@ -113,11 +113,11 @@ async fn nobody_else_is_asked() {
             "{outcome:?}"
         );
     }
-    assert!(matches!(provider.deliver(testing::note(1, 1)).await, ProviderOutcome::FailedPermanently { .. }));
+    assert!(matches!(provider.deliver(testing::push_message(1, 1)).await, ProviderOutcome::FailedPermanently { .. }));
 }
 
 #[tokio::test]
-async fn loopback_is_asked_as_localhost_and_by_no_other_name() {
+async fn only_localhost_may_resolve_to_loopback() {
     let (address, _) = service("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
     for (name, expected, refused) in [("crm.example", "failed", 1), ("localhost", "answered", 0)] {
         let host = address.replace("127.0.0.1", name);
@@ -130,7 +130,7 @@ async fn loopback_is_asked_as_localhost_and_by_no_other_name() {
 
 /// The request is only prepared, never sent.
 #[test]
-fn a_link_local_address_is_refused_though_hosts_has_it() {
+fn link_local_address_is_refused_even_if_listed() {
     let provider = provider("169.254.7.7");
     let delivery = testing::request("http://169.254.7.7/");
     let RenderedMessage::Request(request) = &delivery.message else { unreachable!() };
@@ -140,7 +140,7 @@ fn a_link_local_address_is_refused_though_hosts_has_it() {
 }
 
 #[tokio::test]
-async fn a_redirect_is_an_answer_and_is_not_followed() {
+async fn redirect_is_returned_and_not_followed() {
     let (elsewhere, _) = service("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
     let moved = format!("HTTP/1.1 307 Moved\r\nlocation: http://{elsewhere}/\r\ncontent-length: 0\r\n\r\n");
     let (host, _) = service(moved.leak()).await;

@@ -13,17 +13,17 @@ const ERRORS_MAX: usize = 5;
 
 /// Counts, durations and errors of attempts.
 #[derive(Debug, Clone, Default)]
-pub struct Activity {
+pub struct ProviderActivity {
     /// All attempts.
     pub attempts: u64,
-    /// Those that did not succeed.
+    /// The attempts that did not succeed.
     pub failures: u64,
-    /// The time, outcome and response of the latest of those, newest first and without personal data.
+    /// The time, outcome and response of the latest failures, newest first and without personal data.
     pub errors: VecDeque<(Timestamp, &'static str, String)>,
     durations: VecDeque<Duration>,
 }
 
-impl Activity {
+impl ProviderActivity {
     /// The median duration of the latest attempts.
     pub fn median(&self) -> Duration {
         let mut sorted = Vec::from(self.durations.clone());

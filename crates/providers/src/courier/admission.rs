@@ -1,4 +1,6 @@
-//! Admission: a slot and a rate token at the first provider of a route whose circuit is closed.
+//! Admits sends for delivery. A send needs a concurrency slot and a rate token at the first provider of its route whose
+//! circuit breaker is closed. The shard then commits a *permit* for the attempt, so slots are handed out in groups that
+//! can share one commit.
 
 use std::pin::pin;
 use std::sync::{Arc, PoisonError};
@@ -13,25 +15,26 @@ use baton_ports::courier::AttemptReport;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::said::Secrets;
-use super::{ProviderCourier, Served};
+use super::redaction::SecretRedactor;
+use super::{ProviderCourier, ProviderEntry};
 use crate::RATE_PARTS;
 use crate::Secret;
-use crate::delivery::{Permit, Wait};
+use crate::delivery::{GatePermit, GateWait};
 
-/// How long a slot that has become free waits for others.
+/// How long a freed slot waits for more slots to form a group.
 const GATHER_MAX: Duration = Duration::from_millis(5);
 
-/// How long a slot passes from one send of a lane to the next before it returns to the provider's line. All turns end at multiples of
-/// this, so that the slots return together and can be gathered; otherwise they would stay apart, and need a commit each.
+/// How long a slot may pass directly between the sends of one lane (a shard's sends for the same providers) before it
+/// returns to the provider's queue. All turns end at multiples of this, so that the slots return together and can be
+/// grouped. Otherwise each would need its own commit.
 const TURN_MAX: Duration = Duration::from_millis(50);
 
 /// The right to make one request. Dropping it frees the provider's slot.
-pub struct Slot {
+pub struct ProviderSlot {
     courier: Arc<ProviderCourier>,
     /// `None` if no provider serves the device, so that the message fails without waiting.
-    permit: Option<Permit>,
-    /// Until when it may have a successor.
+    permit: Option<GatePermit>,
+    /// The time until which the slot may pass to a successor.
     turn_ends: MachineTime,
     is_paced: bool,
     made_request: bool,
@@ -39,36 +42,41 @@ pub struct Slot {
 
 impl ProviderCourier {
     /// Admits one send now, if that overtakes no send that waits.
-    pub fn try_admit(self: &Arc<Self>, route: &DeliveryRoute) -> Option<Slot> {
-        let order = self.serving(route).ok()?;
+    pub fn try_admit(self: &Arc<Self>, route: &DeliveryRoute) -> Option<ProviderSlot> {
+        let order = self.providers_for_route(route).ok()?;
         let Some(first) = order.first() else { return Some(self.slot(None)) };
-        if self.line(*first, route).available_permits() == 0 {
+        if self.queue_for(*first, route).available_permits() == 0 {
             return None;
         }
         self.enter(&order, route).ok()
     }
 
-    /// Waits for its turn, `patience` at most, and admits up to `wanted` sends. Admits none, without waiting, while all providers of the
+    /// Queues for at most `wait_max`, and admits up to `wanted` sends. Returns no slots at once if all providers of the
     /// route are paused or not configured.
-    pub async fn admit(self: &Arc<Self>, route: &DeliveryRoute, wanted: usize, patience: Duration) -> Vec<Slot> {
-        let Ok(order) = self.serving(route) else { return Vec::new() };
+    pub async fn admit(
+        self: &Arc<Self>,
+        route: &DeliveryRoute,
+        wanted: usize,
+        wait_max: Duration,
+    ) -> Vec<ProviderSlot> {
+        let Ok(order) = self.providers_for_route(route) else { return Vec::new() };
         let Some(first) = order.first() else { return (0..wanted).map(|_| self.slot(None)).collect() };
-        let deadline = Instant::now() + patience;
-        // Declared first, so that those who yield to this line look again after it is free.
+        let deadline = Instant::now() + wait_max;
+        // Declared first and so dropped last: sends that yield to this queue must be woken after it is released.
         let _wake = WakeOnDrop(self);
-        let Ok(_turn) = timeout_at(deadline, self.line(*first, route).acquire()).await else { return Vec::new() };
+        let Ok(_turn) = timeout_at(deadline, self.queue_for(*first, route).acquire()).await else { return Vec::new() };
         loop {
-            // Armed before the gates are asked, so that no end of an attempt is missed between the two.
-            let mut ended = pin!(self.ended.notified());
+            // Enabled before the gates are checked, so that an attempt that ends in between is not missed.
+            let mut ended = pin!(self.attempt_ended.notified());
             ended.as_mut().enable();
             let wait = match self.enter(&order, route) {
                 Ok(slot) => return self.gather(slot, &order, route, wanted).await,
-                Err(Wait::Busy) => None,
-                Err(Wait::Throttled(until)) => Some(Instant::now() + until.since(self.clock.machine_now())),
-                Err(Wait::AllBroken(_)) => return Vec::new(),
+                Err(GateWait::Busy) => None,
+                Err(GateWait::Throttled(until)) => Some(Instant::now() + until.since(self.clock.machine_now())),
+                Err(GateWait::AllCircuitsOpen(_)) => return Vec::new(),
             };
             let may_borrow =
-                || order.iter().filter_map(|place| self.share_of(*place)).any(|share| share.own < RATE_PARTS);
+                || order.iter().filter_map(|index| self.share_of(*index)).any(|share| share.own < RATE_PARTS);
             if (wait.is_some_and(|until| until > deadline) && !may_borrow()) || Instant::now() >= deadline {
                 return Vec::new();
             }
@@ -77,43 +85,52 @@ impl ProviderCourier {
         }
     }
 
-    /// Adds more slots to the first, up to `wanted` and half of the provider's, and waits briefly for them if the provider is busy. Their
-    /// permits then share one commit, during which the other half makes its requests.
-    async fn gather(self: &Arc<Self>, first: Slot, order: &[usize], route: &DeliveryRoute, wanted: usize) -> Vec<Slot> {
-        let half = first.permit.map_or(0, |permit| self.gates().of(permit.provider).in_flight_max() as usize / 2);
+    /// Adds more slots to the first, up to `wanted` and half of the provider's, and waits briefly for them if the
+    /// provider is busy. Their permits then share one commit, during which the other half makes its requests.
+    async fn gather(
+        self: &Arc<Self>,
+        first: ProviderSlot,
+        order: &[usize],
+        route: &DeliveryRoute,
+        wanted: usize,
+    ) -> Vec<ProviderSlot> {
+        let half = first.permit.map_or(0, |permit| self.gates().gate_mut(permit.provider).in_flight_max() as usize / 2);
         let mut slots = vec![first];
         let deadline = Instant::now() + GATHER_MAX;
         while slots.len() < wanted.min(half) {
-            let mut ended = pin!(self.ended.notified());
+            let mut ended = pin!(self.attempt_ended.notified());
             ended.as_mut().enable();
             match self.enter(order, route) {
                 Ok(slot) => slots.push(slot),
-                Err(Wait::Busy) if timeout_at(deadline, ended).await.is_ok() => {}
+                Err(GateWait::Busy) if timeout_at(deadline, ended).await.is_ok() => {}
                 Err(_) => break,
             }
         }
         slots
     }
 
-    fn line(&self, provider: usize, route: &DeliveryRoute) -> &Semaphore {
-        let Served { urgent, line, .. } = &self.providers[provider];
+    fn queue_for(&self, provider: usize, route: &DeliveryRoute) -> &Semaphore {
+        let ProviderEntry { transactional_queue: urgent, normal_queue: line, .. } = &self.providers[provider];
         if route.category == Category::Transactional { urgent } else { line }
     }
 
-    fn enter(self: &Arc<Self>, order: &[usize], route: &DeliveryRoute) -> Result<Slot, Wait> {
-        if self.yields(order, route) {
-            return Err(Wait::Busy);
+    fn enter(self: &Arc<Self>, order: &[usize], route: &DeliveryRoute) -> Result<ProviderSlot, GateWait> {
+        if self.must_yield(order, route) {
+            return Err(GateWait::Busy);
         }
         let now = self.clock.machine_now();
         let mut gates = self.gates();
         let entered = gates.enter(order, now, route.was_turned_away);
-        let asked = order.iter().copied().find(|place| !gates.all()[*place].is_broken()).or(order.first().copied());
+        let chosen =
+            order.iter().copied().find(|index| !gates.all()[*index].is_circuit_open()).or(order.first().copied());
         if let Some(mut share) =
-            asked.filter(|place| !gates.all()[*place].is_paused(now)).and_then(|place| self.share_of(place))
+            chosen.filter(|index| !gates.all()[*index].is_paused(now)).and_then(|index| self.share_of(index))
         {
             match entered {
-                Err(Wait::Throttled(until)) => share.throttled(route.category == Category::Transactional, now, until),
-                Ok(_) => share.admitted(now),
+                Err(GateWait::Throttled(until)) => {
+                    share.record_throttled(route.category == Category::Transactional, now, until)
+                }
+                Ok(_) => share.record_admitted(now),
                 Err(_) => {}
             }
         }
@@ -122,40 +139,40 @@ impl ProviderCourier {
     }
 
     /// Whether a transactional send waits for one of these providers, and this one is not transactional.
-    fn yields(&self, order: &[usize], route: &DeliveryRoute) -> bool {
-        let is_awaited = |place: &usize| self.providers[*place].urgent.available_permits() == 0;
+    fn must_yield(&self, order: &[usize], route: &DeliveryRoute) -> bool {
+        let is_awaited = |index: &usize| self.providers[*index].transactional_queue.available_permits() == 0;
         route.category != Category::Transactional && order.iter().any(is_awaited)
     }
 
-    fn slot(self: &Arc<Self>, permit: Option<Permit>) -> Slot {
+    fn slot(self: &Arc<Self>, permit: Option<GatePermit>) -> ProviderSlot {
         let now = self.clock.machine_now().0;
         let turn_ends =
             MachineTime(now + TURN_MAX.saturating_sub(Duration::from_nanos_u128(now.as_nanos() % TURN_MAX.as_nanos())));
-        Slot { courier: Arc::clone(self), permit, turn_ends, is_paced: false, made_request: false }
+        ProviderSlot { courier: Arc::clone(self), permit, turn_ends, is_paced: false, made_request: false }
     }
 }
 
-impl Slot {
+impl ProviderSlot {
     /// Admits the next send of the route in place of this one, whose request has ended.
     pub fn successor(&self, route: &DeliveryRoute) -> Option<Self> {
         let Self { courier, turn_ends, .. } = self;
         let provider = self.permit?.provider;
-        let order = courier.serving(route).ok()?;
+        let order = courier.providers_for_route(route).ok()?;
         let now = courier.clock.machine_now();
-        if now >= *turn_ends || order.first() != Some(&provider) || courier.yields(&order, route) {
+        if now >= *turn_ends || order.first() != Some(&provider) || courier.must_yield(&order, route) {
             return None;
         }
-        let pass = courier.gates().of(provider).enter_in_place(now)?;
-        let mut next = courier.slot(Some(Permit { provider, pass }));
+        let pass = courier.gates().gate_mut(provider).enter_as_successor(now)?;
+        let mut next = courier.slot(Some(GatePermit { provider, pass }));
         next.turn_ends = *turn_ends;
         Some(next)
     }
 
-    /// Waits until a request now keeps to the provider's rate.
+    /// Waits until a request can be made within the provider's rate.
     pub async fn pace(&mut self) {
         let Some(permit) = self.permit else { return };
         let now = self.courier.clock.machine_now();
-        let wait = self.courier.gates().of(permit.provider).pace(now).since(now);
+        let wait = self.courier.gates().gate_mut(permit.provider).pace(now).since(now);
         self.is_paced = true;
         if !wait.is_zero() {
             sleep(wait).await;
@@ -164,7 +181,7 @@ impl Slot {
 
     /// Makes the request.
     pub async fn deliver(&mut self, delivery: DeliveryAttempt) -> AttemptReport {
-        let Some(Permit { provider: place, pass }) = self.permit else {
+        let Some(GatePermit { provider: index, pass }) = self.permit else {
             let channel = delivery.channel;
             let platform = delivery.device.map(|device| device.kind).unwrap_or_default();
             let reason =
@@ -179,59 +196,60 @@ impl Slot {
             return AttemptReport { provider: None, outcome: ProviderOutcome::FailedPermanently { reason } };
         }
         self.made_request = true;
-        let Served { provider, secrets, activity, .. } = &self.courier.providers[place];
+        let ProviderEntry { provider, secrets, activity, .. } = &self.courier.providers[index];
         let is_first = delivery.attempt <= 1;
         let is_to_device = delivery.device.is_some();
         let at = delivery.attempted_at;
         let began = self.courier.clock.machine_now();
         let sensitive: Vec<Secret> = delivery.sensitive.texts().into_iter().map(Secret::new).collect();
-        let outcome = match secrets.clean(provider.deliver(delivery).await) {
+        let outcome = match secrets.redact_outcome(provider.deliver(delivery).await) {
             // Reports refer to the provider's id, which can contain a short code by chance.
             accepted @ ProviderOutcome::Accepted { .. } => accepted,
-            other => Secrets::new(&sensitive).clean(other),
+            other => SecretRedactor::new(&sensitive).redact_outcome(other),
         };
         let took = self.courier.clock.machine_now().since(began);
         activity.lock().unwrap_or_else(PoisonError::into_inner).record(at, took, &outcome);
         let is_refusal = match outcome {
             ProviderOutcome::FailedPermanently { .. } => true,
-            // Push tokens end all the time.
+            // Push tokens expire routinely.
             ProviderOutcome::InvalidAddress { .. } => !is_to_device,
-            // One full mailbox is asked again and again.
+            // Count a message once, because the same full mailbox is retried many times.
             ProviderOutcome::Postponed { .. } => is_first,
             _ => false,
         };
         let mut gates = self.courier.gates();
         let now = self.courier.clock.machine_now();
-        gates.of(place).record(pass, &outcome, now);
+        gates.gate_mut(index).record(pass, &outcome, now);
         if is_refusal {
-            gates.of(place).count_refusal(outcome.reason(), now);
+            gates.gate_mut(index).count_refusal(outcome.reason(), now);
         }
         AttemptReport { provider: Some(provider.name().to_owned()), outcome }
     }
 }
 
-impl Drop for Slot {
+impl Drop for ProviderSlot {
     fn drop(&mut self) {
-        if let Some(Permit { provider, pass }) = self.permit {
+        if let Some(GatePermit { provider, pass }) = self.permit {
             let mut gates = self.courier.gates();
-            let gate = gates.of(provider);
+            let gate = gates.gate_mut(provider);
             if self.is_paced && !self.made_request {
                 gate.skip_request();
             }
             gate.leave(pass, self.made_request);
-            let concerns_line = !gate.is_busy() || gate.is_broken();
+            let concerns_line = !gate.is_busy() || gate.is_circuit_open();
             drop(gates);
             if concerns_line {
-                self.courier.ended.notify_waiters();
+                self.courier.attempt_ended.notify_waiters();
             }
         }
     }
 }
 
+/// Wakes the sends that wait for admission when it is dropped.
 struct WakeOnDrop<'c>(&'c ProviderCourier);
 
 impl Drop for WakeOnDrop<'_> {
     fn drop(&mut self) {
-        self.0.ended.notify_waiters();
+        self.0.attempt_ended.notify_waiters();
     }
 }

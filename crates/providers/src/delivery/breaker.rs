@@ -1,4 +1,5 @@
-//! A circuit breaker: stops asking a provider that keeps failing, and finds out with single attempts when it is back.
+//! A circuit breaker: stops calling a provider that keeps failing, and probes it with single attempts until it
+//! recovers.
 //!
 //! ```text
 //! closed ──failures_max in a row──▶ open ──open_for──▶ probing (one attempt at a time)
@@ -7,8 +8,8 @@
 //!                                    └────── failure ─────┘
 //! ```
 //!
-//! Every state has a number; the result of an attempt counts only in the state that let it go. So a slow attempt from
-//! before the opening neither closes nor reopens anything.
+//! Each transition starts a new generation, and an outcome counts only in the generation that admitted its attempt. A
+//! slow attempt from before the breaker opened therefore neither closes nor reopens it.
 
 use std::time::Duration;
 
@@ -20,23 +21,23 @@ use baton_ports::clock::MachineTime;
 pub struct BreakerConfig {
     /// How many attempts in a row must fail. 0 counts as 1.
     pub failures_max: u32,
-    /// How long it stays open, and how long a probe may take before the next one goes.
+    /// How long the breaker stays open, and how long a probe may take before another is allowed.
     pub open_for: Duration,
 }
 
 /// Permission for one attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[must_use = "an attempt's result must be recorded, or a probing breaker waits for it in vain"]
-pub struct Pass {
-    state: u64,
+pub struct BreakerPass {
+    generation: u64,
 }
 
 /// The breaker of one provider.
 #[derive(Debug, Clone)]
-pub struct Breaker {
+pub struct CircuitBreaker {
     config: BreakerConfig,
     state: State,
-    number: u64,
+    generation: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,74 +47,75 @@ enum State {
     Probing { until: MachineTime },
 }
 
-impl Breaker {
+impl CircuitBreaker {
     /// A closed breaker.
     pub fn new(config: BreakerConfig) -> Self {
-        Self { config, state: State::Closed { failures: 0 }, number: 0 }
+        Self { config, state: State::Closed { failures: 0 }, generation: 0 }
     }
 
-    /// Whether the provider is not being asked, or only probed.
+    /// Whether the breaker is open or probing.
     pub fn is_open(&self) -> bool {
         !matches!(self.state, State::Closed { .. })
     }
 
-    /// When an attempt may go, if not now.
-    pub fn opens_until(&self, now: MachineTime) -> Option<MachineTime> {
+    /// Returns when the next attempt is allowed, or `None` if one is allowed now.
+    pub fn blocked_until(&self, now: MachineTime) -> Option<MachineTime> {
         match self.state {
             State::Open { until } | State::Probing { until } if now < until => Some(until),
             _ => None,
         }
     }
 
-    /// Lets an attempt go, or says until when none may.
-    pub fn enter(&mut self, now: MachineTime) -> Result<Pass, MachineTime> {
-        if let Some(until) = self.opens_until(now) {
+    /// Admits an attempt. The error is the time until which attempts are blocked.
+    pub fn enter(&mut self, now: MachineTime) -> Result<BreakerPass, MachineTime> {
+        if let Some(until) = self.blocked_until(now) {
             return Err(until);
         }
         if self.is_open() {
-            self.become_state(State::Probing { until: self.reopening(now) });
+            self.transition_to(State::Probing { until: self.next_probe_at(now) });
         }
-        Ok(Pass { state: self.number })
+        Ok(BreakerPass { generation: self.generation })
     }
 
-    /// No attempt was made with that pass. If it was for a probe, the next one may go at once.
-    pub fn abandon(&mut self, pass: Pass) {
+    /// Takes back an unused pass. If it was for a probe, the next probe is allowed at once.
+    pub fn abandon(&mut self, pass: BreakerPass) {
         if let State::Probing { until } = self.state
-            && pass.state == self.number
+            && pass.generation == self.generation
         {
-            self.become_state(State::Open { until: MachineTime(until.0.saturating_sub(self.config.open_for)) });
+            self.transition_to(State::Open { until: MachineTime(until.0.saturating_sub(self.config.open_for)) });
         }
     }
 
     /// Records how an attempt ended.
-    pub fn record(&mut self, pass: Pass, outcome: &ProviderOutcome, now: MachineTime) {
-        if pass.state != self.number {
+    pub fn record(&mut self, pass: BreakerPass, outcome: &ProviderOutcome, now: MachineTime) {
+        if pass.generation != self.generation {
             return;
         }
-        // A second attempt would be told the same.
+        // A second attempt would fail in the same way.
         let is_certain = matches!(outcome, ProviderOutcome::AccountProblem { .. });
         match (self.state, is_failure(outcome)) {
             (State::Closed { failures }, true) if !is_certain && failures + 1 < self.config.failures_max => {
                 self.state = State::Closed { failures: failures + 1 };
             }
             (State::Closed { .. }, false) => self.state = State::Closed { failures: 0 },
-            (State::Probing { .. }, false) => self.become_state(State::Closed { failures: 0 }),
-            (_, true) => self.become_state(State::Open { until: self.reopening(now) }),
+            (State::Probing { .. }, false) => self.transition_to(State::Closed { failures: 0 }),
+            (_, true) => self.transition_to(State::Open { until: self.next_probe_at(now) }),
             (State::Open { .. }, false) => {}
         }
     }
 
-    fn reopening(&self, now: MachineTime) -> MachineTime {
+    fn next_probe_at(&self, now: MachineTime) -> MachineTime {
         MachineTime(now.0.saturating_add(self.config.open_for))
     }
 
-    fn become_state(&mut self, state: State) {
+    fn transition_to(&mut self, state: State) {
         self.state = state;
-        self.number += 1;
+        self.generation += 1;
     }
 }
 
-/// Whether an outcome speaks against the provider. A message that fails for good, or is to come again, says that the provider works.
+/// Whether an outcome counts against the provider. Rejecting or postponing a single message shows that the provider
+/// works.
 pub(super) fn is_failure(outcome: &ProviderOutcome) -> bool {
     match outcome {
         ProviderOutcome::Accepted { .. }
@@ -132,7 +134,7 @@ pub(super) fn is_failure(outcome: &ProviderOutcome) -> bool {
 
 #[cfg(test)]
 mod tests {
-    //! The breaker's life, second by second.
+    //! Tests of the breaker's state transitions.
 
     use super::*;
 
@@ -154,11 +156,11 @@ mod tests {
         }
     }
 
-    fn breaker() -> Breaker {
-        Breaker::new(BreakerConfig { failures_max: 3, open_for: Duration::from_secs(10) })
+    fn breaker() -> CircuitBreaker {
+        CircuitBreaker::new(BreakerConfig { failures_max: 3, open_for: Duration::from_secs(10) })
     }
 
-    /// Lets one attempt go at each instant and records its outcome at once.
+    /// Records each `(second, outcome name)` as an attempt, then asserts until which second the breaker is open.
     fn check(attempts: &[(u64, &str)], open_until: Option<u64>) {
         let mut breaker = breaker();
         for (seconds, name) in attempts {
@@ -166,11 +168,11 @@ mod tests {
             breaker.record(pass, &outcome(name), at(*seconds));
         }
         let last = attempts.last().unwrap().0;
-        assert_eq!(breaker.opens_until(at(last)), open_until.map(at), "{attempts:?}");
+        assert_eq!(breaker.blocked_until(at(last)), open_until.map(at), "{attempts:?}");
     }
 
     #[test]
-    fn failures_in_a_row_open_it_and_a_probe_decides() {
+    fn consecutive_failures_open_the_breaker_until_a_probe_succeeds() {
         check(&[(0, "retry"), (1, "retry")], None);
         check(&[(0, "retry"), (1, "unknown"), (2, "retry")], Some(12));
         check(&[(0, "retry"), (1, "retry"), (2, "accepted"), (3, "retry"), (4, "retry")], None);
@@ -202,12 +204,12 @@ mod tests {
     #[test]
     fn results_from_before_the_opening_do_not_count() {
         let mut breaker = breaker();
-        let early: Vec<Pass> = (0..5).map(|_| breaker.enter(at(0)).unwrap()).collect();
+        let early: Vec<BreakerPass> = (0..5).map(|_| breaker.enter(at(0)).unwrap()).collect();
         for pass in &early[..3] {
             breaker.record(*pass, &outcome("retry"), at(1));
         }
         breaker.record(early[3], &outcome("accepted"), at(2));
-        assert_eq!(breaker.opens_until(at(2)), Some(at(11)));
+        assert_eq!(breaker.blocked_until(at(2)), Some(at(11)));
         let probe = breaker.enter(at(11)).unwrap();
         breaker.record(early[4], &outcome("retry"), at(12));
         breaker.record(probe, &outcome("accepted"), at(12));

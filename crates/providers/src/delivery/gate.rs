@@ -1,22 +1,24 @@
-//! What one provider allows at this moment: a closed breaker, a free slot, a token.
+//! The gate of one provider. It admits an attempt if the circuit breaker allows it, a concurrency slot is free and a
+//! rate token is available.
 
 use std::time::Duration;
 
 use baton_ports::channel::ProviderOutcome;
 use baton_ports::clock::MachineTime;
 
-use super::breaker::{Breaker, BreakerConfig, Pass};
-use super::failing::Failing;
-use super::rate::{Rate, RateLimit};
+use super::breaker::{BreakerConfig, BreakerPass, CircuitBreaker};
+use super::failure_streak::ProviderFailureStreak;
+use super::rate::{ProviderRate, TokenBucket};
 
-/// For so long the probe of a paused account is kept for a message that was turned away before. Such a message comes back less and less
-/// often, so after about a minute others take turns.
+/// How long the probe of a paused account is reserved for a message that was refused before. Such a message is retried
+/// with growing backoff, so after about a minute other messages get to probe.
 const PROBE_RESERVED_FOR: Duration = Duration::from_secs(5);
 
-/// Nothing is admitted that would have to wait longer for its request, as after a slow commit: its permit would grow too old.
+/// The longest pacing delay with which an attempt is admitted, for example after a slow commit. With more, its delivery
+/// permit would grow too old.
 const PACING_MAX: Duration = Duration::from_millis(250);
 
-/// So many refusals without an acceptance between them suggest a fault of the account or of a template.
+/// This many refusals without an acceptance suggest a problem with the account or a template.
 const REFUSALS_MIN: u32 = 10;
 
 /// The limits of one provider.
@@ -27,76 +29,80 @@ pub struct GateConfig {
     /// How many attempts may be in flight at once. 0 counts as 1.
     pub in_flight_max: u32,
     /// How many may start per second.
-    pub rate: Rate,
+    pub rate: ProviderRate,
 }
 
 /// Why an attempt must wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Hold {
+pub enum GateBlocker {
     /// The breaker is open until then.
-    Broken(MachineTime),
+    CircuitOpen(MachineTime),
     /// Every slot is taken; one is free when an attempt ends.
     Busy,
     /// The rate is used up until then.
     Throttled(MachineTime),
 }
 
-/// The gate of one provider.
+/// The circuit breaker, concurrency limit and rate limit of one provider.
 #[derive(Debug, Clone)]
-pub struct Gate {
-    breaker: Breaker,
-    failing: Option<Failing>,
-    /// The refusals since the last acceptance, and how many they are.
-    refusing: Option<(Failing, u32)>,
-    admissions: RateLimit,
-    /// The same rate, for the requests that follow the admissions after a commit.
-    requests: RateLimit,
+pub struct ProviderGate {
+    breaker: CircuitBreaker,
+    failing: Option<ProviderFailureStreak>,
+    /// The streak of refusals since the last acceptance, and its length.
+    refusing: Option<(ProviderFailureStreak, u32)>,
+    admissions: TokenBucket,
+    /// Applies the same rate to the requests, each of which follows its admission after a commit.
+    requests: TokenBucket,
     in_flight: u32,
     in_flight_max: u32,
 }
 
-impl Gate {
-    /// An open gate.
+impl ProviderGate {
+    /// Creates an idle gate with a closed breaker.
     pub fn new(config: GateConfig) -> Self {
         Self {
-            breaker: Breaker::new(config.breaker),
+            breaker: CircuitBreaker::new(config.breaker),
             failing: None,
             refusing: None,
-            admissions: RateLimit::new(config.rate),
-            requests: RateLimit::new(config.rate),
+            admissions: TokenBucket::new(config.rate),
+            requests: TokenBucket::new(config.rate),
             in_flight: 0,
             in_flight_max: config.in_flight_max.max(1),
         }
     }
 
-    /// Lets one attempt through, which must [leave](Self::leave); or says why not. Nothing is used up by an attempt that is held.
-    pub fn enter(&mut self, now: MachineTime, was_turned_away: bool) -> Result<Pass, Hold> {
-        let is_reserved = !was_turned_away && self.failing().is_some_and(|failing| failing.is_our_fault);
+    /// Admits one attempt, which must later [leave](Self::leave). A blocked attempt consumes nothing. `was_refused`
+    /// means that a provider has refused this message before.
+    pub fn enter(&mut self, now: MachineTime, was_refused: bool) -> Result<BreakerPass, GateBlocker> {
+        let is_reserved = !was_refused && self.failing().is_some_and(|failing| failing.is_account_problem);
         let delay = if is_reserved { PROBE_RESERVED_FOR } else { Duration::ZERO };
-        if let Some(until) = self.breaker.opens_until(MachineTime(now.0.saturating_sub(delay))) {
-            return Err(Hold::Broken(MachineTime(until.0.saturating_add(delay))));
+        if let Some(until) = self.breaker.blocked_until(MachineTime(now.0.saturating_sub(delay))) {
+            return Err(GateBlocker::CircuitOpen(MachineTime(until.0.saturating_add(delay))));
         }
         if self.is_busy() {
-            return Err(Hold::Busy);
+            return Err(GateBlocker::Busy);
         }
-        self.let_through(now)
+        self.admit(now)
     }
 
-    /// Lets one attempt through in place of one whose request has ended, although that one has not left yet.
-    pub fn enter_in_place(&mut self, now: MachineTime) -> Option<Pass> {
-        if self.is_broken() { None } else { self.let_through(now).ok() }
+    /// Admits an attempt into the slot of one that has finished its request but not left yet.
+    pub fn enter_as_successor(&mut self, now: MachineTime) -> Option<BreakerPass> {
+        if self.is_circuit_open() { None } else { self.admit(now).ok() }
     }
 
-    fn let_through(&mut self, now: MachineTime) -> Result<Pass, Hold> {
+    fn admit(&mut self, now: MachineTime) -> Result<BreakerPass, GateBlocker> {
         let soon = MachineTime(now.0.saturating_add(PACING_MAX));
-        self.requests.clone().take(soon).map_err(|at| Hold::Throttled(MachineTime(at.0.saturating_sub(PACING_MAX))))?;
-        self.admissions.take(now).map_err(Hold::Throttled)?;
-        let pass = self.breaker.enter(now).map_err(Hold::Broken)?;
+        self.requests
+            .clone()
+            .take(soon)
+            .map_err(|at| GateBlocker::Throttled(MachineTime(at.0.saturating_sub(PACING_MAX))))?;
+        self.admissions.take(now).map_err(GateBlocker::Throttled)?;
+        let pass = self.breaker.enter(now).map_err(GateBlocker::CircuitOpen)?;
         self.in_flight += 1;
         Ok(pass)
     }
 
-    /// When an attempt that has entered may make its request.
+    /// Reserves the time at which an admitted attempt may make its request.
     pub fn pace(&mut self, now: MachineTime) -> MachineTime {
         self.requests.reserve(now)
     }
@@ -107,14 +113,15 @@ impl Gate {
     }
 
     /// Counts a message that the provider has refused.
-    pub fn count_refusal(&mut self, answer: &str, now: MachineTime) {
-        let (since, count) = self.refusing.as_ref().map_or((now, 0), |(run, count)| (run.since, *count));
-        let run = Failing { since, last: now, answer: answer.to_owned(), is_our_fault: false };
-        self.refusing = Some((run, count.saturating_add(1)));
+    pub fn count_refusal(&mut self, response: &str, now: MachineTime) {
+        let (since, count) = self.refusing.as_ref().map_or((now, 0), |(streak, count)| (streak.since, *count));
+        let streak =
+            ProviderFailureStreak { since, last: now, last_response: response.to_owned(), is_account_problem: false };
+        self.refusing = Some((streak, count.saturating_add(1)));
     }
 
     /// Records how an attempt ended.
-    pub fn record(&mut self, pass: Pass, outcome: &ProviderOutcome, now: MachineTime) {
+    pub fn record(&mut self, pass: BreakerPass, outcome: &ProviderOutcome, now: MachineTime) {
         match outcome {
             ProviderOutcome::Throttled { after, .. } => {
                 self.admissions.empty_until(MachineTime(now.0.saturating_add(*after)))
@@ -123,11 +130,11 @@ impl Gate {
             _ => {}
         }
         self.breaker.record(pass, outcome, now);
-        Failing::record(&mut self.failing, outcome, now, self.breaker.is_open());
+        ProviderFailureStreak::record(&mut self.failing, outcome, now, self.breaker.is_open());
     }
 
     /// Frees the slot. An attempt that made no request also returns its token, and its turn to probe.
-    pub fn leave(&mut self, pass: Pass, made_request: bool) {
+    pub fn leave(&mut self, pass: BreakerPass, made_request: bool) {
         debug_assert!(self.in_flight > 0, "an attempt leaves once");
         self.in_flight = self.in_flight.saturating_sub(1);
         if !made_request {
@@ -136,14 +143,14 @@ impl Gate {
         }
     }
 
-    /// Continues at another rate.
-    pub fn set_rate(&mut self, rate: Rate, now: MachineTime) {
-        self.admissions.change(rate, now);
-        self.requests.change(rate, now);
+    /// Changes the rate limit.
+    pub fn set_rate(&mut self, rate: ProviderRate, now: MachineTime) {
+        self.admissions.set_rate(rate, now);
+        self.requests.set_rate(rate, now);
     }
 
-    /// Whether the breaker is open or probing; for people and metrics.
-    pub fn is_broken(&self) -> bool {
+    /// Whether the breaker is open or probing.
+    pub fn is_circuit_open(&self) -> bool {
         self.breaker.is_open()
     }
 
@@ -152,7 +159,7 @@ impl Gate {
         self.admissions.is_paused(now)
     }
 
-    /// How many slots it has.
+    /// Returns the number of slots.
     pub fn in_flight_max(&self) -> u32 {
         self.in_flight_max
     }
@@ -162,13 +169,13 @@ impl Gate {
         self.in_flight >= self.in_flight_max
     }
 
-    /// Its failures in a row while the breaker is open or probing.
-    pub fn failing(&self) -> Option<&Failing> {
-        self.failing.as_ref().filter(|_| self.is_broken())
+    /// Returns the failure streak while the breaker is open or probing.
+    pub fn failing(&self) -> Option<&ProviderFailureStreak> {
+        self.failing.as_ref().filter(|_| self.is_circuit_open())
     }
 
-    /// Its refusals since it last accepted a message, and their number, if they are many.
-    pub fn refusing(&self) -> Option<&(Failing, u32)> {
+    /// Returns the streak of refusals since the last acceptance, and its length, once that reaches `REFUSALS_MIN`.
+    pub fn refusing(&self) -> Option<&(ProviderFailureStreak, u32)> {
         self.refusing.as_ref().filter(|(_, count)| *count >= REFUSALS_MIN)
     }
 }

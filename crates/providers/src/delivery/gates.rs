@@ -1,67 +1,69 @@
-//! The gates of every provider of a node, and who is asked first.
+//! Failover between the gates (circuit breaker, slots and rate limit) of a node's providers.
 //!
-//! A later provider of an order is asked only while the breakers of all earlier ones are open. A provider that is merely
-//! busy or throttled is waited for: failing over to shed load would spend the reputation of the stand-in.
+//! A provider is used only while the breakers of all more preferred ones are open. Attempts wait for a provider that is
+//! merely busy or throttled, because failing over to shed load would spend the fallback's sender reputation.
 
 use baton_ports::clock::MachineTime;
 
-use super::breaker::Pass;
-use super::gate::{Gate, GateConfig, Hold};
+use super::breaker::BreakerPass;
+use super::gate::{GateBlocker, GateConfig, ProviderGate};
 
 /// Permission for one attempt with one provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[must_use = "its slot stays taken until it leaves the gate"]
-pub struct Permit {
-    /// Which provider, by its place among the gates.
+pub struct GatePermit {
+    /// The index of the provider.
     pub provider: usize,
-    /// What that gate gave.
-    pub pass: Pass,
+    /// The pass from the provider's circuit breaker.
+    pub pass: BreakerPass,
 }
 
-/// No provider may be asked now.
+/// Why no provider can be called now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Wait {
-    /// The one whose turn it is has used up its rate until then.
+pub enum GateWait {
+    /// The chosen provider has used up its rate until this time.
     Throttled(MachineTime),
-    /// The one whose turn it is has no free slot. Ask again when an attempt has ended.
+    /// The chosen provider has no free slot. Retry when an attempt has ended.
     Busy,
-    /// The breakers of all are open, the first of them until then.
-    AllBroken(MachineTime),
+    /// All breakers are open. The earliest allows a probe at this time.
+    AllCircuitsOpen(MachineTime),
 }
 
 /// One gate per provider.
 #[derive(Debug, Clone)]
-pub struct Gates(Vec<Gate>);
+pub struct ProviderGates(Vec<ProviderGate>);
 
-impl Gates {
-    /// Open gates, in the order of `providers`.
+impl ProviderGates {
+    /// Creates idle gates, in the order of `providers`.
     pub fn new(providers: impl IntoIterator<Item = GateConfig>) -> Self {
-        Self(providers.into_iter().map(Gate::new).collect())
+        Self(providers.into_iter().map(ProviderGate::new).collect())
     }
 
-    /// Lets one attempt go with the first possible provider of `order`, or says what to wait for. An empty order waits for
-    /// nothing that comes: its answer is [`Wait::AllBroken`] until now.
-    pub fn enter(&mut self, order: &[usize], now: MachineTime, was_turned_away: bool) -> Result<Permit, Wait> {
+    /// Admits one attempt at the first available provider in `order`, or returns what to wait for. An empty `order`
+    /// gives [`GateWait::AllCircuitsOpen`] with `now`.
+    pub fn enter(&mut self, order: &[usize], now: MachineTime, was_refused: bool) -> Result<GatePermit, GateWait> {
         let mut earliest: Option<MachineTime> = None;
         for &provider in order {
             let Some(gate) = self.0.get_mut(provider) else { continue };
-            match gate.enter(now, was_turned_away) {
-                Ok(pass) => return Ok(Permit { provider, pass }),
-                Err(Hold::Broken(until)) => earliest = Some(earliest.map_or(until, |known| known.min(until))),
-                Err(Hold::Busy) => return Err(Wait::Busy),
-                Err(Hold::Throttled(until)) => return Err(Wait::Throttled(until)),
+            match gate.enter(now, was_refused) {
+                Ok(pass) => return Ok(GatePermit { provider, pass }),
+                Err(GateBlocker::CircuitOpen(until)) => {
+                    earliest = Some(earliest.map_or(until, |known| known.min(until)))
+                }
+                Err(GateBlocker::Busy) => return Err(GateWait::Busy),
+                Err(GateBlocker::Throttled(until)) => return Err(GateWait::Throttled(until)),
             }
         }
-        Err(Wait::AllBroken(earliest.unwrap_or(now)))
+        Err(GateWait::AllCircuitsOpen(earliest.unwrap_or(now)))
     }
 
-    /// The gate of the provider at that place.
-    pub fn of(&mut self, provider: usize) -> &mut Gate {
+    /// Returns the gate of the provider with this index.
+    pub fn gate_mut(&mut self, provider: usize) -> &mut ProviderGate {
         &mut self.0[provider]
     }
 
     /// The gates, in the order of the providers.
-    pub fn all(&self) -> &[Gate] {
+    pub fn all(&self) -> &[ProviderGate] {
         &self.0
     }
 }

@@ -1,7 +1,7 @@
-//! Nodes lend each other their shares of a provider's rate, for a moment at a time.
+//! Lets nodes briefly lend each other their shares of a provider's cluster-wide rate.
 //!
-//! A lender gives up a loan for longer than the borrower uses it, so the shares never add up to more than the rate. A node that reaches
-//! nobody keeps its own share.
+//! A lender gives up a loan for longer than the borrower uses it, so the shares never add up to more than the rate. An
+//! isolated node keeps its own share.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,39 +9,39 @@ use std::time::Duration;
 use baton_model::ids::NodeId;
 use baton_ports::clock::MachineTime;
 
-/// How often a node asks for loans, and how long it waits for them. So it uses a loan for two rounds at most.
+/// How often a node requests loans, and how long it waits for them. It therefore uses a loan for at most two rounds.
 pub const LOAN_ROUND: Duration = Duration::from_millis(250);
 
-/// The parts that a whole rate has.
+/// The number of parts into which a rate is divided.
 pub const RATE_PARTS: u32 = 1 << 16;
 
-const LOAN: Duration = LOAN_ROUND.saturating_mul(3);
+const LOAN_DURATION: Duration = LOAN_ROUND.saturating_mul(3);
 
-/// If no transactional message has had to wait for this long after one was admitted, their line was empty.
-const GAP: Duration = Duration::from_millis(50);
+/// If no transactional message has had to wait for this long after one was admitted, their queue was empty.
+const URGENT_GAP_MAX: Duration = Duration::from_millis(50);
 
-/// A lender keeps one in so many of its parts, for its own next message.
-const KEPT: u32 = 10;
+/// A lender keeps `1 / RESERVE_DIVISOR` of its parts for its own next message.
+const RESERVE_DIVISOR: u32 = 10;
 
-/// What waits for a provider's rate on a node. Loans go to those with a higher demand.
+/// How urgently a node needs more of a provider's rate. Loans go to nodes with a higher demand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Demand {
-    /// Nothing.
+pub enum RateDemand {
+    /// No message is waiting.
     Idle,
-    /// Messages.
+    /// Messages are waiting.
     Waiting,
-    /// Transactional messages, for longer than a loan takes.
+    /// Transactional messages have been waiting for longer than it takes to get a loan.
     Urgent,
 }
 
-/// One node's share of one provider.
+/// One node's share of one provider's rate.
 #[derive(Debug, Default)]
-pub(crate) struct Share {
-    /// The parts that it has by the shards that it leads.
+pub(crate) struct RateShare {
+    /// The parts that the node owns because of the shards that it leads.
     pub own: u32,
-    /// The parts that it got in the latest round.
+    /// The parts that the node borrowed in the latest round.
     pub borrowed: u32,
-    /// Also those of no parts, which show who else is asking.
+    /// Loans to other nodes. Loans of zero parts are included, because they show which nodes have demand.
     loans: Vec<Loan>,
     throttled_at: Option<MachineTime>,
     /// From when to when transactional messages have been waiting without a gap.
@@ -51,38 +51,38 @@ pub(crate) struct Share {
 #[derive(Debug)]
 struct Loan {
     to: NodeId,
-    demand: Demand,
+    demand: RateDemand,
     parts: u32,
     at: MachineTime,
 }
 
-impl Share {
-    /// A message has to wait for a token `until` then.
-    pub fn throttled(&mut self, is_transactional: bool, now: MachineTime, until: MachineTime) {
+impl RateShare {
+    /// Records that a message has to wait for a token until `until`.
+    pub fn record_throttled(&mut self, is_transactional: bool, now: MachineTime, until: MachineTime) {
         let since = self
             .urgent
-            .filter(|(_, end)| now.since(*end) < GAP && self.demand(now) != Demand::Idle)
+            .filter(|(_, end)| now.since(*end) < URGENT_GAP_MAX && self.demand(now) != RateDemand::Idle)
             .map_or(now, |(since, _)| since);
         self.urgent = is_transactional.then_some((since, until));
         self.throttled_at = Some(now);
     }
 
-    /// A loan may have ended the wait early.
-    pub fn admitted(&mut self, now: MachineTime) {
+    /// Records an admission, which a loan may have made possible earlier than expected.
+    pub fn record_admitted(&mut self, now: MachineTime) {
         self.urgent = self.urgent.map(|(since, until)| (since, until.min(now)));
     }
 
-    pub fn demand(&self, now: MachineTime) -> Demand {
-        match self.throttled_at.filter(|at| now.since(*at) < LOAN) {
+    pub fn demand(&self, now: MachineTime) -> RateDemand {
+        match self.throttled_at.filter(|at| now.since(*at) < LOAN_DURATION) {
             Some(_)
-                if self
-                    .urgent
-                    .is_some_and(|(since, until)| now.since(until) < GAP && now.since(since) >= 2 * LOAN_ROUND) =>
+                if self.urgent.is_some_and(|(since, until)| {
+                    now.since(until) < URGENT_GAP_MAX && now.since(since) >= 2 * LOAN_ROUND
+                }) =>
             {
-                Demand::Urgent
+                RateDemand::Urgent
             }
-            Some(_) => Demand::Waiting,
-            None => Demand::Idle,
+            Some(_) => RateDemand::Waiting,
+            None => RateDemand::Idle,
         }
     }
 
@@ -92,11 +92,11 @@ impl Share {
         self.own.saturating_sub(lent).saturating_add(self.borrowed)
     }
 
-    /// Lends as much as the other node is due. The loan replaces its earlier ones.
-    pub fn lend(&mut self, to: NodeId, demand: Demand, now: MachineTime) -> u32 {
+    /// Lends node `to` its fair number of parts, and returns that number. The loan replaces earlier loans to that node.
+    pub fn lend(&mut self, to: NodeId, demand: RateDemand, now: MachineTime) -> u32 {
         let mut others = self.lent(now);
         others.remove(&to);
-        let lendable = self.own - self.own / KEPT;
+        let lendable = self.own - self.own / RESERVE_DIVISOR;
         let mut free = if demand > self.demand(now) { lendable } else { 0 };
         let mut equals = 1;
         for (theirs, parts) in others.into_values() {
@@ -109,8 +109,8 @@ impl Share {
     }
 
     /// The latest demand of each borrower, and the most that it may still be using.
-    fn lent(&mut self, now: MachineTime) -> BTreeMap<NodeId, (Demand, u32)> {
-        self.loans.retain(|loan| now.since(loan.at) < LOAN);
+    fn lent(&mut self, now: MachineTime) -> BTreeMap<NodeId, (RateDemand, u32)> {
+        self.loans.retain(|loan| now.since(loan.at) < LOAN_DURATION);
         let mut lent = BTreeMap::new();
         for loan in &self.loans {
             let known = lent.entry(loan.to).or_insert((loan.demand, 0));
@@ -126,18 +126,18 @@ mod tests {
 
     #[test]
     fn separate_short_waits_take_nothing_from_a_campaign() {
-        let mut share = Share::default();
+        let mut share = RateShare::default();
         let at = |millis| MachineTime(Duration::from_millis(millis));
         for start in (0..6_000).step_by(600) {
-            share.throttled(true, at(start), at(start + 5_000));
-            assert_eq!(share.demand(at(start + 200)), Demand::Waiting);
-            share.admitted(at(start + 300));
+            share.record_throttled(true, at(start), at(start + 5_000));
+            assert_eq!(share.demand(at(start + 200)), RateDemand::Waiting);
+            share.record_admitted(at(start + 300));
         }
     }
 
     #[test]
     fn the_rate_follows_the_highest_demand_and_is_never_exceeded() {
-        let mut nodes: Vec<_> = (0..30).map(|_| Share { own: 100, ..Share::default() }).collect();
+        let mut nodes: Vec<_> = (0..30).map(|_| RateShare { own: 100, ..RateShare::default() }).collect();
         let mut now = MachineTime::default();
         // The nodes with waiting messages, whether those are transactional, and what the first three nodes end with.
         let phases = [
@@ -150,10 +150,10 @@ mod tests {
             for borrower in (0..30).cycle().take(300) {
                 now.0 += LOAN_ROUND / 30;
                 for (node, is_transactional) in waiting {
-                    nodes[*node].throttled(*is_transactional, now, now);
+                    nodes[*node].record_throttled(*is_transactional, now, now);
                 }
                 let demand = nodes[borrower].demand(now);
-                let lenders = (0..30).filter(|lender| *lender != borrower && demand != Demand::Idle);
+                let lenders = (0..30).filter(|lender| *lender != borrower && demand != RateDemand::Idle);
                 nodes[borrower].borrowed =
                     lenders.map(|lender| nodes[lender].lend(NodeId(borrower as u64), demand, now)).sum();
                 assert!(nodes.iter_mut().map(|node| node.parts(now)).sum::<u32>() <= 3_000);

@@ -11,29 +11,29 @@ use serde_json::Value as Json;
 
 use crate::payload;
 
-/// What a file holds.
+/// The parsed contents of a file sink.
 #[derive(Debug, Default)]
-pub struct Attempts {
+pub struct FileAttempts {
     /// Every attempt, oldest first.
-    pub attempts: Vec<Attempt>,
-    /// Lines that are not attempts: torn by a crash, or written by somebody else.
+    pub attempts: Vec<FileAttempt>,
+    /// The number of invalid lines, torn by a crash or written by another program.
     pub torn: usize,
 }
 
-/// One attempt, as its line says.
+/// One delivery attempt, parsed from its line.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Attempt {
+pub struct FileAttempt {
     /// The send.
     pub send_id: SendId,
-    /// The activation that permitted it.
+    /// The epoch (a leader's activation of the shard) that permitted the attempt.
     pub epoch: Epoch,
-    /// Which attempt of that epoch, from 1.
+    /// The attempt's number within that epoch, from 1.
     pub attempt: u64,
     /// The whole line.
     pub json: Json,
 }
 
-impl Attempts {
+impl FileAttempts {
     /// The sends that reached the file, each once however often it was attempted.
     pub fn send_ids(&self) -> BTreeSet<SendId> {
         self.attempts.iter().map(|attempt| attempt.send_id).collect()
@@ -41,8 +41,8 @@ impl Attempts {
 }
 
 /// Reads a sink's file. It may be read while it is being written: an unfinished last line counts as torn.
-pub fn read(path: &Path) -> io::Result<Attempts> {
-    let mut found = Attempts::default();
+pub fn read(path: &Path) -> io::Result<FileAttempts> {
+    let mut found = FileAttempts::default();
     for line in BufReader::new(File::open(path)?).split(b'\n') {
         match parse(&line?) {
             Some(attempt) => found.attempts.push(attempt),
@@ -60,9 +60,9 @@ pub(super) fn write(delivery: &DeliveryAttempt) -> Vec<u8> {
     format!("{json}\n").into_bytes()
 }
 
-fn parse(line: &[u8]) -> Option<Attempt> {
+fn parse(line: &[u8]) -> Option<FileAttempt> {
     let json: Json = serde_json::from_slice(line).ok()?;
-    Some(Attempt {
+    Some(FileAttempt {
         send_id: json["send_id"].as_str()?.parse().ok()?,
         epoch: Epoch(json["epoch"].as_u64()?),
         attempt: json["attempt"].as_u64()?,

@@ -21,7 +21,7 @@ pub(super) fn variable(
         fields.insert(format!("{name}_line"), Value::String(addresses.join(", ")));
     }
     if !headers.is_empty() {
-        let headers = headers.iter().map(|(name, value)| (name.clone(), Value::String(in_ascii(value))));
+        let headers = headers.iter().map(|(name, value)| (name.clone(), Value::String(encode_header_value(value))));
         fields.insert("headers".to_owned(), Value::Map(headers.collect()));
     }
     if !attachments.is_empty() && recipe.file_field.is_none() {
@@ -56,7 +56,7 @@ pub(super) fn add_files(request: &mut Request, field: &str, files: &[EmailAttach
 }
 
 /// A header's value on one line, encoded according to RFC 2047.
-fn in_ascii(value: &str) -> String {
+fn encode_header_value(value: &str) -> String {
     let mut headers = Headers::new();
     headers.insert_raw(HeaderValue::new(HeaderName::new_from_ascii_str("X"), value.to_owned()));
     headers.to_string()["X:".len()..].replace("\r\n", "").trim_start().to_owned()

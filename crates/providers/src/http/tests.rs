@@ -1,4 +1,4 @@
-//! What the suite of recipes in `tests/api` does not come by.
+//! Tests of `HttpProvider` for the cases that the recipe suite in `tests/api` does not cover.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,14 @@ use crate::testing;
 
 fn provider(channel: &str, request: &str, given: &[(&str, &str)]) -> Result<HttpProvider, AccountError> {
     let needs: Vec<&str> = given.iter().map(|(key, _)| *key).collect();
-    let answers = "[{when: status == 200, accepted: true}, {when: status == 401, our_fault: true}]";
+    let responses = "[{when: status == 200, accepted: true}, {when: status == 401, our_fault: true}]";
     let recipe = Recipe::read(
         "r.yaml",
-        &format!("{{channel: {channel}, needs: {needs:?}, request: {request}, answers: {answers}}}"),
+        &format!("{{channel: {channel}, needs: {needs:?}, request: {request}, answers: {responses}}}"),
     );
-    let account = Arc::new(Account::new(recipe.unwrap(), &given.iter().copied().collect::<BTreeMap<_, _>>())?);
+    let account = Arc::new(ProviderAccount::new(recipe.unwrap(), &given.iter().copied().collect::<BTreeMap<_, _>>())?);
     let timeout = Duration::from_secs(10);
-    HttpProvider::new(HttpConfig {
+    HttpProvider::new(HttpProviderConfig {
         name: "p".to_owned(),
         account,
         endpoint: None,
@@ -31,13 +31,13 @@ fn provider(channel: &str, request: &str, given: &[(&str, &str)]) -> Result<Http
     })
 }
 
-/// Answers one request on each connection, and gives them all.
-async fn server(answers: &'static [(u16, &'static str)]) -> (String, JoinHandle<Vec<String>>) {
+/// Starts a server that responds to one request per connection. The task returns all requests.
+async fn server(responses: &'static [(u16, &'static str)]) -> (String, JoinHandle<Vec<String>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let origin = format!("http://{}", listener.local_addr().unwrap());
     let serve = async move {
         let mut requests = Vec::new();
-        for (status, body) in answers {
+        for (status, body) in responses {
             let mut stream = listener.accept().await.unwrap().0;
             let mut request = Vec::new();
             while !request.ends_with(b"send") {
@@ -55,9 +55,9 @@ async fn server(answers: &'static [(u16, &'static str)]) -> (String, JoinHandle<
 }
 
 #[tokio::test]
-async fn a_token_of_client_credentials_is_used_until_the_provider_does_not_know_it() {
+async fn oauth_token_is_reused_until_the_provider_rejects_it() {
     let first = r#"{"access_token": "first", "expires_in": "3600"}"#;
-    let answers = [
+    let responses = [
         (200, first),
         (200, ""),
         (401, "first has ended"),
@@ -66,7 +66,7 @@ async fn a_token_of_client_credentials_is_used_until_the_provider_does_not_know_
         (200, r#"{"access_token": "second"}"#),
         (200, ""),
     ];
-    let (origin, requests) = server(Vec::from(answers).leak()).await;
+    let (origin, requests) = server(Vec::from(responses).leak()).await;
     let request = format!(
         "{{post: '{origin}/sms', form: {{a: send}}, auth: {{oauth: {{url: token_url, id: client, secret: secret, scope: send}}}}}}"
     );
@@ -80,11 +80,11 @@ async fn a_token_of_client_credentials_is_used_until_the_provider_does_not_know_
         ("our_fault", "cannot get a token: answered 400: invalid_client"),
         ("accepted", ""),
     ] {
-        let outcome = provider.deliver(testing::note(1, 1)).await;
+        let outcome = provider.deliver(testing::push_message(1, 1)).await;
         assert_eq!((outcome.name(), outcome.reason()), (name, reason));
     }
     let requests = requests.await.unwrap();
-    // `a+b:c%3Ad`
+    // The credentials are the base64 of `a+b:c%3Ad`.
     assert!(
         requests[0].contains("Basic YStiOmMlM0Fk\r\n")
             && requests[0].ends_with("grant_type=client_credentials&scope=send")
@@ -93,12 +93,12 @@ async fn a_token_of_client_credentials_is_used_until_the_provider_does_not_know_
 }
 
 #[tokio::test]
-async fn what_certainly_did_not_go_out_is_not_in_doubt() {
+async fn unsent_request_never_has_an_unknown_outcome() {
     let (origin, ended) = server(&[]).await;
     ended.await.unwrap();
     let provider = provider("email", &format!("{{post: '{origin}'}}"), &[]).unwrap();
     assert_eq!(provider.deliver(testing::email(1, 1)).await.name(), "retry");
-    assert_eq!(provider.deliver(testing::note(1, 1)).await.name(), "failed");
+    assert_eq!(provider.deliver(testing::push_message(1, 1)).await.name(), "failed");
     let mut two = testing::email(1, 1);
     let RenderedMessage::Email(EmailMessage { to, .. }) = &mut two.message else { panic!("it is a mail") };
     *to = "ada@example.org, eve@example.org".to_owned();
@@ -109,7 +109,7 @@ async fn what_certainly_did_not_go_out_is_not_in_doubt() {
 }
 
 #[test]
-fn credentials_that_could_never_work_are_refused_without_being_repeated() {
+fn invalid_credentials_are_rejected_without_being_quoted() {
     for (auth, told) in [
         ("{bearer: a}", "a contains characters that are not allowed"),
         ("{google: {key: a, scope: s}}", "a is not a service account key"),
@@ -125,7 +125,7 @@ fn credentials_that_could_never_work_are_refused_without_being_repeated() {
 }
 
 #[test]
-fn a_star_allows_the_names_below_it() {
+fn wildcard_allows_subdomains() {
     for (host, is_it) in [
         ("web.push.example", true),
         ("push.example", false),
@@ -138,24 +138,24 @@ fn a_star_allows_the_names_below_it() {
 
 #[test]
 fn a_message_has_the_variables_that_recipes_can_name() {
-    for (channel, delivery) in [("email", testing::email(1, 1)), ("sms", testing::note(1, 1))] {
+    for (channel, delivery) in [("email", testing::email(1, 1)), ("sms", testing::push_message(1, 1))] {
         let account =
             provider(channel, "{post: 'https://a.example'}", &[("from", "Shop <a@shop.example>")]).unwrap().account;
-        let reference = variables::Reference { text: "r".to_owned(), callback: Some("c".to_owned()) };
+        let reference = variables::SendReference { text: "r".to_owned(), callback: Some("c".to_owned()) };
         let known: Vec<&str> = baton_provider_recipe::variables(account.recipe.channel).collect();
-        let message = variables::of(&delivery, &account, Some(reference)).unwrap();
+        let message = variables::for_delivery(&delivery, &account, Some(reference)).unwrap();
         assert!(message.len() > 10 && message.keys().all(|name| known.contains(&name.as_str())), "{message:?}");
     }
 }
 
-fn built_in(name: &str, keys: &[&str]) -> Account {
+fn built_in(name: &str, keys: &[&str]) -> ProviderAccount {
     let (_, text) = baton_provider_recipe::built_in().into_iter().find(|(known, _)| *known == name).unwrap();
     let given = keys.iter().map(|key| (*key, "Shop <Hello@shop.example>")).collect();
-    Account::new(Recipe::read(name, text).unwrap(), &given).unwrap()
+    ProviderAccount::new(Recipe::read(name, text).unwrap(), &given).unwrap()
 }
 
-fn note(change: impl FnOnce(&mut ShortMessage)) -> DeliveryAttempt {
-    let mut delivery = testing::note(1, 1);
+fn short_message(change: impl FnOnce(&mut ShortMessage)) -> DeliveryAttempt {
+    let mut delivery = testing::push_message(1, 1);
     let RenderedMessage::Note(note) = &mut delivery.message else { panic!("it is a note") };
     change(note);
     delivery
@@ -169,7 +169,9 @@ fn a_national_number_is_not_sent_where_it_would_be_read_as_international() {
         (built_in("whatsapp", &["phone_number_id", "token"]), None),
         (built_in("twilio", &["account", "token", "from"]), Some("2025550123")),
     ] {
-        let to = |written: &str| variables::of(&note(|note| note.to = written.to_owned()), &account, None);
+        let to = |written: &str| {
+            variables::for_delivery(&short_message(|note| note.to = written.to_owned()), &account, None)
+        };
         assert_eq!(to("001 202 555 0123").unwrap().get("to").unwrap().as_str(), Some("+12025550123"));
         match to("(202) 555-0123") {
             Ok(message) => assert_eq!(message.get("to").unwrap().as_str(), national),
@@ -185,8 +187,9 @@ fn a_national_number_is_not_sent_where_it_would_be_read_as_international() {
 fn reserved_keys_are_left_out_of_the_data() {
     let fcm = built_in("fcm", &["project", "service_account"]);
     let sent = |names: &[&str]| {
-        let delivery = note(|note| note.data = names.iter().map(|name| ((*name).to_owned(), "1".into())).collect());
-        let body = fcm.request(&variables::of(&delivery, &fcm, None).unwrap()).unwrap().body;
+        let delivery =
+            short_message(|note| note.data = names.iter().map(|name| ((*name).to_owned(), "1".into())).collect());
+        let body = fcm.request(&variables::for_delivery(&delivery, &fcm, None).unwrap()).unwrap().body;
         serde_json::from_str::<serde_json::Value>(&body).unwrap()["message"]["data"].to_string()
     };
     assert_eq!(sent(&["from", "from_city", "message_type", "google.a", "gcm_b"]), r#"{"from_city":"1"}"#);
@@ -194,14 +197,14 @@ fn reserved_keys_are_left_out_of_the_data() {
 }
 
 #[test]
-fn a_mail_has_a_valid_uuid_its_text_as_html_and_the_origin_of_its_sender() {
+fn email_variables_include_uuid_text_as_html_and_sender_origin() {
     let account = built_in("resend", &["api_key", "from"]);
     let of = |send, from: Option<&str>, name: &str| {
         let mut delivery = testing::email(send, 1);
         let RenderedMessage::Email(email) = &mut delivery.message else { panic!("it is a mail") };
         email.from = from.map(str::to_owned);
         email.text = Some("<a> & b\r\nc".to_owned());
-        variables::of(&delivery, &account, None).unwrap().get(name).unwrap().clone()
+        variables::for_delivery(&delivery, &account, None).unwrap().get(name).unwrap().clone()
     };
     assert_eq!(of(0, None, "uuid").as_str(), Some("00000000-0000-4000-8000-000000000000"));
     assert_eq!(of(u128::MAX, None, "uuid").as_str(), Some("ffffffff-ffff-4fff-bfff-ffffffffffff"));
@@ -219,6 +222,6 @@ async fn a_host_that_is_down_does_not_count_against_the_other_hosts() {
     ended.await.unwrap();
     let mut provider = provider("sms", &format!("{{post: '{origin}'}}"), &[]).unwrap();
     provider.hosts = Some(vec![origin]);
-    let outcome = provider.deliver(testing::note(1, 1)).await;
+    let outcome = provider.deliver(testing::push_message(1, 1)).await;
     assert!(matches!(outcome, ProviderOutcome::Postponed { .. }), "{outcome:?}");
 }

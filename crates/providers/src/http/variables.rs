@@ -1,4 +1,4 @@
-//! A message as the request of a recipe sees it: the values of [`baton_provider_recipe::variables`].
+//! Computes the values of [`baton_provider_recipe::variables`] for a message, which a recipe's request template reads.
 
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::ids::SendId;
@@ -9,32 +9,32 @@ use baton_model::value::{Fields, Value};
 use baton_ports::channel::{
     DeliveryAttempt, EmailMessage, ExternalListChange, HostedTemplate, ProviderOutcome, RenderedMessage, ShortMessage,
 };
-use baton_provider_recipe::{Account, AccountError, Recipe};
+use baton_provider_recipe::{AccountError, ProviderAccount, Recipe};
 use bytes::Bytes;
 use lettre::message::header::{self, Headers};
 use lettre::message::{Mailbox, Mailboxes};
 use ring::digest::{SHA256, digest};
 
-use super::for_good;
-use crate::smtp::is_same;
+use super::permanent_failure;
+use crate::smtp::is_same_sender;
 
-/// The characters of one of `ref_parts`: what Postmark takes as a value, and nobody is known to take less.
+/// The length of each element of `ref_parts`. It is Postmark's limit for a value, the lowest known of any provider.
 const PART_CHARS: usize = 80;
 
 const NO_COUNTRY_CODE: &str = "the phone number has no country code, which this provider needs: store the number with `+`, \
     or set the trait `address.country` or `delivery.default_country`";
 
-/// How reports find the send.
-pub(super) struct Reference {
+/// The token and callback URL with which a delivery report identifies its send.
+pub(super) struct SendReference {
     pub text: String,
     pub callback: Option<String>,
 }
 
-/// The variables that have a value; the error is how an attempt at such a message ends.
-pub(super) fn of(
+/// Returns the variables that have a value. The error is the attempt's outcome.
+pub(super) fn for_delivery(
     delivery: &DeliveryAttempt,
-    account: &Account,
-    reference: Option<Reference>,
+    account: &ProviderAccount,
+    reference: Option<SendReference>,
 ) -> Result<Fields, ProviderOutcome> {
     let id = delivery.send_id.to_string();
     let category = match delivery.category {
@@ -42,25 +42,25 @@ pub(super) fn of(
         Category::Service => "service",
         Category::Transactional => "transactional",
     };
-    let mut all = Variables::default();
+    let mut all = VariablesBuilder::default();
     all.text("id", id).text("uuid", uuid(delivery.send_id)).text("category", category.to_owned());
-    if let Some(Reference { text, callback }) = reference {
+    if let Some(SendReference { text, callback }) = reference {
         let parts = text.as_bytes().chunks(PART_CHARS).map(|part| Value::from(&*String::from_utf8_lossy(part)));
         all.value("ref_parts", Value::List(parts.collect())).text("ref", text).text("callback", callback);
     }
     match (&delivery.message, account.recipe.channel) {
-        (RenderedMessage::List(change), _) => all.list(change),
+        (RenderedMessage::List(change), _) => all.add_list_change(change),
         _ if account.recipe.list.is_some() => {
-            return Err(for_good(
+            return Err(permanent_failure(
                 "the provider's recipe sends no messages: name the provider in a `Sync` document".to_owned(),
             ));
         }
-        (RenderedMessage::Email(email), ChannelKind::Email) => all.mail(email, account)?,
+        (RenderedMessage::Email(email), ChannelKind::Email) => all.add_email(email, account)?,
         (RenderedMessage::Note(note), kind) if kind != ChannelKind::Email => {
-            all.note(note, &account.recipe, delivery.device.as_ref())?;
+            all.add_short_message(note, &account.recipe, delivery.device.as_ref())?;
         }
         _ => {
-            return Err(for_good(format!(
+            return Err(permanent_failure(format!(
                 "the provider's recipe does not support the type of channel `{}`",
                 delivery.channel
             )));
@@ -69,7 +69,7 @@ pub(super) fn of(
     Ok(all.0)
 }
 
-/// Refuses an account's sender that is none.
+/// Checks that an account's sender is a valid mailbox.
 pub(super) fn check_sender(from: &str) -> Result<(), AccountError> {
     let wrong = |_| {
         AccountError::new("from", format!("is `{from}`: expected an email address such as `Shop <hello@shop.example>`"))
@@ -78,27 +78,31 @@ pub(super) fn check_sender(from: &str) -> Result<(), AccountError> {
 }
 
 #[derive(Default)]
-struct Variables(Fields);
+struct VariablesBuilder(Fields);
 
-impl Variables {
-    fn mail(&mut self, email: &EmailMessage, account: &Account) -> Result<(), ProviderOutcome> {
+impl VariablesBuilder {
+    fn add_email(&mut self, email: &EmailMessage, account: &ProviderAccount) -> Result<(), ProviderOutcome> {
         let EmailMessage { from, reply_to, to, unsubscribe, subject, text, html, extras } = email.clone();
-        let extras = super::extras::variable(&extras, &account.recipe).map_err(for_good)?;
+        let extras = super::extras::variable(&extras, &account.recipe).map_err(permanent_failure)?;
         if !extras.is_empty() {
             self.value("extras", Value::Map(extras));
         }
         let mailbox = |field: &str, text: &str| {
-            text.parse::<Mailbox>().map_err(|_| for_good(format!("{field} `{text}` is not a valid email address")))
+            text.parse::<Mailbox>()
+                .map_err(|_| permanent_failure(format!("{field} `{text}` is not a valid email address")))
         };
-        // Parsed, so that a trait with a comma in it does not reach two.
+        // Parsed, so that a trait with a comma in it cannot address two recipients.
         let to = mailbox("to", &to)?.email.to_string();
         self.text("to_lowercase", to.to_lowercase()).text("to", to);
         if let Some(from) = from.as_deref().or_else(|| account.value("from")) {
             let from = mailbox("from", from)?;
             let default = account.value("from").and_then(|default| default.parse::<Mailbox>().ok());
-            self.value("from_is_default", default.is_some_and(|default| is_same(&default.email, &from.email)).into());
+            self.value(
+                "from_is_default",
+                default.is_some_and(|default| is_same_sender(&default.email, &from.email)).into(),
+            );
             self.text("from", from.to_string()).text("from_address", from.email.to_string());
-            self.text("from_name", from.name.clone()).text("from_ascii", in_ascii(from));
+            self.text("from_name", from.name.clone()).text("from_ascii", encode_mailbox(from));
         }
         if let Some(reply_to) = reply_to {
             let reply_to = mailbox("reply_to", &reply_to)?;
@@ -109,7 +113,12 @@ impl Variables {
         Ok(())
     }
 
-    fn note(&mut self, note: &ShortMessage, recipe: &Recipe, device: Option<&Device>) -> Result<(), ProviderOutcome> {
+    fn add_short_message(
+        &mut self,
+        note: &ShortMessage,
+        recipe: &Recipe,
+        device: Option<&Device>,
+    ) -> Result<(), ProviderOutcome> {
         let ShortMessage { mut to, title, body, data, hosted_template: held } = note.clone();
         let data: Fields = data.into_iter().filter(|(name, _)| !recipe.reserves(name)).collect();
         if matches!(recipe.channel, ChannelKind::Sms | ChannelKind::Whatsapp | ChannelKind::Voice) {
@@ -117,10 +126,10 @@ impl Variables {
             let number = number.ok_or_else(|| ProviderOutcome::InvalidAddress {
                 reason: "the phone number has no digits".to_owned(),
             })?;
-            // Nobody knows the country of a number that is written for home.
+            // A number in national format does not identify its country.
             let is_international = to.contains('+') || to.trim_start().starts_with("00");
             if recipe.needs_country_code && !is_international {
-                return Err(for_good(NO_COUNTRY_CODE.to_owned()));
+                return Err(permanent_failure(NO_COUNTRY_CODE.to_owned()));
             }
             to = format!("{}{}", if is_international { "+" } else { "" }, number.as_str());
             self.text("to_digits", number.as_str().to_owned());
@@ -138,22 +147,22 @@ impl Variables {
             self.value("held", Value::Map(held.0));
         }
         if !data.is_empty() {
-            self.value("data_texts", Value::Map(texts(&data)));
+            self.value("data_texts", Value::Map(stringify_values(&data)));
             self.value("data", Value::Map(data));
         }
         let is_gsm = body.chars().all(baton_model::sms::is_gsm);
-        self.text("body_escaped", escaped(&body));
+        self.text("body_escaped", escape_xml(&body));
         self.value("is_gsm", is_gsm.into()).text("to", to).text("title", title).text("body", body);
         Ok(())
     }
 
-    fn list(&mut self, change: &ExternalListChange) {
+    fn add_list_change(&mut self, change: &ExternalListChange) {
         let ExternalListChange { list, key, is_removal, members } = change;
         let member = |(key, fields): &(String, Fields)| {
             let filled = crate::payload::with_values(fields);
             let flat = fields.iter().map(|(name, value)| (name.clone(), Value::String(flattened(value)))).collect();
             let mut member = Self::default();
-            for (name, mut properties) in [("properties", texts(&filled)), ("flat_properties", flat)] {
+            for (name, mut properties) in [("properties", stringify_values(&filled)), ("flat_properties", flat)] {
                 properties.insert(list.clone(), Value::String((!is_removal).to_string()));
                 member.value(name, Value::Map(properties));
             }
@@ -169,7 +178,7 @@ impl Variables {
         self.value("sha256", Value::List(members.iter().map(hash).collect()));
     }
 
-    /// An empty text is none.
+    /// Sets a string variable, unless the string is missing or empty.
     fn text(&mut self, name: &str, text: impl Into<Option<String>>) -> &mut Self {
         match text.into().filter(|text| !text.is_empty()) {
             Some(text) => self.value(name, Value::String(text)),
@@ -190,12 +199,13 @@ fn uuid(send: SendId) -> String {
 }
 
 /// Converts each value that is not a string to JSON.
-fn texts(fields: &Fields) -> Fields {
+fn stringify_values(fields: &Fields) -> Fields {
     let as_text = |value: &Value| value.as_str().map_or_else(|| Value::String(value.to_string()), Value::from);
     fields.iter().map(|(name, value)| (name.clone(), as_text(value))).collect()
 }
 
-/// A value as CRMs take it: an empty string clears a property, and semicolons separate the options of a multiple choice.
+/// A value as CRMs take it: an empty string clears a property, and semicolons separate the options of a multiple
+/// choice.
 fn flattened(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
@@ -209,25 +219,25 @@ fn flattened(value: &Value) -> String {
 }
 
 /// Text for XML 1.0, which cannot represent most control characters at all.
-fn escaped(text: &str) -> String {
+fn escape_xml(text: &str) -> String {
     let is_forbidden = |character| matches!(character, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}');
     text.replace(is_forbidden, " ").replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 fn as_html(text: &str) -> String {
-    format!("<html><body>{}</body></html>", escaped(text).lines().collect::<Vec<_>>().join("<br>\n"))
+    format!("<html><body>{}</body></html>", escape_xml(text).lines().collect::<Vec<_>>().join("<br>\n"))
 }
 
-/// `platform` and `seen_ms`; of a browser also `endpoint` and `keys`.
+/// Returns the variable `device`: `platform` and `seen_ms`, and for a browser also `endpoint` and `keys`.
 fn device_fields(token: &str, device: Option<&Device>) -> Fields {
-    let mut fields = Variables(serde_json::from_str(token).unwrap_or_default());
+    let mut fields = VariablesBuilder(serde_json::from_str(token).unwrap_or_default());
     fields.text("platform", device.map(|device| device.kind.clone()));
     fields.value("seen_ms", device.map_or(0, |device| device.seen_at.as_millisecond()).into());
     fields.0
 }
 
-/// As a header of a mail has it (RFC 2047).
-fn in_ascii(mailbox: Mailbox) -> String {
+/// Encodes a mailbox in ASCII, as in an email header (RFC 2047).
+fn encode_mailbox(mailbox: Mailbox) -> String {
     let mut headers = Headers::new();
     headers.set(header::From::from(Mailboxes::from(mailbox)));
     headers.to_string().trim_start_matches("From: ").replace("\r\n", "")

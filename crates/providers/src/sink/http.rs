@@ -1,7 +1,6 @@
-//! A webhook receiver: checks the signature, writes the attempt down, answers.
+//! A webhook receiver that verifies the signature of each attempt and records it.
 //!
-//! It can be told to answer otherwise for a while ([`HttpSink::script`]), so that tests and people can watch what a
-//! provider in trouble does to a journey.
+//! [`HttpSink::script`] injects failures, to show how a failing provider affects a journey.
 
 use std::collections::VecDeque;
 use std::io;
@@ -23,11 +22,11 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-use super::receipts::Receipts;
+use super::receipts::SinkReceipts;
 use crate::Secret;
 use crate::webhook::{HEADER_ATTEMPT, HEADER_EPOCH};
 
-/// The most bytes of a request's body. Longer ones are answered 413 and turned away.
+/// The size limit of a request body. Longer requests get a 413.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
 
 /// The most connections at once. Further ones wait in the listener's queue.
@@ -39,27 +38,27 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
 /// How long a client may take to send the head of a request before its connection is closed.
 const HEAD_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// How a scripted answer differs from `204 No Content`.
+/// A response to give instead of the usual `204 No Content`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Answer {
-    /// Turns the message away with this status and, if given, `Retry-After` in seconds.
+pub enum ScriptedResponse {
+    /// Refuses the message with this status and an optional `Retry-After` in seconds.
     Refuse(u16, Option<u32>),
-    /// Takes the message and then closes the connection without an answer.
-    TakeAndHangUp,
-    /// Takes the message and then is silent for this long.
-    TakeAndStall(Duration),
+    /// Records the message, then closes the connection without responding.
+    AcceptAndHangUp,
+    /// Records the message, then stalls for this long.
+    AcceptAndStall(Duration),
 }
 
 /// A running receiver. Dropping it stops it.
 #[derive(Debug)]
 pub struct HttpSink {
     address: SocketAddr,
-    receipts: Receipts,
+    receipts: SinkReceipts,
     script: Script,
     _server: JoinSet<()>,
 }
 
-type Script = Arc<Mutex<VecDeque<Answer>>>;
+type Script = Arc<Mutex<VecDeque<ScriptedResponse>>>;
 
 impl HttpSink {
     /// Listens on `address`; port 0 takes a free one. `secret` is what the senders sign with.
@@ -69,105 +68,107 @@ impl HttpSink {
                 Webhook::new(secret.expose()).map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
             let listener = TcpListener::bind(address).await?;
             let address = listener.local_addr()?;
-            let receipts = Receipts::default();
+            let receipts = SinkReceipts::default();
             let script = Script::default();
-            let desk = Arc::new(Desk { verifier, receipts: receipts.clone(), script: Arc::clone(&script) });
+            let handler =
+                Arc::new(RequestHandler { verifier, receipts: receipts.clone(), script: Arc::clone(&script) });
             let mut server = JoinSet::new();
-            server.spawn(accept(listener, desk));
+            server.spawn(accept(listener, handler));
             Ok(Self { address, receipts, script, _server: server })
         })
     }
 
-    /// Where to post.
+    /// Returns the URL to post to.
     pub fn url(&self) -> String {
         format!("http://{}/", self.address)
     }
 
-    /// What arrived.
-    pub fn receipts(&self) -> &Receipts {
+    /// Returns the record of received messages.
+    pub fn receipts(&self) -> &SinkReceipts {
         &self.receipts
     }
 
-    /// Answers the next requests like this, one each, then as usual again. What was to be answered before is forgotten.
-    pub fn script(&self, answers: impl IntoIterator<Item = Answer>) {
-        *self.script.lock().unwrap_or_else(PoisonError::into_inner) = answers.into_iter().collect();
+    /// Sets the responses to the next requests, replacing any earlier script. Requests after those are handled
+    /// normally.
+    pub fn script(&self, responses: impl IntoIterator<Item = ScriptedResponse>) {
+        *self.script.lock().unwrap_or_else(PoisonError::into_inner) = responses.into_iter().collect();
     }
 }
 
-struct Desk {
+struct RequestHandler {
     verifier: Webhook,
-    receipts: Receipts,
+    receipts: SinkReceipts,
     script: Script,
 }
 
-async fn accept(listener: TcpListener, desk: Arc<Desk>) {
+async fn accept(listener: TcpListener, handler: Arc<RequestHandler>) {
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut connections = JoinSet::new();
     while let Ok(place) = Arc::clone(&places).acquire_owned().await {
         while connections.try_join_next().is_some() {}
-        // An error belongs to one client that left before it was accepted, or the process is out of file handles.
+        // Either a client disconnected before it was accepted, or the process is out of file descriptors.
         let Ok((stream, _)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        let desk = Arc::clone(&desk);
+        let handler = Arc::clone(&handler);
         connections.spawn(async move {
-            serve(stream, desk).await;
+            serve(stream, handler).await;
             drop(place);
         });
     }
 }
 
-async fn serve(stream: TcpStream, desk: Arc<Desk>) {
+async fn serve(stream: TcpStream, handler: Arc<RequestHandler>) {
     let service = service_fn(|request| {
-        let desk = Arc::clone(&desk);
-        async move { desk.answer(request).await }
+        let handler = Arc::clone(&handler);
+        async move { handler.respond(request).await }
     });
     let connection = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_WAIT_MAX)
         .serve_connection(TokioIo::new(stream), service);
-    // A client that leaves in the middle is the client's affair.
+    // A client that disconnects early is not an error of the sink.
     let _ = connection.await;
 }
 
-/// Closes the connection without an answer.
+/// Makes the server close the connection without responding.
 #[derive(Debug, thiserror::Error)]
 #[error("the script says to hang up")]
-struct HangUp;
+struct HangUpError;
 
-impl Desk {
-    async fn answer(&self, request: Request<Incoming>) -> Result<Response<FullBody<Bytes>>, HangUp> {
+impl RequestHandler {
+    async fn respond(&self, request: Request<Incoming>) -> Result<Response<FullBody<Bytes>>, HangUpError> {
         let (head, body) = request.into_parts();
         let Ok(body) = Limited::new(body, BODY_BYTES_MAX).collect().await else {
             self.receipts.reject();
-            return Ok(plain(StatusCode::PAYLOAD_TOO_LARGE));
+            return Ok(empty_response(StatusCode::PAYLOAD_TOO_LARGE));
         };
         let headers = head.headers;
         let body = body.to_bytes();
         let scripted = self.script.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
-        if let Some(Answer::Refuse(status, retry_after)) = scripted {
+        if let Some(ScriptedResponse::Refuse(status, retry_after)) = scripted {
             if let Ok((send, permit)) = self.check(&headers, &body) {
                 self.receipts.refuse(send, permit, body);
             }
             return Ok(refusal(status, retry_after));
         }
-        let status = self.take(&headers, body);
+        let status = self.record(&headers, body);
         match scripted {
-            Some(Answer::TakeAndHangUp) => return Err(HangUp),
-            Some(Answer::TakeAndStall(wait)) => tokio::time::sleep(wait).await,
+            Some(ScriptedResponse::AcceptAndHangUp) => return Err(HangUpError),
+            Some(ScriptedResponse::AcceptAndStall(wait)) => tokio::time::sleep(wait).await,
             _ => {}
         }
-        Ok(plain(status))
+        Ok(empty_response(status))
     }
 
-    /// Which attempt this is, if it is signed.
+    /// Verifies the signature, and returns the send id, epoch and attempt number.
     fn check(&self, headers: &HeaderMap, body: &Bytes) -> Result<(SendId, (Epoch, u32)), WebhookError> {
-        self.verifier.verify(body, headers).and_then(|()| attempt(headers))
+        self.verifier.verify(body, headers).and_then(|()| parse_attempt(headers))
     }
 
     /// Verifies and records one attempt.
-    fn take(&self, headers: &HeaderMap, body: Bytes) -> StatusCode {
+    fn record(&self, headers: &HeaderMap, body: Bytes) -> StatusCode {
         let Ok((send, newest)) = self.check(headers, &body) else {
             self.receipts.reject();
             return StatusCode::UNAUTHORIZED;
@@ -179,8 +180,8 @@ impl Desk {
     }
 }
 
-/// Which send this is, and which attempt at it.
-fn attempt(headers: &HeaderMap) -> Result<(SendId, (Epoch, u32)), WebhookError> {
+/// Reads the send id, epoch and attempt number from the headers.
+fn parse_attempt(headers: &HeaderMap) -> Result<(SendId, (Epoch, u32)), WebhookError> {
     fn number<T: std::str::FromStr>(headers: &HeaderMap, name: &'static str) -> Result<T, WebhookError> {
         let text = headers.get(name).and_then(|value| value.to_str().ok());
         text.and_then(|text| text.parse().ok()).ok_or(WebhookError::InvalidHeader(name))
@@ -189,14 +190,14 @@ fn attempt(headers: &HeaderMap) -> Result<(SendId, (Epoch, u32)), WebhookError> 
     Ok((send, (Epoch(number(headers, HEADER_EPOCH)?), number(headers, HEADER_ATTEMPT)?)))
 }
 
-fn plain(status: StatusCode) -> Response<FullBody<Bytes>> {
+fn empty_response(status: StatusCode) -> Response<FullBody<Bytes>> {
     let mut response = Response::new(FullBody::default());
     *response.status_mut() = status;
     response
 }
 
 fn refusal(status: u16, retry_after: Option<u32>) -> Response<FullBody<Bytes>> {
-    let mut response = plain(StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR));
+    let mut response = empty_response(StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR));
     if let Some(seconds) = retry_after {
         response.headers_mut().insert(RETRY_AFTER, seconds.into());
     }

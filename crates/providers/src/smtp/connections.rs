@@ -1,7 +1,7 @@
-//! Connections to one relay that are kept between attempts.
+//! A pool of connections to one SMTP relay.
 //!
-//! lettre has a pool of its own; it hides in which phase a transaction failed, and that phase is the whole difference
-//! between *retry* and *unknown*.
+//! lettre's own pool hides the phase in which a transaction failed, which determines whether the outcome is *retry* or
+//! *unknown*.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -14,32 +14,32 @@ use lettre::transport::smtp::extension::ClientId;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
-use super::answer::{describe, describe_io};
-use super::{Security, SmtpConfig};
+use super::reply::{describe, describe_io};
+use super::{SmtpConfig, SmtpTlsMode};
 
 /// The most idle connections. When it is full, a connection that becomes idle is closed. How many are in use at once is
 /// bounded by the sender's concurrency for this provider.
 const IDLE_MAX: usize = 16;
 
-/// A connection that was idle for longer is not used again: whoever forgot it without a word, as firewalls do, would have an attempt wait
-/// for an answer that never comes.
+/// A connection that was idle for longer is discarded. A firewall may have dropped it silently, and an attempt would
+/// then wait for a reply that never comes.
 const IDLE_FOR_MAX: Duration = Duration::from_mins(1);
 
-pub(super) struct Connections {
+pub(super) struct SmtpConnectionPool {
     config: SmtpConfig,
     hello_name: ClientId,
     tls: Option<TlsParameters>,
-    idle: Mutex<Vec<Idle>>,
+    idle: Mutex<Vec<IdleConnection>>,
 }
 
-struct Idle {
+struct IdleConnection {
     connection: AsyncSmtpConnection,
     since: Instant,
 }
 
-impl Connections {
+impl SmtpConnectionPool {
     pub(super) fn new(config: SmtpConfig, sender_domain: &str, tls: Option<TlsParameters>) -> Self {
-        let own = || own_name(ClientId::default(), sender_domain);
+        let own = || default_hello_name(ClientId::default(), sender_domain);
         let hello_name = config.hello_name.clone().map_or_else(own, ClientId::Domain);
         Self { config, hello_name, tls, idle: Mutex::default() }
     }
@@ -64,23 +64,23 @@ impl Connections {
     pub(super) fn put_back(&self, connection: AsyncSmtpConnection) {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
         if idle.len() < IDLE_MAX {
-            idle.push(Idle { connection, since: Instant::now() });
+            idle.push(IdleConnection { connection, since: Instant::now() });
         }
     }
 
-    /// Ends a transaction in which the relay refused something, and keeps the connection: relays count connections, and turn away who has
-    /// too many.
-    pub(super) async fn give_up(&self, mut connection: AsyncSmtpConnection) {
+    /// Resets a refused transaction and returns the connection to the pool, because relays reject clients that open too
+    /// many.
+    pub(super) async fn abort_transaction(&self, mut connection: AsyncSmtpConnection) {
         if let Ok(Ok(_)) = timeout(self.config.connect_timeout, connection.command(Rset)).await {
             self.put_back(connection);
         }
     }
 
-    /// No failure here is the message's, not even a 5xx.
+    /// Opens a new connection. No failure here is attributed to the message, not even a 5xx.
     async fn open(&self) -> Result<AsyncSmtpConnection, ProviderOutcome> {
         let mut connection = self.connect().await.map_err(retry)?;
         let Self { config, hello_name, tls, .. } = self;
-        if let (Security::StartTls, Some(tls)) = (config.security, tls.clone()) {
+        if let (SmtpTlsMode::StartTls, Some(tls)) = (config.security, tls.clone()) {
             connection.starttls(tls, hello_name).await.map_err(|error| retry(describe(&error)))?;
         }
         if let Some((user, password)) = &config.credentials {
@@ -93,21 +93,21 @@ impl Connections {
         Ok(connection)
     }
 
-    /// Connects quickly or not at all; the relay may take its time to greet us.
+    /// Connects within the short connect timeout. The relay's greeting may take longer.
     async fn connect(&self) -> Result<AsyncSmtpConnection, String> {
         let Self { config, hello_name, tls, .. } = self;
         let server = (config.host.as_str(), config.port);
         let wait = config.connect_timeout;
-        if let (Security::Tls, Some(tls)) = (config.security, tls.clone()) {
-            // lettre opens this socket itself and gives no hand to set it.
+        if let (SmtpTlsMode::Tls, Some(tls)) = (config.security, tls.clone()) {
+            // lettre opens this socket itself, so its options cannot be set.
             let connected = AsyncSmtpConnection::connect_tokio1(server, Some(wait), hello_name, Some(tls), None).await;
             return connected.map_err(|error| describe(&error));
         }
         let connected = timeout(wait, TcpStream::connect(server)).await;
         let connected = connected.map_err(|_| format!("no connection within {wait:?}"))?;
         let stream = connected.map_err(|error| describe_io(&error))?;
-        // A mail and its final dot are two writes: without this the dot waits about 40 ms for the relay's delayed
-        // acknowledgement of the mail.
+        // An email and its final dot are two writes. Without this, the dot waits about 40 ms for the relay's delayed
+        // ACK.
         stream.set_nodelay(true).map_err(|error| describe_io(&error))?;
         let greeted = AsyncSmtpConnection::connect_with_transport(Box::new(stream), hello_name).await;
         greeted.map_err(|error| describe(&error))
@@ -118,8 +118,9 @@ fn retry(reason: String) -> ProviderOutcome {
     ProviderOutcome::RetryLater { reason, after: None }
 }
 
-/// The name of the machine, or the sender's domain for one that has none: relays turn away who says to be `localhost`.
-fn own_name(machine: ClientId, sender_domain: &str) -> ClientId {
+/// Returns the machine's name, or the sender's domain if it has none, because relays reject clients that claim to be
+/// `localhost`.
+fn default_hello_name(machine: ClientId, sender_domain: &str) -> ClientId {
     match machine {
         ClientId::Domain(name) if name.split('.').next() != Some("localhost") => ClientId::Domain(name),
         _ => ClientId::Domain(sender_domain.to_owned()),
@@ -131,11 +132,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_node_says_that_it_is_localhost() {
+    fn default_hello_name_is_never_localhost() {
         for (machine, expected) in
             [("node-1", "node-1"), ("localhost", "shop.example"), ("localhost.localdomain", "shop.example")]
         {
-            assert_eq!(own_name(ClientId::Domain(machine.to_owned()), "shop.example").to_string(), expected);
+            assert_eq!(default_hello_name(ClientId::Domain(machine.to_owned()), "shop.example").to_string(), expected);
         }
     }
 }

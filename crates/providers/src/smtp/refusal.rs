@@ -1,36 +1,39 @@
-//! Whose trouble a relay's refusal is: this message's, or ours with the relay.
+//! Classifies an SMTP refusal as a problem with the message, or with the relay and our access to it.
 //!
-//! A message that is refused for good and at fault fails. If we are (no login, no TLS, no right to relay or to send as this sender, a used-up
-//! quota), no message fares better until an operator or another provider helps, so it waits. RFC 5321 §4.3.2 gives each command its codes;
-//! the enhanced codes of RFC 3463, as IANA registers them, are finer and count first.
+//! A permanent refusal caused by the message fails that message. A relay problem (login, TLS, permission to relay or to
+//! use the sender, quota) affects every message until an operator or another provider helps, so the message waits. RFC
+//! 5321 §4.3.2 lists the codes of each command. The enhanced codes of RFC 3463, as registered at IANA, are more
+//! specific and take precedence.
 //!
-//! | refused for good with | to `MAIL` | to `RCPT` and `DATA` | to the message |
+//! | Permanent refusal | Of `MAIL` | Of `RCPT` or `DATA` | Of the message |
 //! |---|---|---|---|
-//! | 52x 53x: connection, TLS (RFC 3207), login (RFC 4954) | ours | ours | ours |
-//! | 5.1.7 5.1.8: the sender's address | ours | ours | ours |
-//! | 5.3.1 5.3.2 5.3.5 5.4.3 5.4.5 5.5.3: the relay's state, a quota | ours | ours | ours |
-//! | 5.7.8 and above: login, TLS, SPF, DKIM, a banned sender | ours | ours | ours |
-//! | 5.2.3 5.3.4 5.6.x: size, content | the message's | the message's | the message's |
-//! | 5.7.2 5.7.17 5.7.18: a closed list, a mailbox with a new owner | the message's | the message's | the message's |
-//! | other 5.7.x: not authorised | ours | ours | the message's: it was read, and is disliked |
-//! | other 5.1.x 5.2.x 5.3.x 5.4.x: an address and the way to it | ours: it is the sender's | the message's | the message's |
-//! | 500 502 503 504 554 without a finer code | ours | ours | the message's |
-//! | any other code without a finer one | ours | the message's | the message's |
+//! | 52x 53x: connection, TLS (RFC 3207), login (RFC 4954) | relay | relay | relay |
+//! | 5.1.7 5.1.8: the sender's address | relay | relay | relay |
+//! | 5.3.1 5.3.2 5.3.5 5.4.3 5.4.5 5.5.3: the relay's state, a quota | relay | relay | relay |
+//! | 5.7.8 and above: login, TLS, SPF, DKIM, a banned sender | relay | relay | relay |
+//! | 5.2.3 5.3.4 5.6.x: size, content | message | message | message |
+//! | 5.7.2 5.7.17 5.7.18: a closed list, a mailbox with a new owner | message | message | message |
+//! | other 5.7.x: not authorised | relay | relay | message (its content) |
+//! | other 5.1.x 5.2.x 5.3.x 5.4.x: addressing and routing | relay (the sender's address) | message | message |
+//! | 500 502 503 504 554 without an enhanced code | relay | relay | message |
+//! | any other code without an enhanced code | relay | message | message |
 //!
-//! What is refused for now is tried again in any case, and the table says whether the relay works. It does where it asks for patience with a
-//! recipient (greylisting, a full mailbox), most often with a bare 450 or 451, or 4.7.1. It does not where it speaks of itself: 421, 454, 455,
-//! a bare 452, all of 4.3.x but 4.3.4, and a "local problem".
+//! A temporary refusal is always retried, and the table determines whether it counts against the relay. Postponing one
+//! recipient (greylisting, a full mailbox), usually with a bare 450 or 451 or with 4.7.1, does not count. Replies about
+//! the relay itself do: 421, 454, 455, a bare 452, all of 4.3.x except 4.3.4, and a "local problem".
 //!
-//! Three kinds of refusal are decided before the table, in [`outcome`]:
+//! [`outcome`] handles three kinds of refusal before the table:
 //!
-//! * One that does not depend on the message (login, quota, the configured sender) pauses the provider and costs no attempt.
-//! * One of a template's own sender affects only that message, because mail from other senders may still be accepted.
-//! * One that denies access to a single recipient is retried without counting against the relay. Postfix says the same to a client that
-//!   may not send at all, so the message does not fail at once.
+//! * One that does not depend on the message (login, quota, the configured sender) pauses the provider and costs no
+//!   attempt.
+//! * One of a template's own sender affects only that message, because other senders may still be accepted.
+//! * One that denies access to a single recipient is retried without counting against the relay. Postfix gives the same
+//!   reply to a client that may not send at all, so the message does not fail at once.
 
 use baton_ports::channel::ProviderOutcome;
 
-/// Phrases with which relays refuse the sender, whichever command they answer: Postfix, Exim, `SendGrid`, Exchange, Resend.
+/// Phrases with which relays refuse the sender, whichever command they answer: Postfix, Exim, `SendGrid`, Exchange,
+/// Resend.
 const SENDER_REFUSED: [&str; 7] = [
     "sender address rejected",
     "sender verify failed",
@@ -44,105 +47,115 @@ const SENDER_REFUSED: [&str; 7] = [
 /// Words that show that a refusal of `MAIL` is about the client or its account, and not about the sender's address.
 const CLIENT_REFUSED: [&str; 8] = ["authenticat", "log in", "client host", "helo", "tls", "quota", "limit", "too many"];
 
-/// The envelope sender of a refused mail.
+/// The envelope sender of a refused email.
 #[derive(Clone, Copy)]
-pub(super) struct Sender<'a> {
+pub(super) struct EnvelopeSender<'a> {
     pub address: &'a str,
-    /// It is the `from` of the provider's configuration, and not a template's own.
+    /// Whether this is the provider's configured `from`, rather than a template's own.
     pub is_default: bool,
 }
 
-/// What the relay was told when it refused.
+/// The command that the relay refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Said {
-    /// `MAIL`: who sends. We declare no size, so nothing of the message is known yet.
+pub(super) enum SmtpCommand {
+    /// `MAIL`. No size is declared, so the relay knows nothing about the message yet.
     Sender,
-    /// `RCPT`, and `DATA`, to which some relays put off their answer about the recipient.
+    /// `RCPT`, or `DATA`, until which some relays delay their refusal of a recipient.
     Recipient,
     /// The message itself.
     Message,
 }
 
-/// What a refusal with `code` (4xx or 5xx) and `text` means for the attempt.
-pub(super) fn outcome(said: Said, code: u16, text: &str, sender: Sender<'_>, reason: String) -> ProviderOutcome {
+/// Returns the attempt's outcome for a refusal with `code` (4xx or 5xx) and `text`.
+pub(super) fn outcome(
+    command: SmtpCommand,
+    code: u16,
+    text: &str,
+    sender: EnvelopeSender<'_>,
+    reason: String,
+) -> ProviderOutcome {
     let is_permanent = code >= 500;
     let text = text.to_lowercase();
-    let finer = enhanced(if is_permanent { "5." } else { "4." }, &text);
+    let enhanced = enhanced_code(if is_permanent { "5." } else { "4." }, &text);
     let has_any = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
     let of_message = |reason| {
         if is_permanent { ProviderOutcome::FailedPermanently { reason } } else { ProviderOutcome::Postponed { reason } }
     };
-    if matches!(code, 525 | 530 | 534 | 535 | 538) || (is_permanent && matches!(finer, Some((4, 5) | (7, 8 | 9)))) {
+    if matches!(code, 525 | 530 | 534 | 535 | 538) || (is_permanent && matches!(enhanced, Some((4, 5) | (7, 8 | 9)))) {
         return ProviderOutcome::AccountProblem { reason };
     }
     // Amazon SES lists the addresses that are not verified, which may be the recipient alone.
     let mut words = text.split([' ', ',', '<', '>']);
     let is_unverified = text.contains("not verified") && words.any(|word| word.eq_ignore_ascii_case(sender.address));
-    let names_sender = matches!(finer, Some((1, 7 | 8))) || has_any(&SENDER_REFUSED) || is_unverified;
+    let names_sender = matches!(enhanced, Some((1, 7 | 8))) || has_any(&SENDER_REFUSED) || is_unverified;
     // 555 refuses a parameter, which depends on the message.
-    let refuses_mail = is_permanent && said == Said::Sender && code != 555 && is_ours(said, code, &text);
+    let refuses_mail =
+        is_permanent && command == SmtpCommand::Sender && code != 555 && is_relay_problem(command, code, &text);
     if sender.is_default {
         if is_permanent && (names_sender || refuses_mail) {
             return ProviderOutcome::AccountProblem { reason };
         }
     } else {
         // DKIM, SPF, DMARC and MX checks of the sender's domain.
-        let fails_checks = matches!(finer, Some((7, 20..=24 | 26 | 27 | 509 | 515)));
-        let is_of_relay = matches!(code, 500 | 502..=504 | 520..=539) || matches!(finer, Some((3, _) | (7, 600..)));
+        let fails_checks = matches!(enhanced, Some((7, 20..=24 | 26 | 27 | 509 | 515)));
+        let is_of_relay = matches!(code, 500 | 502..=504 | 520..=539) || matches!(enhanced, Some((3, _) | (7, 600..)));
         if code != 421 && (names_sender || fails_checks || (refuses_mail && !is_of_relay && !has_any(&CLIENT_REFUSED)))
         {
             return of_message(reason);
         }
     }
-    match is_ours(said, code, &text) {
+    match is_relay_problem(command, code, &text) {
         true if is_permanent && text.contains("recipient address rejected") => ProviderOutcome::Postponed { reason },
         true => ProviderOutcome::RetryLater { reason, after: None },
-        false if is_permanent && is_no_address(said, &text) => ProviderOutcome::InvalidAddress { reason },
+        false if is_permanent && is_invalid_address(command, &text) => ProviderOutcome::InvalidAddress { reason },
         false => of_message(reason),
     }
 }
 
-/// Whether a refusal with `code` (4xx or 5xx) and `text` is our trouble with the relay, and not the message's.
-fn is_ours(said: Said, code: u16, text: &str) -> bool {
+/// Whether a refusal with `code` (4xx or 5xx) and `text` concerns the relay or our access to it, rather than the
+/// message.
+fn is_relay_problem(command: SmtpCommand, code: u16, text: &str) -> bool {
     if matches!(code, 421 | 454 | 455 | 520..=539) {
         return true;
     }
     let is_for_now = code < 500;
-    match enhanced(if is_for_now { "4." } else { "5." }, text) {
+    match enhanced_code(if is_for_now { "4." } else { "5." }, text) {
         Some((1, 7 | 8) | (3, 1 | 2 | 5) | (4, 3 | 5) | (5, 3)) => true,
         Some((2, 3) | (3, 4) | (6, _) | (7, 2 | 17 | 18)) => false,
         Some((3, _)) if is_for_now => true,
-        Some((7, detail)) if is_for_now => detail >= 8 || said == Said::Sender,
-        Some((7, detail)) => detail >= 8 || said != Said::Message,
-        Some((1..=4, _)) => said == Said::Sender,
-        _ if is_for_now => said == Said::Sender || code == 452 || is_local_problem(text),
-        _ => match said {
-            Said::Sender => true,
-            Said::Recipient => matches!(code, 500 | 502..=504 | 554) || is_relay_denied(code, text),
-            Said::Message => false,
+        Some((7, detail)) if is_for_now => detail >= 8 || command == SmtpCommand::Sender,
+        Some((7, detail)) => detail >= 8 || command != SmtpCommand::Message,
+        Some((1..=4, _)) => command == SmtpCommand::Sender,
+        _ if is_for_now => command == SmtpCommand::Sender || code == 452 || is_local_problem(text),
+        _ => match command {
+            SmtpCommand::Sender => true,
+            SmtpCommand::Recipient => matches!(code, 500 | 502..=504 | 554) || is_relay_denied(code, text),
+            SmtpCommand::Message => false,
         },
     }
 }
 
-/// Whether a refusal that is the message's says that the recipient's address leads nowhere: no such mailbox (5.1.1) or domain (5.1.2), no
-/// address at all (5.1.3), moved without a trace (5.1.6), or a domain that takes no mail (5.1.10). 5.1.0 does not say what is wrong.
-fn is_no_address(said: Said, text: &str) -> bool {
-    said != Said::Sender && matches!(enhanced("5.", text), Some((1, 1..=3 | 6 | 10)))
+/// Whether a refusal means that the recipient's address is invalid: no such mailbox (5.1.1) or domain (5.1.2), bad
+/// syntax (5.1.3), moved without forwarding (5.1.6), or a domain that accepts no email (5.1.10). 5.1.0 is too vague to
+/// count.
+fn is_invalid_address(command: SmtpCommand, text: &str) -> bool {
+    command != SmtpCommand::Sender && matches!(enhanced_code("5.", text), Some((1, 1..=3 | 6 | 10)))
 }
 
-/// Exim asks for patience with the same code when it greylists and when it cannot look something up.
+/// Detects an internal failure by its text, because Exim uses the same code for greylisting and for failed lookups.
 fn is_local_problem(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     text.contains("local problem") || text.contains("local error")
 }
 
-/// Exim refuses to relay with the code of an unknown mailbox and no finer one; only its text tells them apart.
+/// Detects a refusal to relay by its text, because Exim uses the code of an unknown mailbox, without an enhanced code.
 fn is_relay_denied(code: u16, text: &str) -> bool {
     code == 550 && text.to_ascii_lowercase().contains("relay")
 }
 
-/// Subject and detail of the enhanced code of that class, `4.` or `5.`. RFC 2034 has it first; some relays write `(#5.7.1)` at the end.
-fn enhanced(class: &str, text: &str) -> Option<(u16, u16)> {
+/// Returns the subject and detail of an enhanced status code of `class` (`4.` or `5.`). RFC 2034 puts the code first,
+/// but some relays append it as `(#5.7.1)`.
+fn enhanced_code(class: &str, text: &str) -> Option<(u16, u16)> {
     text.split_whitespace().find_map(|word| {
         let word = word.trim_matches(|c: char| !c.is_ascii_digit());
         let (subject, detail) = word.strip_prefix(class)?.split_once('.')?;
@@ -152,19 +165,20 @@ fn enhanced(class: &str, text: &str) -> Option<(u16, u16)> {
 
 #[cfg(test)]
 mod tests {
-    //! Refusals as relays write them.
+    //! Tests of the classification, with refusals as relays word them.
 
     use super::*;
 
-    /// Checks whose trouble `refusal` is, as the answer to `MAIL`, `RCPT` and the message.
-    fn check(refusal: &str, ours: [bool; 3]) {
+    /// Asserts whether `refusal` is a relay problem as the reply to `MAIL`, to `RCPT` and to the message.
+    fn check(refusal: &str, expected: [bool; 3]) {
         let (code, text) = refusal.split_once(' ').unwrap_or((refusal, ""));
-        let got = [Said::Sender, Said::Recipient, Said::Message].map(|said| is_ours(said, code.parse().unwrap(), text));
-        assert_eq!(got, ours, "{refusal}");
+        let got = [SmtpCommand::Sender, SmtpCommand::Recipient, SmtpCommand::Message]
+            .map(|command| is_relay_problem(command, code.parse().unwrap(), text));
+        assert_eq!(got, expected, "{refusal}");
     }
 
     #[test]
-    fn whoever_may_not_send_is_told_apart_from_what_cannot_be_delivered() {
+    fn denied_client_is_distinguished_from_undeliverable_message() {
         let ours = [true; 3];
         let messages = [false; 3];
         let until_recipient = [true, true, false];
@@ -207,10 +221,10 @@ mod tests {
 
     #[test]
     fn a_refused_sender_pauses_the_relay_only_if_it_is_the_configured_one() {
-        use Said::{Message, Recipient, Sender as Mail};
+        use SmtpCommand::{Message, Recipient, Sender as Mail};
         let by_sender = ["OurFault", "FailedForGood"];
         let account = ["OurFault"; 2];
-        for (said, refusal, expected) in [
+        for (command, refusal, expected) in [
             (Mail, "553 5.7.1 Not owned by user baton", by_sender),
             (Mail, "550 not allowed", by_sender),
             (Recipient, "553 5.1.8 Domain does not exist", by_sender),
@@ -230,15 +244,15 @@ mod tests {
         ] {
             let (code, text) = refusal.split_once(' ').unwrap();
             for (is_default, expected) in [true, false].into_iter().zip(expected) {
-                let sender = Sender { address: "a@shop.example", is_default };
-                let got = format!("{:?}", outcome(said, code.parse().unwrap(), text, sender, String::new()));
+                let sender = EnvelopeSender { address: "a@shop.example", is_default };
+                let got = format!("{:?}", outcome(command, code.parse().unwrap(), text, sender, String::new()));
                 assert!(got.starts_with(expected), "{refusal}, default sender: {is_default}: {got}");
             }
         }
     }
 
     #[test]
-    fn only_an_address_that_leads_nowhere_is_given_up() {
+    fn only_nonexistent_addresses_count_as_invalid() {
         for (refusal, expected) in [
             ("5.1.1 <ada@example.org>: Recipient address rejected: User unknown", true),
             ("no such user (#5.1.1)", true),
@@ -257,13 +271,14 @@ mod tests {
             ("4.1.1 try again", false),
             ("no such user", false),
         ] {
-            let got = [Said::Sender, Said::Recipient, Said::Message].map(|said| is_no_address(said, refusal));
+            let got = [SmtpCommand::Sender, SmtpCommand::Recipient, SmtpCommand::Message]
+                .map(|command| is_invalid_address(command, refusal));
             assert_eq!(got, [false, expected, expected], "{refusal}");
         }
     }
 
     #[test]
-    fn a_relay_in_trouble_is_told_apart_from_one_that_asks_for_patience() {
+    fn failing_relay_is_distinguished_from_postponed_recipient() {
         let ours = [true; 3];
         let patience = [true, false, false];
         for (refusal, expected) in [
@@ -286,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_whole_code_of_a_failure_for_good_is_read() {
+    fn only_complete_enhanced_codes_of_the_class_are_parsed() {
         for (text, expected) in [
             ("5.7.1 no", Some((7, 1))),
             ("no (#5.7.1)", Some((7, 1))),
@@ -297,7 +312,7 @@ mod tests {
             ("5.7.99999 no", None),
             ("", None),
         ] {
-            assert_eq!(enhanced("5.", text), expected, "{text}");
+            assert_eq!(enhanced_code("5.", text), expected, "{text}");
         }
     }
 }

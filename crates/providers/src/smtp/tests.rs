@@ -1,10 +1,10 @@
-//! The relay against the real mail catcher, and against a relay that breaks off where a script says.
+//! Tests of `SmtpProvider` against `SmtpSink` and against a relay with scripted replies.
 
 use std::net::SocketAddr;
 
 use super::COPY_ATTEMPTS_MAX;
 use super::*;
-use crate::sink::MailSink;
+use crate::sink::SmtpSink;
 use crate::testing;
 use crate::testing::relay::{LOOPBACK, SLOW, config, relay};
 
@@ -13,8 +13,8 @@ fn provider(address: SocketAddr) -> SmtpProvider {
 }
 
 #[tokio::test]
-async fn a_repeated_attempt_is_the_same_mail() {
-    let sink = MailSink::start(LOOPBACK).await.unwrap();
+async fn retry_sends_the_same_email() {
+    let sink = SmtpSink::start(LOOPBACK).await.unwrap();
     let provider = provider(sink.address());
     for delivery in [testing::email(1, 1), testing::email(1, 2), testing::email(2, 1)] {
         assert_eq!(
@@ -42,7 +42,7 @@ async fn a_repeated_attempt_is_the_same_mail() {
 
 #[tokio::test]
 async fn many_attempts_at_once_all_arrive() {
-    let sink = MailSink::start(LOOPBACK).await.unwrap();
+    let sink = SmtpSink::start(LOOPBACK).await.unwrap();
     let provider = provider(sink.address());
     let attempts = (0..64).map(|send| provider.deliver(testing::email(send, 1)));
     let accepted =
@@ -51,8 +51,8 @@ async fn many_attempts_at_once_all_arrive() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_a_mail_fails_for_good() {
-    let sink = MailSink::start(LOOPBACK).await.unwrap();
+async fn invalid_email_fails_permanently() {
+    let sink = SmtpSink::start(LOOPBACK).await.unwrap();
     let provider = provider(sink.address());
     let change = |change: fn(&mut baton_ports::channel::EmailMessage)| {
         let mut delivery = testing::email(1, 1);
@@ -62,7 +62,7 @@ async fn what_cannot_be_a_mail_fails_for_good() {
         delivery
     };
     let table = [
-        (testing::note(1, 1), "an SMTP relay can only send email"),
+        (testing::push_message(1, 1), "an SMTP relay can only send email"),
         (change(|email| email.to = "nobody".to_owned()), "to `nobody` is not a valid email address"),
         (change(|email| email.to = "a@b.example\r\nBcc: c@d.example".to_owned()), "is not a valid email address"),
         (change(|email| email.from = Some("@".to_owned())), "from `@` is not a valid email address"),
@@ -81,7 +81,7 @@ async fn what_cannot_be_a_mail_fails_for_good() {
 
 #[tokio::test]
 async fn a_header_cannot_be_smuggled_in_by_the_subject() {
-    let sink = MailSink::start(LOOPBACK).await.unwrap();
+    let sink = SmtpSink::start(LOOPBACK).await.unwrap();
     let mut delivery = testing::email(1, 1);
     let RenderedMessage::Email(email) = &mut delivery.message else { unreachable!() };
     email.subject = "hello\r\nX-Baton-Send-Id: 00000000000000000000000000000009".to_owned();
@@ -104,7 +104,7 @@ async fn a_deferred_copy_is_waited_for_but_not_for_ever() {
 
 #[tokio::test]
 async fn an_internationalised_domain_needs_no_smtputf8() {
-    let sink = MailSink::start(LOOPBACK).await.unwrap();
+    let sink = SmtpSink::start(LOOPBACK).await.unwrap();
     let mut delivery = testing::email(1, 1);
     let RenderedMessage::Email(email) = &mut delivery.message else { unreachable!() };
     email.to = "ada@bücher.example".to_owned();
@@ -112,7 +112,7 @@ async fn an_internationalised_domain_needs_no_smtputf8() {
 }
 
 #[tokio::test]
-async fn where_a_relay_breaks_off_decides_the_outcome() {
+async fn outcome_depends_on_the_phase_that_fails() {
     let table: [(&'static [&'static str], &str, &str); 17] = [
         (&[""], "retry", "the SMTP relay closed the connection"),
         (&["-"], "retry", ""),
@@ -132,7 +132,7 @@ async fn where_a_relay_breaks_off_decides_the_outcome() {
         (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "550 5.4.5 quota"], "our_fault", "quota"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "250 queued as 7"], "accepted", "queued as 7"),
     ];
-    // At once, because the silent ones take their time.
+    // Run the cases concurrently, because those with a silent relay wait for a timeout.
     let rows = table.map(|(script, name, text)| async move {
         let outcome = provider(relay(script).await).deliver(testing::email(1, 1)).await;
         assert_eq!(outcome.name(), name, "{script:?}: {outcome:?}");
@@ -169,7 +169,7 @@ const LOGIN: &str = "250-relay\r\n250 AUTH PLAIN LOGIN";
 
 #[tokio::test]
 async fn an_idle_connection_that_the_relay_closed_costs_nothing() {
-    // Each connection carries one transaction and is closed by the relay afterwards, with or without a word.
+    // The relay closes each connection after one transaction, silently or with a 421.
     let silent = relay(&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "250 done"]);
     let polite = relay(&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "250 done", "421 4.4.2 idle for too long"]);
     for address in [silent.await, polite.await] {
@@ -182,8 +182,8 @@ async fn an_idle_connection_that_the_relay_closed_costs_nothing() {
 }
 
 #[tokio::test]
-async fn a_refused_message_costs_no_connection() {
-    // Whoever connected anew would be refused again.
+async fn connection_is_reused_after_a_refusal() {
+    // A new connection would restart the script and be refused again.
     let accepts_second = ["250 ok", "250 ok", "354 go", "250 done"];
     let at_recipient: &[&str] = &["220 hi", HELLO, "250 ok", "550 5.1.1 no such user", "250 reset"];
     let at_message: &[&str] = &["220 hi", HELLO, "250 ok", "250 ok", "354 go", "554 spam"];
@@ -206,7 +206,7 @@ async fn a_relay_may_take_longer_to_greet_than_to_connect() {
 }
 
 #[tokio::test]
-async fn who_is_asked_for_patience_knows_that_the_relay_works() {
+async fn postponement_does_not_count_against_the_relay() {
     for (answer, is_postponed) in [("451 4.7.1 greylisted", true), ("451 4.3.0 lookup failure", false)] {
         let script: &'static [&'static str] = Vec::leak(vec!["220 hi", HELLO, "250 ok", answer]);
         let outcome = provider(relay(script).await).deliver(testing::email(1, 1)).await;
@@ -215,9 +215,9 @@ async fn who_is_asked_for_patience_knows_that_the_relay_works() {
 }
 
 #[tokio::test]
-async fn tls_that_is_asked_for_is_never_given_up() {
-    let sink = MailSink::start(LOOPBACK).await.unwrap();
-    for security in [Security::StartTls, Security::Tls] {
+async fn required_tls_is_never_downgraded() {
+    let sink = SmtpSink::start(LOOPBACK).await.unwrap();
+    for security in [SmtpTlsMode::StartTls, SmtpTlsMode::Tls] {
         let config = SmtpConfig { security, host: "localhost".to_owned(), ..config(sink.address()) };
         let outcome = SmtpProvider::new(config).unwrap().deliver(testing::email(1, 1)).await;
         assert_eq!(outcome.name(), "retry", "{outcome:?}");
@@ -226,7 +226,7 @@ async fn tls_that_is_asked_for_is_never_given_up() {
 }
 
 #[test]
-fn a_bad_configuration_is_named_without_its_password() {
+fn configuration_errors_omit_the_password() {
     let credentials = Some(("user".to_owned(), Secret::new("hunter2!")));
     let config = SmtpConfig { from: "shop".to_owned(), credentials, ..config(LOOPBACK) };
     assert!(!format!("{config:?}").contains("hunter2"));

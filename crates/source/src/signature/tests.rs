@@ -1,10 +1,10 @@
-//! The signatures of Standard Webhooks and `HubSpot` are those that their makers print. `openssl dgst -hmac` made the others, by the recipes
-//! of the senders' documentation.
+//! Tests of signature verification. The vectors for Standard Webhooks and `HubSpot` are their published examples. The
+//! others were made with `openssl dgst -hmac`, following each sender's documentation.
 
 use serde_json::{Value, json};
 
 use super::*;
-use crate::Origin;
+use crate::SourceOrigin;
 
 const BODY: &str = r#"{"test": 2432232314}"#;
 const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
@@ -34,9 +34,11 @@ const SENT: [(&str, bool, &str); 5] = [
     ),
 ];
 
-fn scheme(verify: &Value) -> Scheme {
+fn scheme(verify: &Value) -> SignatureScheme {
     let document = json!({"webhook": {"verify": verify, "secret": "s"}, "format": "cloudevents"});
-    let Origin::Webhook(Some(signature)) = crate::tests::compile(document).unwrap().origin else { unreachable!() };
+    let SourceOrigin::Webhook(Some(signature)) = crate::tests::compile(document).unwrap().origin else {
+        unreachable!()
+    };
     signature.scheme
 }
 
@@ -47,11 +49,11 @@ fn headers(lines: &str) -> BTreeMap<String, String> {
 
 fn verify(name: &str, head: &str, body: &str, secrets: &[&str], late: i64) -> Result<(), SignatureError> {
     let now = NOW.parse::<Timestamp>().unwrap() + SignedDuration::from_secs(late);
-    scheme(&json!(name)).verify(Signed { url: "", headers: &headers(head), body: body.as_bytes() }, secrets, now)
+    scheme(&json!(name)).verify(SignedRequest { url: "", headers: &headers(head), body: body.as_bytes() }, secrets, now)
 }
 
 #[test]
-fn senders_that_are_known_by_name_are_believed_under_either_secret() {
+fn built_in_schemes_verify_with_either_secret() {
     for (name, _, head) in SENT {
         assert_eq!(verify(name, head, BODY, &[SECRET], 0), Ok(()), "{name}");
         assert_eq!(verify(name, head, BODY, &["bmV3", SECRET], 0), Ok(()), "{name}");
@@ -62,28 +64,28 @@ fn senders_that_are_known_by_name_are_believed_under_either_secret() {
 fn other_bytes_another_secret_and_no_signature_are_refused() {
     for (name, _, head) in SENT {
         for (body, secret) in [(r#"{"test":2432232314}"#, SECRET), (BODY, "bmV3"), (BODY, "")] {
-            assert!(matches!(verify(name, head, body, &[secret], 0), Err(SignatureError::Wrong(_))), "{name}");
+            assert!(matches!(verify(name, head, body, &[secret], 0), Err(SignatureError::Mismatch(_))), "{name}");
         }
         assert!(matches!(verify(name, "", BODY, &[SECRET], 0), Err(SignatureError::Missing(_))), "{name}");
     }
     let weaker = SENT[0].2.replace("v1=", "v0=");
-    assert!(matches!(verify("stripe", &weaker, BODY, &[SECRET], 0), Err(SignatureError::Wrong(_))));
+    assert!(matches!(verify("stripe", &weaker, BODY, &[SECRET], 0), Err(SignatureError::Mismatch(_))));
 }
 
 #[test]
-fn a_signed_time_holds_for_five_minutes_and_cannot_be_moved() {
+fn signed_timestamp_is_valid_for_five_minutes_and_cannot_be_altered() {
     for (name, _, head) in SENT.into_iter().filter(|(_, signs_time, _)| *signs_time) {
         assert_eq!(verify(name, head, BODY, &[SECRET], 300), Ok(()), "{name}");
         for late in [301, -301] {
             assert!(matches!(verify(name, head, BODY, &[SECRET], late), Err(SignatureError::Stale { .. })), "{name}");
         }
         let moved = head.replace("1614265330", "1614265331").replace(":10Z", ":11Z");
-        assert!(matches!(verify(name, &moved, BODY, &[SECRET], 0), Err(SignatureError::Wrong(_))), "{name}");
+        assert!(matches!(verify(name, &moved, BODY, &[SECRET], 0), Err(SignatureError::Mismatch(_))), "{name}");
     }
 }
 
 #[test]
-fn a_sender_that_is_described_is_believed() {
+fn custom_schemes_verify() {
     let hubspot = scheme(&json!({
         "hmac": "sha256", "over": "POST{url}{body}{timestamp}", "header": "X-HubSpot-Signature-v3", "encoding": "base64",
         "timestamp": "X-HubSpot-Request-Timestamp", "tolerance": "1m",
@@ -94,19 +96,21 @@ fn a_sender_that_is_described_is_believed() {
          x-hubspot-signature-v3: gbj1XPRvUt0noT7i7fXfTzOD4sLzQmf0VT28ZYq0EYg=",
     );
     let verify = |url, second| {
-        let request = Signed { url, headers: &headers, body: body.as_bytes() };
+        let request = SignedRequest { url, headers: &headers, body: body.as_bytes() };
         hubspot.verify(request, &["cfc68c0b-4b4e-4ef8-b764-95350e4ea479"], Timestamp::from_second(second).unwrap())
     };
     let url = "https://webhook.site/335453f5-94b3-49d9-b684-a55354d4b8df";
     assert_eq!(verify(url, 1_752_613_980), Ok(()));
     assert!(matches!(verify(url, 1_752_613_990), Err(SignatureError::Stale { .. })));
-    assert!(matches!(verify("https://example.org/", 1_752_613_980), Err(SignatureError::Wrong(_))));
+    assert!(matches!(verify("https://example.org/", 1_752_613_980), Err(SignatureError::Mismatch(_))));
 }
 
 #[test]
-fn only_what_a_sender_vouches_for_gives_a_request_another_name() {
+fn only_authenticated_parts_change_the_fingerprint() {
     let standard = scheme(&json!("standard_webhooks"));
-    let name = |scheme, head| Scheme::name_of(scheme, Signed { url: "", headers: &headers(head), body: b"{}" });
+    let name = |scheme, head| {
+        SignatureScheme::request_fingerprint(scheme, SignedRequest { url: "", headers: &headers(head), body: b"{}" })
+    };
     let first = name(Some(&standard), "webhook-id: 1\nwebhook-timestamp: 1");
     assert_eq!(first, name(Some(&standard), "webhook-id: 1\nwebhook-timestamp: 2\nidempotency-key: 2"));
     assert_ne!(first, name(Some(&standard), "webhook-id: 2\nwebhook-timestamp: 1"));

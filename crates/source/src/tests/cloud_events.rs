@@ -1,13 +1,13 @@
-//! The examples of the specification, and what its bindings say.
+//! Tests of `CloudEvents` parsing, with the examples and protocol bindings of the specification.
 
 use baton_model::format::DataFormat;
 use baton_model::source::SourcePayload;
 use serde_json::json;
 
 use super::{compile, message_ids, payload, properties, reasons};
-use crate::{CustomerLookup, Mapped, Unreadable};
+use crate::{CustomerLookup, MappedPayload, PayloadError};
 
-/// A request: the JSON of an event, or headers, an empty line and the data.
+/// Loads an example request: either the JSON of an event, or headers, an empty line and the data.
 macro_rules! example {
     ($name:literal) => {
         request(include_str!(concat!("../../data/cloudevents/", $name)))
@@ -21,14 +21,14 @@ fn request(text: &str) -> SourcePayload {
     payload(body.trim_end(), &head.lines().filter_map(|line| line.split_once(": ")).collect::<Vec<_>>())
 }
 
-/// Most examples have no subject.
-fn map(payload: &SourcePayload) -> Result<Mapped, Unreadable> {
+/// Maps a payload without relying on `subject`, which most examples lack.
+fn map(payload: &SourcePayload) -> Result<MappedPayload, PayloadError> {
     let lines = json!([{"customer": ["body.subject", "body.source"]}]);
     compile(json!({"format": "cloudevents", "events": lines})).unwrap().map(payload, DataFormat::NEWEST)
 }
 
 #[test]
-fn without_lines_the_subject_is_the_customer_and_source_and_id_are_the_message_id() {
+fn default_mapping_uses_subject_as_customer_and_source_and_id_as_message_id() {
     let source = compile(json!({"format": "cloudevents"})).unwrap();
     let mapped = source.map(&example!("spec-example.json"), DataFormat::NEWEST).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0//https://github.com/cloudevents/spec/pull A234-1234-1234"]);
@@ -66,10 +66,12 @@ fn an_event_is_the_same_in_both_modes() {
 }
 
 #[test]
-fn each_event_of_a_batch_stands_alone() {
+fn events_of_a_batch_are_independent() {
     let ids = ["shop/0///mycontext/4 B234-1234-1234", "shop/0///mycontext/9 C234-1234-1234"];
     assert_eq!(message_ids(&map(&example!("batch.json")).unwrap()), ids);
-    assert!(map(&example!("batch-empty.json")).is_ok_and(|mapped| mapped.drafts.is_empty() && mapped.left.is_empty()));
+    assert!(
+        map(&example!("batch-empty.json")).is_ok_and(|mapped| mapped.drafts.is_empty() && mapped.unmapped.is_empty())
+    );
     let event = json!({"specversion": "1.0", "id": "1", "source": "s", "type": "t"});
     let mapped = map(&request(&json!([{"specversion": "1.0"}, event]).to_string())).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0//s 1"]);
@@ -86,11 +88,11 @@ fn headers_are_decoded_in_http_and_not_in_kafka() {
     assert_eq!(subject("ce-", "Euro%20%E2%82%AC%20%F0%9F%98%80"), id("Euro € 😀"));
     assert_eq!(subject("ce-", r#""a \"b\"""#), id(r#"a "b""#));
     assert_eq!(subject("ce_", "100%25"), id("100%25"));
-    assert_eq!(subject("ce-", "%C0%A0"), Err(Unreadable("the header `ce-subject` is not valid UTF-8".to_owned())));
+    assert_eq!(subject("ce-", "%C0%A0"), Err(PayloadError("the header `ce-subject` is not valid UTF-8".to_owned())));
 }
 
 #[test]
-fn other_versions_and_formats_say_what_to_send() {
+fn unsupported_versions_and_formats_have_helpful_errors() {
     let old = json!({"specversion": "0.3", "id": "1", "source": "s", "type": "t"});
     assert!(map(&request(&old.to_string())).unwrap_err().0.ends_with("send 1.0"));
     let avro = payload("", &[("content-type", "application/cloudevents+avro")]);

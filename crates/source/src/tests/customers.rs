@@ -1,18 +1,18 @@
-//! Whose a draft is.
+//! Tests of finding the customer of a draft event by id or by address.
 
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::text_id::CustomerId;
 use serde_json::{Value, json};
 
-use super::by_line;
-use crate::{Customers, Draft};
+use super::map_with;
+use crate::{CustomerResolver, DraftEvent};
 
-fn draft(body: &Value) -> Draft {
+fn draft(body: &Value) -> DraftEvent {
     let lookups = json!(["item.user", {"trait": "email", "is": "item.email"}, "item.otherwise"]);
-    by_line(&json!({"customer": lookups, "traits": {"email": "item.email"}}), body).drafts.remove(0)
+    map_with(&json!({"customer": lookups, "traits": {"email": "item.email"}}), body).drafts.remove(0)
 }
 
-fn index() -> Customers {
+fn index() -> CustomerResolver {
     let holders = |(email, ids): (&str, &[&str])| {
         (LookupAddress::new(AddressKind::Email, email).unwrap(), ids.iter().map(|id| id.parse().unwrap()).collect())
     };
@@ -23,7 +23,7 @@ fn index() -> Customers {
 }
 
 #[test]
-fn the_first_way_that_leads_to_somebody_decides() {
+fn first_successful_lookup_decides() {
     let several = "events[0].customer: several customers have the email `home@example.org`, including `bo`, `cy`";
     for (body, whose) in [
         (json!({"user": "u", "email": "ada@example.org"}), Ok("u")),
@@ -32,17 +32,17 @@ fn the_first_way_that_leads_to_somebody_decides() {
         (json!({"email": "new@example.org"}), Err("events[0].customer: no customer has the email `new@example.org`")),
         (json!({"email": "home@example.org", "otherwise": "o"}), Err(several)),
     ] {
-        let found = index().whose(&draft(&body));
+        let found = index().resolve(&draft(&body));
         assert_eq!(found.as_ref().map(CustomerId::as_str).map_err(String::as_str), whose, "{body}");
     }
 }
 
 #[test]
-fn an_address_that_an_earlier_draft_states_is_found() {
+fn address_set_by_an_earlier_draft_is_found() {
     let mut customers = index();
     let id = "dee".parse().unwrap();
-    customers.note(&id, &draft(&json!({"user": "dee", "email": "new@example.org"})));
-    assert_eq!(customers.whose(&draft(&json!({"email": "NEW@example.org"}))), Ok(id));
+    customers.record_addresses(&id, &draft(&json!({"user": "dee", "email": "new@example.org"})));
+    assert_eq!(customers.resolve(&draft(&json!({"email": "NEW@example.org"}))), Ok(id));
 }
 
 #[test]
@@ -58,9 +58,9 @@ fn an_address_that_changes_hands_finds_its_new_holder() {
     ] {
         let mut customers = index();
         for (customer, email, at) in &stated {
-            let mapped = by_line(&line, &json!({"traits": {"email": email}, "at": at}));
-            customers.note(&customer.parse().unwrap(), &mapped.drafts[0]);
+            let mapped = map_with(&line, &json!({"traits": {"email": email}, "at": at}));
+            customers.record_addresses(&customer.parse().unwrap(), &mapped.drafts[0]);
         }
-        assert_eq!(customers.whose(&draft(&json!({"email": ada}))).unwrap().as_str(), expected, "{stated:?}");
+        assert_eq!(customers.resolve(&draft(&json!({"email": ada}))).unwrap().as_str(), expected, "{stated:?}");
     }
 }

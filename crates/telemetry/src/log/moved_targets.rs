@@ -1,4 +1,5 @@
-//! Keeps filters working that name the log targets of earlier releases, in which `baton_node` held code that has since moved.
+//! Keeps filters working that name the log targets of earlier releases, in which `baton_node` held code that has since
+//! moved.
 
 /// A module of `baton_node` in those releases, and where it is now.
 const MOVED: &[(&str, &str)] = &[
@@ -39,8 +40,9 @@ const MOVED: &[(&str, &str)] = &[
 
 /// Adds to a filter the directives that select the same messages under their new targets.
 ///
-/// A target selects every module whose path starts with it, the longest target wins, and a later directive replaces an earlier one with
-/// the same target. A directive that names only the new location of a module takes precedence over those that name the old one.
+/// A target selects every module whose path starts with it, the longest target wins, and a later directive replaces an
+/// earlier one with the same target. A directive that names only the new location of a module takes precedence over
+/// those that name the old one.
 pub(super) fn with_moved_targets(filter: &str) -> String {
     let mut directives: Vec<(&str, &str)> = filter
         .split(',')

@@ -1,5 +1,4 @@
-//! The last log lines of this process, for whoever asks for help with it: standard error belongs to the system, which may keep it
-//! anywhere.
+//! Keeps the latest log lines in memory for diagnostics, because standard error may be redirected anywhere.
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
@@ -7,12 +6,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tracing_subscriber::fmt::MakeWriter;
 
-/// What is kept: some thousand lines. Older ones go.
+/// The buffer's size, enough for a few thousand lines. The oldest are dropped.
 const BYTES_MAX: usize = 2 << 20;
 
-/// Lines, each a JSON object.
+/// A bounded buffer of log lines, each a JSON object.
 #[derive(Debug)]
-pub(super) struct Recent {
+pub(super) struct RecentLogs {
     lines: Mutex<Lines>,
     bytes_max: usize,
 }
@@ -23,21 +22,21 @@ struct Lines {
     bytes: usize,
 }
 
-/// Those of this process.
-pub(super) static RECENT: Recent = Recent::new(BYTES_MAX);
+/// The buffer of this process.
+pub(super) static RECENT: RecentLogs = RecentLogs::new(BYTES_MAX);
 
 /// The last lines that were logged in this process, oldest first, each a JSON object. They name customers by pseudonym.
 pub fn recent() -> Vec<String> {
     RECENT.lines().lines.iter().cloned().collect()
 }
 
-impl Recent {
+impl RecentLogs {
     const fn new(bytes_max: usize) -> Self {
         Self { lines: Mutex::new(Lines { lines: VecDeque::new(), bytes: 0 }), bytes_max }
     }
 
     fn lines(&self) -> MutexGuard<'_, Lines> {
-        // Nothing is half done when it panics.
+        // A panic cannot leave the buffer inconsistent.
         self.lines.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -52,7 +51,7 @@ impl Recent {
     }
 }
 
-impl MakeWriter<'_> for &'static Recent {
+impl MakeWriter<'_> for &'static RecentLogs {
     type Writer = Self;
 
     fn make_writer(&self) -> Self {
@@ -60,8 +59,8 @@ impl MakeWriter<'_> for &'static Recent {
     }
 }
 
-impl Write for &'static Recent {
-    /// Takes one line, as the formatter writes it at once.
+impl Write for &'static RecentLogs {
+    /// Stores one line. The formatter writes each line in a single call.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         self.push(String::from_utf8_lossy(line).trim_end().to_owned());
         Ok(line.len())
@@ -78,7 +77,7 @@ mod tests {
 
     #[test]
     fn the_newest_lines_stay() {
-        let recent = Recent::new(10);
+        let recent = RecentLogs::new(10);
         for line in ["one", "two", "three", "four"] {
             recent.push(line.to_owned());
         }

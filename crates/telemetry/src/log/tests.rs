@@ -1,4 +1,4 @@
-//! Lines as they come out.
+//! Tests of log filters and formats, with the output captured in memory.
 
 use std::io::Write;
 use std::sync::{Arc, Mutex};
@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex};
 use super::*;
 
 #[derive(Clone, Default)]
-struct Lines(Arc<Mutex<Vec<u8>>>);
+struct CapturedOutput(Arc<Mutex<Vec<u8>>>);
 
-impl Write for Lines {
+impl Write for CapturedOutput {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         self.0.lock().unwrap().write(bytes)
     }
@@ -27,7 +27,7 @@ fn logged(filter: &str, format: LogFormat) -> String {
 }
 
 fn logged_by(filter: &str, format: LogFormat, log: impl FnOnce()) -> String {
-    let lines = Lines::default();
+    let lines = CapturedOutput::default();
     let writer = lines.clone();
     let config = LogConfig { filter: filter.to_owned(), format, colour: false };
     let subscriber = subscriber(&config, move || writer.clone()).unwrap();
@@ -72,7 +72,7 @@ fn a_filter_with_the_targets_of_an_earlier_release_selects_the_same_messages() {
 }
 
 #[test]
-fn an_error_that_lasts_is_one_line_whoever_has_it() {
+fn repeated_error_is_logged_once_for_all_subjects() {
     let text = logged_by("info", LogFormat::Text, || {
         for shard in 0..12 {
             for reason in ["no file 17", "no file 18", "no room"] {
@@ -97,7 +97,7 @@ fn json_lines_are_flat() {
 }
 
 #[test]
-fn lines_are_kept_for_whoever_asks_for_help() {
+fn recent_lines_are_kept_for_diagnostics() {
     logged("info,shard=warn", LogFormat::Text);
     let kept = recent().join("\n");
     assert!(kept.contains(r#""message":"lost leadership""#) && kept.contains(r#""shard":3"#), "{kept}");
@@ -105,7 +105,7 @@ fn lines_are_kept_for_whoever_asks_for_help() {
 }
 
 #[test]
-fn a_filter_that_cannot_be_read_is_named() {
+fn error_quotes_an_invalid_filter() {
     let config = LogConfig { filter: "shard=loud".to_owned(), ..LogConfig::default() };
     let error = subscriber(&config, std::io::sink).err().unwrap().to_string();
     assert!(error.starts_with("telemetry.filter is `shard=loud`: expected a comma-separated list"), "{error}");

@@ -1,4 +1,4 @@
-//! What delays messages or makes them fail, although no provider is paused.
+//! Metrics of delays and failures of messages that occur although no provider is paused.
 
 use std::sync::atomic::AtomicU64;
 
@@ -18,7 +18,8 @@ pub struct DelayMetrics {
 }
 
 impl DelayMetrics {
-    /// Sets how many seconds the oldest transactional message and the oldest of all have waited for a provider, and its run of refusals.
+    /// Sets how many seconds the oldest transactional message and the oldest of all have waited for a provider, and its
+    /// run of refusals.
     pub fn set_provider(&self, provider: &str, (transactional, all): (f64, f64), refusals: u32) {
         let label = ProviderLabel { provider: provider.to_owned() };
         self.oldest_transactional.get_or_create(&label).set(transactional);

@@ -1,4 +1,4 @@
-//! The values that labels take.
+//! The label sets and label values of the metrics.
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ macro_rules! label_value {
             /// Every value, in the order of declaration.
             pub const ALL: &'static [Self] = &[$(Self::$variant),+];
 
-            /// The value as it stands in a series.
+            /// Returns the label value as it appears in a series.
             pub fn name(self) -> &'static str {
                 match self {
                     $(Self::$variant => $text),+
@@ -35,13 +35,13 @@ macro_rules! label_value {
 }
 
 label_value!(
-    /// How an event was answered.
+    /// The result of ingesting an event.
     EventResult {
         /// Decided and durable.
         Accepted = "accepted",
-        /// Its message id was known.
+        /// Its message id had been seen before.
         Duplicate = "duplicate",
-        /// It can never be taken.
+        /// Rejected permanently.
         Rejected = "rejected",
         /// Certainly not applied.
         Retry = "retry",
@@ -51,13 +51,13 @@ label_value!(
 );
 
 label_value!(
-    /// The bounds that can refuse work.
+    /// A limit that causes work to be refused when it is reached.
     Bound {
         /// Commands that wait for one customer.
         CustomerQueue = "customer_queue",
         /// Commands in flight in one shard.
         ShardQueue = "shard_queue",
-        /// Bytes that are kept of one customer.
+        /// The stored size of one customer.
         CustomerSize = "customer_size",
         /// Live enrolments of one customer.
         Enrolments = "enrolments",
@@ -133,12 +133,12 @@ pub(super) struct ShardLabel {
 }
 
 impl ShardLabel {
-    pub(super) fn of(shard: ShardId) -> Self {
+    pub(super) fn new(shard: ShardId) -> Self {
         Self { shard: shard.0 }
     }
 }
 
-/// Prometheus sets the label `job` itself.
+/// Labels a background job by `name`, because Prometheus sets the label `job` itself.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(super) struct JobLabel {
     pub(super) name: &'static str,

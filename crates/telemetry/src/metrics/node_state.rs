@@ -1,5 +1,5 @@
-//! How a node is, as metrics: whether it serves, what it leads, whom it reaches. Looked at when somebody asks, so that nothing is old and
-//! nothing that has gone is left behind.
+//! Metrics of a node's readiness, leadership and peers. They are collected at scrape time, so no value is stale and no
+//! series outlives its subject.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,24 +13,24 @@ use prometheus_client::registry::Unit;
 
 use super::labels::{JobLabel, ObstacleLabel, PeerLabel, ShardLabel, StateLabel, VersionLabel};
 
-/// How a node is now.
+/// The state of a node at scrape time.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct NodeState {
-    /// What stands in the way of traffic, one word each; empty if the node is ready.
+pub struct NodeGauges {
+    /// The reasons why the node is not ready, as label values. Empty if it is ready.
     pub obstacles: Vec<&'static str>,
-    /// The disk, once it was looked at.
-    pub disk: Option<DiskState>,
-    /// This node leads the system group.
+    /// The disk's usage, once it has been measured.
+    pub disk: Option<DiskGauges>,
+    /// Whether this node leads the system group, the Raft group with the cluster's metadata.
     pub is_controller: bool,
     /// Whether the system group is in touch with a majority of its voters.
     pub system_has_quorum: bool,
     /// The shards with a replica here.
-    pub shards: BTreeMap<ShardId, ShardState>,
+    pub shards: BTreeMap<ShardId, ShardGauges>,
     /// The other nodes.
-    pub peers: BTreeMap<NodeId, PeerState>,
-    /// Replicas on their way in the cluster, by what they do.
+    pub peers: BTreeMap<NodeId, PeerGauges>,
+    /// The number of replica moves in progress in the cluster, by state.
     pub moves: BTreeMap<&'static str, u64>,
-    /// For how long the one has been in its state that has been so for longest; 0 without any. Seconds.
+    /// The longest time that any move has been in its current state, or 0 without moves.
     pub move_age_seconds: f64,
     /// How long the oldest merge in the shards that it leads has been in progress; 0 if there is none.
     pub merge_age_seconds: f64,
@@ -46,10 +46,10 @@ pub struct NodeState {
 
 /// The disk of a node's data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DiskState {
-    /// Free for this process.
+pub struct DiskGauges {
+    /// The space available to this process.
     pub free_bytes: u64,
-    /// All of it.
+    /// The total size.
     pub size_bytes: u64,
     /// With less than this free, the node refuses writes.
     pub free_min_bytes: u64,
@@ -57,35 +57,35 @@ pub struct DiskState {
 
 /// One shard, as its replica here sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ShardState {
-    /// This node leads it, and decides.
+pub struct ShardGauges {
+    /// Whether this node is the shard's active leader.
     pub leads: bool,
-    /// The replica is in touch with a majority: it leads one, or follows a leader.
+    /// Whether the replica leads a majority or follows a leader.
     pub has_quorum: bool,
 }
 
 /// Another node, as this one sees it.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct PeerState {
-    /// It answered when it was asked last.
+pub struct PeerGauges {
+    /// Whether the peer responded to the latest probe.
     pub is_reachable: bool,
-    /// Log entries that it has not got of what this node leads.
+    /// The log entries that the peer lacks, for shards that this node leads.
     pub lag_entries: u64,
     /// By how much its clock is ahead of this one; `None` if that is not known.
     pub clock_offset_seconds: Option<f64>,
 }
 
-/// Looks at the node.
-type Look = Box<dyn Fn() -> Option<NodeState> + Send + Sync>;
+/// A callback that returns the node's current state.
+type StateSource = Box<dyn Fn() -> Option<NodeGauges> + Send + Sync>;
 
-/// Who is asked how the node is, once somebody knows.
+/// Collects the node's gauges on each scrape, once a source is registered.
 #[derive(Clone, Default)]
-pub(super) struct NodeCollector(Arc<OnceLock<Look>>);
+pub(super) struct NodeCollector(Arc<OnceLock<StateSource>>);
 
 impl NodeCollector {
-    /// From now on this is asked. The first one stays.
-    pub(super) fn ask(&self, look: Look) {
-        if self.0.set(look).is_err() {
+    /// Registers the source. Only the first call has an effect.
+    pub(super) fn set_source(&self, source: StateSource) {
+        if self.0.set(source).is_err() {
             tracing::error!("the source of the node state metrics is already registered");
         }
     }
@@ -99,10 +99,10 @@ impl fmt::Debug for NodeCollector {
 
 impl Collector for NodeCollector {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let mut to = Gauges(encoder);
+        let mut to = GaugeEncoder(encoder);
         let version = VersionLabel { version: env!("CARGO_PKG_VERSION") };
         to.family("build_info", "Running release of Baton, by version; always 1.", None, [(version, 1_u64)])?;
-        match self.0.get().and_then(|look| look()) {
+        match self.0.get().and_then(|source| source()) {
             Some(state) => to.state(&state),
             None => Ok(()),
         }
@@ -110,12 +110,12 @@ impl Collector for NodeCollector {
 }
 
 /// Writes gauges.
-struct Gauges<'e>(DescriptorEncoder<'e>);
+struct GaugeEncoder<'e>(DescriptorEncoder<'e>);
 
-impl Gauges<'_> {
-    fn state(&mut self, state: &NodeState) -> fmt::Result {
+impl GaugeEncoder<'_> {
+    fn state(&mut self, state: &NodeGauges) -> fmt::Result {
         let obstacles = state.obstacles.iter().map(|&reason| (ObstacleLabel { reason }, 1_u64));
-        self.one(
+        self.gauge(
             "ready",
             "Whether the node is ready, as reported by /readyz: 1 or 0.",
             None,
@@ -124,20 +124,25 @@ impl Gauges<'_> {
         self.family("obstacles", "Obstacles to readiness, by reason; always 1.", None, obstacles)?;
         if let Some(disk) = state.disk {
             let bytes = Some(&Unit::Bytes);
-            self.one("disk_free", "Free space on the data disk.", bytes, &disk.free_bytes)?;
-            self.one("disk_size", "Size of the data disk.", bytes, &disk.size_bytes)?;
-            self.one("disk_free_min", "Free space below which the node refuses writes.", bytes, &disk.free_min_bytes)?;
+            self.gauge("disk_free", "Free space on the data disk.", bytes, &disk.free_bytes)?;
+            self.gauge("disk_size", "Size of the data disk.", bytes, &disk.size_bytes)?;
+            self.gauge(
+                "disk_free_min",
+                "Free space below which the node refuses writes.",
+                bytes,
+                &disk.free_min_bytes,
+            )?;
         }
-        self.one(
+        self.gauge(
             "controller",
             "Whether the node is the cluster controller: 1 or 0.",
             None,
             &flag(state.is_controller),
         )?;
         let help = "Whether the node can reach a quorum of nodes, which replica moves and publishing require: 1 or 0.";
-        self.one("system_quorum", help, None, &flag(state.system_has_quorum))?;
-        let shards = |flag_of: fn(&ShardState) -> bool| {
-            state.shards.iter().map(move |(shard, state)| (ShardLabel::of(*shard), flag(flag_of(state))))
+        self.gauge("system_quorum", help, None, &flag(state.system_has_quorum))?;
+        let shards = |flag_of: fn(&ShardGauges) -> bool| {
+            state.shards.iter().map(move |(shard, state)| (ShardLabel::new(*shard), flag(flag_of(state))))
         };
         let help = "Whether the node is the active leader of the shard, by shard: 1 or 0.";
         self.family("shard_leader", help, None, shards(|shard| shard.leads))?;
@@ -148,16 +153,16 @@ impl Gauges<'_> {
         let moves = state.moves.iter().map(|(&state, count)| (StateLabel { state }, *count));
         self.family("moves", "Replica moves in progress across the cluster, by state.", None, moves)?;
         let help = "Longest time that any replica move has been in its current state.";
-        self.one("move_age", help, Some(&Unit::Seconds), &state.move_age_seconds)?;
+        self.gauge("move_age", help, Some(&Unit::Seconds), &state.move_age_seconds)?;
         let help = "Age of the oldest unfinished merge, or erasure of an alias, in the shards that this node leads.";
-        self.one("merge_age", help, Some(&Unit::Seconds), &state.merge_age_seconds)?;
+        self.gauge("merge_age", help, Some(&Unit::Seconds), &state.merge_age_seconds)?;
         let help = "Time since the deadline of the oldest erasure whose data is still on disk; 0 if none is overdue.";
-        self.one("erasure_overdue", help, Some(&Unit::Seconds), &state.erasure_overdue_seconds)?;
+        self.gauge("erasure_overdue", help, Some(&Unit::Seconds), &state.erasure_overdue_seconds)?;
         let help = "Age of the newest moment that the archive can restore; 0 without an archive.";
-        self.one("archive_age", help, Some(&Unit::Seconds), &state.archive_age_seconds)
+        self.gauge("archive_age", help, Some(&Unit::Seconds), &state.archive_age_seconds)
     }
 
-    fn jobs(&mut self, state: &NodeState) -> fmt::Result {
+    fn jobs(&mut self, state: &NodeGauges) -> fmt::Result {
         let failing =
             state.job_failures.keys().map(|name| (JobLabel { name }, flag(state.failing_jobs.contains(name))));
         self.family(
@@ -173,7 +178,7 @@ impl Gauges<'_> {
         })
     }
 
-    fn peers(&mut self, peers: &BTreeMap<NodeId, PeerState>) -> fmt::Result {
+    fn peers(&mut self, peers: &BTreeMap<NodeId, PeerGauges>) -> fmt::Result {
         let of = |node: &NodeId| PeerLabel { peer: node.0 };
         let reachable = peers.iter().map(|(node, peer)| (of(node), flag(peer.is_reachable)));
         self.family("peer_reachable", "Whether a peer responds to this node, by node: 1 or 0.", None, reachable)?;
@@ -185,7 +190,7 @@ impl Gauges<'_> {
         self.family("peer_clock_offset", help, Some(&Unit::Seconds), offsets)
     }
 
-    fn one(&mut self, name: &str, help: &str, unit: Option<&Unit>, value: &impl EncodeGaugeValue) -> fmt::Result {
+    fn gauge(&mut self, name: &str, help: &str, unit: Option<&Unit>, value: &impl EncodeGaugeValue) -> fmt::Result {
         self.0.encode_descriptor(name, help, unit, MetricType::Gauge)?.encode_gauge(value)
     }
 
@@ -201,6 +206,6 @@ impl Gauges<'_> {
     }
 }
 
-fn flag(is_so: bool) -> u64 {
-    u64::from(is_so)
+fn flag(value: bool) -> u64 {
+    u64::from(value)
 }

@@ -1,4 +1,4 @@
-//! The process as the system sees it, under the names that Prometheus has for every process, read when somebody asks.
+//! The standard Prometheus `process_*` metrics, read from the operating system at scrape time.
 
 use std::fmt;
 
@@ -10,12 +10,12 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Unit;
 
-/// This process.
+/// Collects the metrics of this process.
 #[derive(Debug)]
 pub(super) struct ProcessCollector;
 
-/// What it takes and may take.
-struct Taken {
+/// The resource usage and limits of this process.
+struct ProcessStats {
     cpu_seconds: f64,
     start_time_seconds: f64,
     resident_bytes: u64,
@@ -29,7 +29,7 @@ struct Taken {
 
 impl Collector for ProcessCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let taken = match Taken::read() {
+        let taken = match ProcessStats::read() {
             Ok(taken) => taken,
             Err(error) => {
                 tracing::debug!(%error, "cannot read the resource usage of this process");
@@ -54,7 +54,7 @@ impl Collector for ProcessCollector {
     }
 }
 
-impl Taken {
+impl ProcessStats {
     #[expect(clippy::cast_precision_loss, reason = "ticks since the start of a machine are exact in a float for ages")]
     fn read() -> ProcResult<Self> {
         let process = Process::myself()?;
@@ -82,7 +82,7 @@ fn gauge<N>(value: N) -> ConstGauge<N> {
     ConstGauge::new(value)
 }
 
-/// One metric without labels.
+/// Encodes a metric that has no labels.
 trait Encode {
     fn encode(&self, to: &mut DescriptorEncoder<'_>, name: &str, help: &str, unit: Option<&Unit>) -> fmt::Result;
 }

@@ -1,4 +1,4 @@
-//! How providers do, what those with a recipe answer and tell, and which channels have paused by themselves.
+//! Metrics of provider health, of the responses and webhooks of recipe providers, and of automatically paused channels.
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -9,13 +9,13 @@ use prometheus_client::registry::Registry;
 use super::Metrics;
 use super::labels::ProviderLabel;
 
-/// How a provider does.
+/// The health of one provider.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
-pub struct ProviderState {
+pub struct ProviderGauges {
     /// For how long it has been failing; 0 while it works.
     pub failing_seconds: f64,
-    /// The code of its last answer while it fails, such as 535; 0 if it gave none.
-    pub answer_code: u16,
+    /// The status code of its last response while it fails, such as 535, or 0 if there was none.
+    pub response_code: u16,
     /// The messages that wait for it.
     pub waiting: u64,
 }
@@ -23,7 +23,7 @@ pub struct ProviderState {
 /// The metrics of recipes. The name of such a provider needs no escaping.
 #[derive(Debug, Default)]
 pub struct RecipeMetrics {
-    unread: Family<ProviderLabel, Counter>,
+    unmatched: Family<ProviderLabel, Counter>,
     paused: Family<ProviderLabel, Gauge>,
     items: Family<ItemLabels, Counter>,
     channels_paused: Family<Vec<(&'static str, String)>, Gauge>,
@@ -36,25 +36,26 @@ struct ItemLabels {
 }
 
 impl RecipeMetrics {
-    /// Raises the count of a provider's answers that no line took to `total`, and gives by how much.
-    pub fn set_unread(&self, provider: &str, total: u64) -> u64 {
-        let counter = self.unread.get_or_create(&ProviderLabel { provider: provider.to_owned() });
+    /// Raises the count of a provider's responses that matched no recipe rule to `total`, and returns the increase.
+    pub fn set_unmatched(&self, provider: &str, total: u64) -> u64 {
+        let counter = self.unmatched.get_or_create(&ProviderLabel { provider: provider.to_owned() });
         let more = total.saturating_sub(counter.get());
         counter.inc_by(more);
         more
     }
 
-    /// Sets whether a provider waits for its account to be mended.
+    /// Sets whether a provider is paused until its account is fixed.
     pub fn set_paused(&self, provider: &str, is_paused: bool) {
         self.paused.get_or_create(&ProviderLabel { provider: provider.to_owned() }).set(is_paused.into());
     }
 
-    /// Counts what a provider's webhook told: `report`, `reply`, `ignored`, or `refused` for a whole request.
+    /// Counts items of a provider's webhook by `result`: `report`, `reply`, `ignored`, or `refused` for a whole
+    /// request.
     pub fn count(&self, provider: &str, result: &'static str, count: usize) {
         self.items.get_or_create(&ItemLabels { provider: provider.to_owned(), result }).inc_by(count as u64);
     }
 
-    /// Sets whether a channel is held for its bounces or complaints.
+    /// Sets whether a channel is paused because of bounces or complaints.
     pub fn set_channel_paused(&self, channel: &str, is_paused: bool) {
         let plain = channel.replace(['"', '\\'], "_");
         self.channels_paused.get_or_create(&vec![("channel", plain)]).set(is_paused.into());
@@ -64,7 +65,7 @@ impl RecipeMetrics {
         registry.register(
             "provider_unread_answers",
             "Responses that the provider's recipe did not recognise, by provider",
-            self.unread.clone(),
+            self.unmatched.clone(),
         );
         registry.register(
             "provider_paused",

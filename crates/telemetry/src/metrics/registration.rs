@@ -64,7 +64,7 @@ impl Metrics {
         seconds(r, "delivery", "Duration of one delivery attempt", self.delivery.clone());
         let violations = self.wake_source_violations.clone();
         r.register("wake_source_violations", "Enrolments found with nothing that can ever resume them", violations);
-        let put_back = self.disks_put_back.clone();
+        let put_back = self.disk_rollbacks.clone();
         r.register("disks_put_back", "Times this node started from an older disk than its peers last saw", put_back);
     }
 
@@ -79,7 +79,7 @@ impl Metrics {
         r.register(
             "provider_answer_code",
             "Status code of a failing provider's last response, or 0 if there was none, by provider",
-            self.provider_answer_code.clone(),
+            self.provider_response_code.clone(),
         );
         r.register(
             "provider_waiting_sends",

@@ -1,4 +1,4 @@
-//! What became of the payloads of sources, and whether their topics are read.
+//! Metrics of event sources: the results of their items, and their progress in broker topics.
 
 use baton_model::source::SourceCounts;
 use baton_model::text_id::SourceId;
@@ -19,14 +19,14 @@ pub struct SourceMetrics {
     lost: Family<SourceLabel, Gauge>,
 }
 
-/// How a source does on this node.
+/// The health of a source on this node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct SourceState {
-    /// Something keeps it from working.
+pub struct SourceGauges {
+    /// Whether a problem keeps the source from working.
     pub is_failing: bool,
-    /// Records of its partitions that are not taken yet.
+    /// The records in its partitions that have not been processed yet.
     pub lag: u64,
-    /// Records that were lately found gone before they were read.
+    /// The records that the broker recently removed before they were read.
     pub lost: u64,
 }
 
@@ -42,7 +42,7 @@ struct ItemLabels {
 }
 
 impl SourceMetrics {
-    /// Counts what became of payloads, and requests that were refused for their signature.
+    /// Counts items by result, and requests that were refused for their signature.
     pub fn count(&self, source: &SourceId, counts: SourceCounts, refused: u64) {
         let SourceCounts { events, unmatched, set_aside, .. } = counts;
         for (result, count) in
@@ -52,8 +52,8 @@ impl SourceMetrics {
         }
     }
 
-    /// Sets how a source does.
-    pub fn set(&self, source: &SourceId, state: SourceState) {
+    /// Sets a source's health gauges.
+    pub fn set(&self, source: &SourceId, state: SourceGauges) {
         let label = SourceLabel { source: source.to_string() };
         self.failing.get_or_create(&label).set(state.is_failing.into());
         self.lag.get_or_create(&label).set(saturating(state.lag));

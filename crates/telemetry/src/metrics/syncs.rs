@@ -21,7 +21,7 @@ impl SyncMetrics {
         set(&self.lag, &[("sync", sync.to_owned())], seconds);
     }
 
-    /// The same for a consumer of the change feed.
+    /// Sets the lag of a consumer of the change feed, or removes its series.
     pub fn set_consumer_lag(&self, consumer: &str, seconds: Option<u64>) {
         set(&self.consumer_lag, &[("consumer", consumer.to_owned())], seconds);
     }

@@ -1,4 +1,4 @@
-//! What dashboards and alerts depend on.
+//! Pins the names, types, units and help texts of the metrics, on which dashboards and alerts depend.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,18 +7,18 @@ use baton_model::ids::NodeId;
 use super::*;
 
 /// Uses every metric once, so that every family has a series.
-fn used() -> Metrics {
+fn populated_metrics() -> Metrics {
     let metrics = Metrics::new();
     metrics.event(EventResult::Accepted, 5);
     metrics.event(EventResult::Duplicate, 1);
     metrics.event_warning("not_published");
     metrics.refusal(Bound::ShardQueue);
-    metrics.delivered(&ChannelId::new("email").unwrap(), "accepted");
+    metrics.record_delivery(&ChannelId::new("email").unwrap(), "accepted");
     metrics.timer_fired(0.2);
     metrics.timer_fired(1.5);
     metrics.set_apply_lag(ShardId(3), 7);
     metrics.set_outbox(ShardId(3), 11, 2.5);
-    metrics.set_provider("relay", &ProviderState { failing_seconds: 61.5, answer_code: 535, waiting: 12 });
+    metrics.set_provider("relay", &ProviderGauges { failing_seconds: 61.5, response_code: 535, waiting: 12 });
     metrics.set_refused_calls("crm", 2);
     metrics.set_refused_calls("crm", 3);
     metrics.set_active_customers(ShardId(3), 6, 6_000);
@@ -37,37 +37,37 @@ fn used() -> Metrics {
     metrics.set_timers_due(ShardId(3), 4);
     metrics.wake_source_violations.inc();
     metrics.rules.set_failing("segment buyers", true);
-    metrics.disks_put_back.inc();
+    metrics.disk_rollbacks.inc();
     metrics.call("CustomerService/Get", "not_found", 0.002);
     metrics.access.refusal("no_key");
     let source = "shop".parse().unwrap();
     metrics.sources.count(&source, baton_model::source::SourceCounts { events: 4, ..Default::default() }, 1);
-    metrics.sources.set(&source, SourceState { is_failing: true, lag: 7, lost: 2 });
+    metrics.sources.set(&source, SourceGauges { is_failing: true, lag: 7, lost: 2 });
     metrics.syncs.set_lag("ads", Some(9));
     metrics.syncs.set_consumer_lag("crm", Some(4));
-    assert_eq!([2, 3].map(|total| metrics.recipes.set_unread("twilio", total)), [2, 1]);
+    assert_eq!([2, 3].map(|total| metrics.recipes.set_unmatched("twilio", total)), [2, 1]);
     metrics.recipes.set_paused("twilio", true);
     metrics.recipes.count("twilio", "report", 4);
     metrics.recipes.set_channel_paused("email", true);
     metrics.delays.set_provider("relay", (1.5, 2.5), 10);
     metrics.delays.set_list_age(0.25);
-    metrics.ask_node(|| Some(state()));
+    metrics.set_node_state_source(|| Some(state()));
     metrics
 }
 
 /// A node that is not ready.
-fn state() -> NodeState {
-    NodeState {
+fn state() -> NodeGauges {
+    NodeGauges {
         job_failures: [("syncs", 3)].into(),
         failing_jobs: vec!["syncs"],
         obstacles: vec!["disk_full"],
-        disk: Some(DiskState { free_bytes: 5, size_bytes: 50, free_min_bytes: 6 }),
+        disk: Some(DiskGauges { free_bytes: 5, size_bytes: 50, free_min_bytes: 6 }),
         is_controller: true,
         system_has_quorum: true,
-        shards: BTreeMap::from([(ShardId(5), ShardState { leads: false, has_quorum: true })]),
+        shards: BTreeMap::from([(ShardId(5), ShardGauges { leads: false, has_quorum: true })]),
         peers: BTreeMap::from([(
             NodeId(2),
-            PeerState { is_reachable: true, lag_entries: 8, clock_offset_seconds: Some(-0.25) },
+            PeerGauges { is_reachable: true, lag_entries: 8, clock_offset_seconds: Some(-0.25) },
         )]),
         moves: BTreeMap::from([("catching_up", 2)]),
         move_age_seconds: 31.5,
@@ -77,7 +77,7 @@ fn state() -> NodeState {
     }
 }
 
-/// Family, type, unit, help, and one line that it has after [`used`].
+/// The name, type, unit and help of each family, and one line that it has in [`populated_metrics`].
 const FAMILIES: [(&str, &str, &str, &str, &str); 72] = [
     (
         "access_refusals",
@@ -471,7 +471,7 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 72] = [
     ),
 ];
 
-/// What every process has, without the prefix.
+/// The standard process metrics, which have no `baton_` prefix.
 const PROCESS: [&str; 8] = [
     "process_cpu_seconds_total",
     "process_start_time_seconds",
@@ -485,7 +485,7 @@ const PROCESS: [&str; 8] = [
 
 #[test]
 fn every_family_has_its_name_type_unit_help_and_series() {
-    let text = used().encode();
+    let text = populated_metrics().encode();
     let lines: BTreeSet<&str> = text.lines().collect();
     for (name, kind, unit, help, series) in FAMILIES {
         let mut expected = vec![
@@ -508,8 +508,8 @@ fn every_family_has_its_name_type_unit_help_and_series() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn the_process_is_seen_as_every_other_one() {
-    let text = used().encode();
+fn process_metrics_have_their_standard_names() {
+    let text = populated_metrics().encode();
     let value = |name: &str| -> f64 {
         let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         line.unwrap_or_else(|| panic!("{name} is not in\n{text}")).parse().unwrap()
@@ -522,7 +522,7 @@ fn the_process_is_seen_as_every_other_one() {
 
 #[test]
 fn the_plain_format_has_the_same_series() {
-    let metrics = used();
+    let metrics = populated_metrics();
     let series = |text: &str| -> BTreeSet<String> { text.lines().filter_map(series_name).collect() };
     let plain = metrics.encode_plain();
     assert_eq!(series(&plain), series(&metrics.encode()));
@@ -545,7 +545,7 @@ fn the_manual_names_every_metric() {
 
 #[test]
 fn alerts_and_dashboard_name_metrics_that_exist() {
-    let known: BTreeSet<String> = used().encode_plain().lines().filter_map(series_name).collect();
+    let known: BTreeSet<String> = populated_metrics().encode_plain().lines().filter_map(series_name).collect();
     for text in [
         include_str!("../../../../cluster/observability/alerts.yaml"),
         include_str!("../../../../cluster/observability/alerts.test.yaml"),
@@ -566,10 +566,10 @@ fn series_name(line: &str) -> Option<String> {
 }
 
 #[test]
-fn a_shard_that_moved_away_leaves_nothing_behind() {
-    let metrics = used();
+fn removed_shard_leaves_no_series() {
+    let metrics = populated_metrics();
     metrics.set_outbox(ShardId(4), 1, 0.0);
-    metrics.forget(ShardId(3));
+    metrics.remove_shard(ShardId(3));
     let text = metrics.encode();
     assert!(!text.contains("shard=\"3\""), "{text}");
     assert!(text.contains("outbox_sends{shard=\"4\"} 1"), "{text}");

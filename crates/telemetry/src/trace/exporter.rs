@@ -18,9 +18,9 @@ const QUEUE_MAX: usize = 16_384;
 const FLUSH_MAX: Duration = Duration::from_secs(2);
 
 /// Exports the spans of this process until it is dropped.
-pub struct Exporter(SdkTracerProvider);
+pub struct TraceExporter(SdkTracerProvider);
 
-impl Exporter {
+impl TraceExporter {
     /// Whether `OTEL_SDK_DISABLED` turns tracing off, whatever the configuration says.
     pub fn is_disabled() -> bool {
         std::env::var("OTEL_SDK_DISABLED").is_ok_and(|value| value.trim().eq_ignore_ascii_case("true"))
@@ -28,7 +28,7 @@ impl Exporter {
 
     /// Turns tracing on. Call it once. `ratio` is the share of requests without a `traceparent` that are sampled.
     pub fn start(endpoint: &str, ratio: f64, instance: String) -> Result<Self, ExporterBuildError> {
-        // The HTTP client needs it. This fails only if a provider is already installed.
+        // The HTTP client needs a crypto provider. This fails only if one is already installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let url = format!("{}/v1/traces", endpoint.trim_end_matches("/v1/traces"));
         let exporter = SpanExporter::builder().with_http().with_endpoint(url).build()?;
@@ -47,7 +47,7 @@ impl Exporter {
     }
 }
 
-impl Drop for Exporter {
+impl Drop for TraceExporter {
     fn drop(&mut self) {
         if let Err(error) = self.0.shutdown_with_timeout(FLUSH_MAX) {
             tracing::warn!(%error, "the last spans were not exported");

@@ -1,13 +1,14 @@
-//! Decodes an `IngestRequest` straight into events, without the generated messages and their maps.
+//! A fast path that decodes an `IngestRequest` straight into events, without the generated messages and their maps.
 //!
-//! It handles what encoders write for valid objects. For anything else, such as an unknown field, a message in two parts or a value that
-//! JSON lacks, it gives up, and [`request::decode`](crate::request::decode) finds the result or the error. A packed object is smaller than
-//! an encoded one, so the request need not be measured first.
+//! It handles what encoders write for valid objects. For anything else, such as an unknown field, a message in two
+//! parts or a value that JSON cannot represent, it gives up, and [`request::decode`](crate::request::decode) produces
+//! the result or the error. Baton's encoding of an object is smaller than protobuf's, so the request need not be
+//! measured first.
 
 use baton_model::value::{EncodedFields, FieldsEncoder, Value};
 use prost::encoding::{WireType, decode_key, decode_varint};
 
-use super::{CustomerEvent, EventError, RawEvent, packed};
+use super::{CustomerEvent, EventError, RawEvent, encode_object};
 use crate::fields;
 use crate::limits::{BATCH_EVENTS_MAX, FIELDS_DEPTH_MAX, OBJECT_BYTES_MAX};
 
@@ -18,7 +19,7 @@ pub struct DirectRequest {
     pub workspace: u32,
     /// Each event, or why it is invalid.
     pub events: Vec<Result<CustomerEvent, EventError>>,
-    /// Whether to store the events of a parked customer.
+    /// Whether to store the events of a parked customer, whose decisions are suspended.
     pub store_if_parked: bool,
 }
 
@@ -29,10 +30,10 @@ enum Field<'a> {
     Bytes(&'a [u8]),
 }
 
-/// The buffers that all objects of a request share.
-struct Objects<'a> {
-    packer: FieldsEncoder,
-    /// The names and encoded values of the objects that are being packed, outermost first.
+/// Converts protobuf `Struct`s to Baton's encoding, with buffers that all objects of a request share.
+struct ObjectEncoder<'a> {
+    encoder: FieldsEncoder,
+    /// The names and protobuf values of the objects that are being converted, outermost first.
     entries: Vec<(&'a str, &'a [u8])>,
 }
 
@@ -40,9 +41,9 @@ impl DirectRequest {
     /// `None` if the request needs the general decoder.
     pub fn decode(mut message: &[u8], has_visitors: bool) -> Option<Self> {
         let mut request = Self::default();
-        let mut objects = Objects { packer: FieldsEncoder::new(1), entries: Vec::new() };
+        let mut objects = ObjectEncoder { encoder: FieldsEncoder::new(1), entries: Vec::new() };
         while !message.is_empty() {
-            match next(&mut message)? {
+            match next_field(&mut message)? {
                 (1, Field::Varint(workspace)) => request.workspace = workspace.try_into().ok()?,
                 (2, Field::Bytes(event))
                     if request.events.len() < BATCH_EVENTS_MAX && event.len() <= OBJECT_BYTES_MAX =>
@@ -57,17 +58,17 @@ impl DirectRequest {
     }
 }
 
-/// The numbers are those of `baton.v1.Event`.
-fn raw_event<'a>(mut message: &'a [u8], objects: &mut Objects<'a>) -> Option<RawEvent<'a>> {
+/// Decodes one event. The field numbers are those of `baton.v1.Event`.
+fn raw_event<'a>(mut message: &'a [u8], objects: &mut ObjectEncoder<'a>) -> Option<RawEvent<'a>> {
     let mut texts = [""; 16];
     let mut structs = [const { None }; 10];
     let mut kind = 0;
     let mut historical = false;
     while !message.is_empty() {
-        match next(&mut message)? {
+        match next_field(&mut message)? {
             (number @ (1 | 2 | 4..=6 | 11..=15), Field::Bytes(text)) => texts[number] = str::from_utf8(text).ok()?,
             (number @ 7..=9, Field::Bytes(object)) if structs[number].is_none() => {
-                structs[number] = Some(objects.pack(object)?);
+                structs[number] = Some(objects.encode(object)?);
             }
             (3, Field::Varint(number)) => kind = number.try_into().ok()?,
             (10, Field::Varint(flag)) => historical = flag != 0,
@@ -75,7 +76,7 @@ fn raw_event<'a>(mut message: &'a [u8], objects: &mut Objects<'a>) -> Option<Raw
         }
     }
     let mut object = |name, number: usize, text: &str| {
-        structs[number].take().filter(|_| text.is_empty()).map_or_else(|| packed(name, None, text), Ok)
+        structs[number].take().filter(|_| text.is_empty()).map_or_else(|| encode_object(name, None, text), Ok)
     };
     Some(RawEvent {
         customer_id: texts[1],
@@ -93,11 +94,11 @@ fn raw_event<'a>(mut message: &'a [u8], objects: &mut Objects<'a>) -> Option<Raw
     })
 }
 
-/// The numbers are those of `google/protobuf/struct.proto`.
-impl<'a> Objects<'a> {
-    fn pack(&mut self, object: &'a [u8]) -> Option<EncodedFields> {
+/// The field numbers are those of `google/protobuf/struct.proto`.
+impl<'a> ObjectEncoder<'a> {
+    fn encode(&mut self, object: &'a [u8]) -> Option<EncodedFields> {
         self.object(object, FieldsEncoder::restart, FIELDS_DEPTH_MAX)?;
-        Some(self.packer.finish())
+        Some(self.encoder.finish())
     }
 
     fn object(&mut self, mut object: &'a [u8], begin: fn(&mut FieldsEncoder, usize), depth_left: usize) -> Option<()> {
@@ -113,10 +114,10 @@ impl<'a> Objects<'a> {
         if entries.windows(2).any(|pair| pair[0].0 == pair[1].0) {
             return None;
         }
-        begin(&mut self.packer, entries.len());
+        begin(&mut self.encoder, entries.len());
         for index in first..self.entries.len() {
             let (name, value) = self.entries[index];
-            self.packer.name(name);
+            self.encoder.name(name);
             self.value(value, depth_left)?;
         }
         self.entries.truncate(first);
@@ -124,15 +125,15 @@ impl<'a> Objects<'a> {
     }
 
     fn value(&mut self, mut value: &'a [u8], depth_left: usize) -> Option<()> {
-        match next(&mut value).filter(|_| value.is_empty())? {
-            (1, Field::Varint(_)) => self.packer.value(&Value::Null),
-            (2, Field::Double(number)) => self.packer.value(&fields::number(number)?),
-            (3, Field::Bytes(text)) => self.packer.text(str::from_utf8(text).ok()?),
-            (4, Field::Varint(flag)) => self.packer.value(&Value::Bool(flag != 0)),
+        match next_field(&mut value).filter(|_| value.is_empty())? {
+            (1, Field::Varint(_)) => self.encoder.value(&Value::Null),
+            (2, Field::Double(number)) => self.encoder.value(&fields::number(number)?),
+            (3, Field::Bytes(text)) => self.encoder.text(str::from_utf8(text).ok()?),
+            (4, Field::Varint(flag)) => self.encoder.value(&Value::Bool(flag != 0)),
             (5, Field::Bytes(object)) => self.object(object, FieldsEncoder::map, depth_left.checked_sub(1)?)?,
             (6, Field::Bytes(mut list)) => {
                 let depth_left = depth_left.checked_sub(1)?;
-                self.packer.list(crate::protobuf::records(list).count());
+                self.encoder.list(crate::protobuf::records(list).count());
                 while !list.is_empty() {
                     self.value(next_bytes(&mut list, 1)?, depth_left)?;
                 }
@@ -144,7 +145,7 @@ impl<'a> Objects<'a> {
 }
 
 /// Takes a field and its number from the front of a message.
-fn next<'a>(message: &mut &'a [u8]) -> Option<(usize, Field<'a>)> {
+fn next_field<'a>(message: &mut &'a [u8]) -> Option<(usize, Field<'a>)> {
     let (number, wire_type) = decode_key(message).ok()?;
     let field = match wire_type {
         WireType::Varint => Field::Varint(decode_varint(message).ok()?),
@@ -159,7 +160,7 @@ fn next<'a>(message: &mut &'a [u8]) -> Option<(usize, Field<'a>)> {
 }
 
 fn next_bytes<'a>(message: &mut &'a [u8], expected: usize) -> Option<&'a [u8]> {
-    match next(message)? {
+    match next_field(message)? {
         (number, Field::Bytes(bytes)) if number == expected => Some(bytes),
         _ => None,
     }

@@ -1,4 +1,4 @@
-//! Events: good ones convert and come back, bad ones name their field and say what to write instead.
+//! Tests that valid events round-trip, and that the errors for invalid ones name the field and suggest a fix.
 
 mod direct;
 mod round_trip;
@@ -10,7 +10,7 @@ use super::*;
 /// The payloads of the Segment specification; see `data/README.md`.
 const PAYLOADS: &str = include_str!("../../data/segment-payloads.jsonl");
 
-fn good() -> pb::Event {
+fn valid_event() -> pb::Event {
     pb::Event {
         customer_id: "ada".to_owned(),
         message_id: "m1".to_owned(),
@@ -25,7 +25,7 @@ fn good() -> pb::Event {
 
 #[test]
 fn a_good_event_keeps_what_the_client_wrote() {
-    let CustomerEvent { customer, event } = good().try_into().unwrap();
+    let CustomerEvent { customer, event } = valid_event().try_into().unwrap();
     assert_eq!(customer.as_str(), "ada");
     assert_eq!(event.client_timestamp.as_deref(), Some("2026-05-01T09:00:00.1239Z"));
     assert_eq!(event.timestamp, Some("2026-05-01T09:00:00.123Z".parse().unwrap()), "cut to whole milliseconds");
@@ -35,8 +35,12 @@ fn a_good_event_keeps_what_the_client_wrote() {
 #[test]
 fn ids_and_names_lose_the_spaces_around_them() {
     let spaced = |text: &str| format!("\u{feff} {text}\u{a0}\r\n");
-    let message =
-        pb::Event { customer_id: spaced("ada l"), message_id: spaced("m1"), name: spaced("Order Completed"), ..good() };
+    let message = pb::Event {
+        customer_id: spaced("ada l"),
+        message_id: spaced("m1"),
+        name: spaced("Order Completed"),
+        ..valid_event()
+    };
     let CustomerEvent { customer, event } = message.try_into().unwrap();
     assert_eq!((customer.as_str(), event.message_id.as_str()), ("ada l", "m1"));
     assert_eq!(event.name.as_str(), "Order Completed");
@@ -54,17 +58,16 @@ fn an_event_is_named_by_its_client_or_by_its_kind() {
         (pb::EventType::Alias, "", "alias"),
     ];
     for (kind, name, expected) in cases {
-        let message = pb::Event { r#type: kind.into(), name: name.to_owned(), ..good() };
+        let message = pb::Event { r#type: kind.into(), name: name.to_owned(), ..valid_event() };
         let parsed = CustomerEvent::try_from(message).unwrap();
         assert_eq!(parsed.event.name.as_str(), expected, "{kind:?} {name}");
     }
 }
 
-/// What is changed, the field that is named, what is said.
-type Bad = (fn(&mut pb::Event), &'static str, &'static str);
+/// A change that makes an event invalid, and the expected field and error message.
+type InvalidCase = (fn(&mut pb::Event), &'static str, &'static str);
 
-/// One row is one bad event.
-const BAD: [Bad; 22] = [
+const INVALID_CASES: [InvalidCase; 22] = [
     (|e| e.customer_id.clear(), "customer_id", "customer_id is empty: expected 1 to 256 bytes of UTF-8"),
     (|e| e.customer_id = "x".repeat(257), "customer_id", "customer_id is 257 bytes long, but the limit is 256"),
     (
@@ -144,9 +147,9 @@ const BAD: [Bad; 22] = [
 ];
 
 #[test]
-fn a_bad_event_names_its_field_and_says_what_to_write() {
-    for (spoil, field, message) in BAD {
-        let mut event = good();
+fn errors_name_the_field_and_suggest_a_fix() {
+    for (spoil, field, message) in INVALID_CASES {
+        let mut event = valid_event();
         spoil(&mut event);
         let expected = EventError::new(field, message);
         assert_eq!(CustomerEvent::try_from(event), Err(expected));
@@ -158,7 +161,7 @@ fn set(object: &mut Option<prost_types::Struct>, name: &str, kind: Option<prost_
 }
 
 #[test]
-fn payloads_of_the_segment_specification_convert_and_come_back() {
+fn segment_specification_payloads_round_trip() {
     let mut kinds = std::collections::BTreeSet::new();
     for (at, line) in PAYLOADS.lines().enumerate() {
         let line: Value = serde_json::from_str(line).unwrap();
@@ -175,7 +178,7 @@ fn payloads_of_the_segment_specification_convert_and_come_back() {
     assert_eq!(kinds.into_iter().collect::<Vec<_>>(), EventKind::ALL, "every kind of call is among them");
 }
 
-/// A payload as a client of Baton sends it: Segment's field names become ours, and what it leaves out is made up.
+/// Converts a Segment payload to a Baton event, inventing the fields that it lacks.
 fn from_payload(at: usize, payload: &Value) -> pb::Event {
     let text = |names: &[&str]| {
         let found = names.iter().find_map(|name| payload.at([*name]).and_then(Value::as_str));

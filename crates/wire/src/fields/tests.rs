@@ -1,4 +1,4 @@
-//! Objects come back as they went; numbers become whole numbers where a double still can tell them apart.
+//! Tests of converting objects to and from protobuf, especially the exactness of numbers.
 
 use prost_types::value::Kind;
 use prost_types::{ListValue, Struct};
@@ -21,7 +21,7 @@ fn nested(depth: usize) -> Kind {
 }
 
 #[test]
-fn fields_come_back_as_they_went() {
+fn fields_round_trip() {
     let json =
         r#"{"null":null,"yes":true,"int":-7,"half":0.5,"text":"ü","list":[1,"a",{"deep":[]}],"map":{"empty":{}}}"#;
     let fields: Fields = serde_json::from_str(json).unwrap();
@@ -46,7 +46,7 @@ fn numbers_are_whole_where_they_have_no_fraction() {
 }
 
 #[test]
-fn what_json_does_not_have_is_refused_with_its_path() {
+fn non_json_values_are_rejected_with_their_path() {
     let item = |kind| {
         Kind::ListValue(ListValue {
             values: vec![prost_types::Value { kind: Some(Kind::BoolValue(true)) }, prost_types::Value { kind }],
@@ -75,7 +75,7 @@ fn a_double_that_may_have_lost_digits_is_refused() {
 }
 
 #[test]
-fn a_text_has_whole_numbers_of_64_bits_and_stands_only_where_one_is_needed() {
+fn json_text_keeps_64_bit_integers_and_is_set_only_when_needed() {
     for (text, in_struct) in [
         (r#"{"a":9007199254740991}"#, r#"{"a":9007199254740991}"#),
         (r#"{"a":9007199254740992,"b":1}"#, r#"{"a":"9007199254740992","b":1}"#),

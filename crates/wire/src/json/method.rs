@@ -1,4 +1,5 @@
-//! The unary methods of the API for callers who speak JSON: requests become protobuf, answers and errors JSON, all by the descriptors.
+//! Transcodes the API's unary methods for JSON callers, using the descriptors: requests to protobuf, and responses and
+//! errors to JSON.
 
 use bytes::Bytes;
 use prost_reflect::{DynamicMessage, MethodDescriptor};
@@ -8,18 +9,18 @@ use tonic::client::{Grpc, GrpcService};
 use tonic::codegen::{Body as HttpBody, StdError};
 use tonic::{Request, Response, Status};
 
-use super::{CONTRACT, PEER_PACKAGE, from_dynamic, request, shown};
+use super::{DESCRIPTORS, PEER_PACKAGE, from_dynamic, request, to_standard_json};
 use crate::unary::BytesCodec;
 
 /// A method of the API.
 #[derive(Debug, Clone)]
 pub struct JsonMethod(pub(super) MethodDescriptor);
 
-/// Why a body is not the request of a method.
+/// Why a JSON body is not a valid request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {message}")]
 pub struct JsonFault {
-    /// Where, such as `events[2].type`; `body` if it is the whole.
+    /// The field's path, such as `events[2].type`, or `body` for the whole request.
     pub field: String,
     /// What is wrong, and what to write instead.
     pub message: String,
@@ -29,23 +30,24 @@ impl JsonMethod {
     /// The method of a path such as `/baton.v1.EventService/Ingest`.
     pub fn at(path: &str) -> Option<Self> {
         let (service, name) = path.strip_prefix('/')?.split_once('/')?;
-        let service = CONTRACT.get_service_by_name(service).filter(|service| service.package_name() != PEER_PACKAGE)?;
+        let service =
+            DESCRIPTORS.get_service_by_name(service).filter(|service| service.package_name() != PEER_PACKAGE)?;
         service.methods().find(|method| method.name() == name).map(Self)
     }
 
     /// Every unary method.
     pub(super) fn all() -> impl Iterator<Item = Self> {
-        let services = CONTRACT.services().filter(|service| service.package_name() != PEER_PACKAGE);
+        let services = DESCRIPTORS.services().filter(|service| service.package_name() != PEER_PACKAGE);
         let methods = services.flat_map(|service| service.methods().map(Self).collect::<Vec<_>>());
         methods.filter(Self::is_unary)
     }
 
-    /// Whether it has one request and one answer. Streams are for gRPC alone.
+    /// Whether the method has one request and one response. Streams are available only over gRPC.
     pub fn is_unary(&self) -> bool {
         !self.0.is_client_streaming() && !self.0.is_server_streaming()
     }
 
-    /// The encoded request that a body says. An empty body says one in which nothing is set.
+    /// Encodes a JSON body as the method's protobuf request. An empty body gives a request with no field set.
     pub fn request(&self, body: &[u8]) -> Result<Vec<u8>, JsonFault> {
         let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body).trim_ascii_end();
         if body.is_empty() {
@@ -70,7 +72,7 @@ impl JsonMethod {
         Ok(response.map(|_| answer))
     }
 
-    /// An encoded answer as JSON; `None` if it is none of this method.
+    /// Converts an encoded response to JSON. Returns `None` if it is not a valid response of this method.
     pub fn answer(&self, encoded: &[u8]) -> Option<Value> {
         DynamicMessage::decode(self.0.output(), encoded).ok().map(|message| from_dynamic(&message))
     }
@@ -78,9 +80,9 @@ impl JsonMethod {
 
 /// A status as `google.rpc.Status`, with its details.
 pub fn from_status(status: &Status) -> Value {
-    let descriptor = CONTRACT.get_message_by_name("google.rpc.Status").expect("it is added to the contract");
+    let descriptor = DESCRIPTORS.get_message_by_name("google.rpc.Status").expect("it is added to the contract");
     let details = DynamicMessage::decode(descriptor, status.details()).ok();
-    let details = details.and_then(|message| shown(&message).get_mut("details").map(Value::take));
+    let details = details.and_then(|message| to_standard_json(&message).get_mut("details").map(Value::take));
     json!({"code": status.code() as i32, "message": status.message(), "details": details.unwrap_or_else(|| json!([]))})
 }
 
@@ -111,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_has_its_place_and_what_to_write() {
+    fn errors_name_the_field_and_suggest_a_fix() {
         for (body, field, said) in [
             ("{", "body", "invalid JSON"),
             ("[]", "body", "expected a map"),
@@ -138,9 +140,9 @@ mod tests {
     }
 
     #[test]
-    fn what_nodes_say_to_each_other_is_not_served() {
+    fn peer_methods_are_not_served() {
         assert!(
-            CONTRACT.get_service_by_name("baton.peer.v1.PeerService").unwrap().methods().any(|m| m.name() == "Join")
+            DESCRIPTORS.get_service_by_name("baton.peer.v1.PeerService").unwrap().methods().any(|m| m.name() == "Join")
         );
         assert!(JsonMethod::at("/baton.peer.v1.PeerService/Join").is_none());
     }

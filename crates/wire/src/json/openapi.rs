@@ -12,11 +12,11 @@ use crate::methods;
 /// The body of every error.
 const STATUS: &str = "google.rpc.Status";
 
-/// The messages that the methods are made of, by their full names.
+/// The schemas of the messages that the methods use, by full name.
 #[derive(Default)]
 struct Schemas(BTreeMap<String, Value>);
 
-/// The document.
+/// Generates the document that describes the API.
 pub fn openapi() -> Value {
     let mut schemas = Schemas::default();
     let paths: Map<String, Value> = JsonMethod::all().map(|JsonMethod(method)| path(&method, &mut schemas)).collect();
@@ -138,10 +138,10 @@ fn reference(name: &str) -> Value {
     json!({"$ref": format!("#/components/schemas/{name}")})
 }
 
-/// What stands above a declaration.
+/// Returns the leading comment of a declaration in a `.proto` file.
 fn comment(file: &FileDescriptor, path: &[i32]) -> String {
-    let mut places = file.file_descriptor_proto().source_code_info.iter().flat_map(|info| &info.location);
-    let text = places.find(|place| place.path == path).map_or("", |place| place.leading_comments());
+    let mut locations = file.file_descriptor_proto().source_code_info.iter().flat_map(|info| &info.location);
+    let text = locations.find(|location| location.path == path).map_or("", |location| location.leading_comments());
     text.lines().map(str::trim).collect::<Vec<_>>().join("\n")
 }
 
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_unary_method_is_described_and_every_reference_leads_somewhere() {
+    fn every_unary_method_is_described_and_every_reference_resolves() {
         let document = openapi();
         let unary = methods::METHODS.iter().filter(|method| method.path.starts_with("/baton.") && !method.is_stream);
         let mut expected: Vec<&str> = unary.map(|method| method.path).collect();

@@ -16,7 +16,7 @@ use super::{JsonFault, is_object, own_message, text_field};
 use crate::limits::{LIST_ENTRIES_MAX, check_entries, entries_max, has_too_many_values, too_many_values};
 use crate::{fields, protobuf};
 
-/// The encoded message of a body.
+/// Encodes a JSON body as the message that `descriptor` describes.
 pub(super) fn encode(descriptor: &MessageDescriptor, body: &[u8]) -> Result<Vec<u8>, JsonFault> {
     let json = serde_json::from_slice(body).map_err(|error| not_json("", &error))?;
     let mut out = Vec::new();
@@ -30,16 +30,16 @@ fn append_message(
     out: &mut Vec<u8>,
 ) -> Result<(), JsonFault> {
     let path_of = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
-    let mut rest = hollow(json, path)?;
+    let mut rest = parse_shallow(json, path)?;
     if let Value::Object(rest) = &mut rest {
-        let Entries { kept, count, .. } = Entries::of(json, LIST_ENTRIES_MAX, path)?;
+        let Entries { kept, count, .. } = Entries::parse(json, LIST_ENTRIES_MAX, path)?;
         if count > kept.len() {
             let name = descriptor.name();
             return Err(fault(path, format!("too many fields ({count}): specify each field of {name} only once")));
         }
         for (name, json) in BTreeMap::from_iter(kept) {
             let path = path_of(&name);
-            let field = field(descriptor, &name).ok_or_else(|| unknown(descriptor, &path))?;
+            let field = field(descriptor, &name).ok_or_else(|| unknown_field(descriptor, &path))?;
             rest.insert(name, append_field(&field, json, &path, out)?);
         }
     }
@@ -58,14 +58,15 @@ fn append_message(
     Ok(())
 }
 
-/// Appends the messages and objects of a field. Returns the rest of its value, which protobuf's JSON mapping checks and encodes.
+/// Appends the messages and objects of a field. Returns the rest of its value, which protobuf's JSON mapping checks and
+/// encodes.
 fn append_field(field: &FieldDescriptor, json: &RawValue, path: &str, out: &mut Vec<u8>) -> Result<Value, JsonFault> {
     let entries = || {
-        let entries = Entries::of(json, entries_max(field), path)?;
+        let entries = Entries::parse(json, entries_max(field), path)?;
         check_entries(field, entries.count).map_err(|message| fault(path, message))?;
         Ok::<_, JsonFault>(entries.kept.into_iter())
     };
-    let mut rest = hollow(json, path)?;
+    let mut rest = parse_shallow(json, path)?;
     match (&mut rest, own_message(field)) {
         (Value::Array(_), Some(inner)) if field.is_list() => {
             for (index, (_, item)) in entries()?.enumerate() {
@@ -74,14 +75,14 @@ fn append_field(field: &FieldDescriptor, json: &RawValue, path: &str, out: &mut 
             }
         }
         (Value::Array(items), None) if field.is_list() => {
-            *items = entries()?.map(|(_, item)| hollow(item, path)).collect::<Result<_, _>>()?;
+            *items = entries()?.map(|(_, item)| parse_shallow(item, path)).collect::<Result<_, _>>()?;
         }
         (Value::Object(_), Some(inner)) if !field.is_list() => {
             protobuf::append(field.number(), out, |out| append_message(&inner, json, path, out))?;
         }
         (Value::Object(values), None) if field.is_map() => {
             for (name, value) in entries()? {
-                values.insert(name, hollow(value, path)?);
+                values.insert(name, parse_shallow(value, path)?);
             }
         }
         (Value::Object(_), None) if field.kind().as_message().is_some_and(is_object) => {
@@ -92,7 +93,7 @@ fn append_field(field: &FieldDescriptor, json: &RawValue, path: &str, out: &mut 
     Ok(rest)
 }
 
-/// A text that the caller sent beside the object is appended later, and so replaces this one.
+/// Appends an object. If the caller also sent its `*_json` field, that is appended later and takes precedence.
 fn append_object(field: &FieldDescriptor, json: &str, path: &str, out: &mut Vec<u8>) -> Result<(), JsonFault> {
     if let Some(text) = text_field(field) {
         protobuf::append_bytes(text.number(), json.as_bytes(), out);
@@ -104,8 +105,8 @@ fn append_object(field: &FieldDescriptor, json: &str, path: &str, out: &mut Vec<
     Ok(())
 }
 
-/// A value, but a list or an object without its entries.
-fn hollow(json: &RawValue, path: &str) -> Result<Value, JsonFault> {
+/// Parses a scalar, or returns an empty list or object in place of a full one.
+fn parse_shallow(json: &RawValue, path: &str) -> Result<Value, JsonFault> {
     match json.get().as_bytes().first() {
         Some(b'[') => Ok(Value::Array(Vec::new())),
         Some(b'{') => Ok(Value::Object(Map::new())),
@@ -113,7 +114,7 @@ fn hollow(json: &RawValue, path: &str) -> Result<Value, JsonFault> {
     }
 }
 
-/// The first entries of a list or an object, unparsed, and the number of all. Those of a list have empty names.
+/// The first entries of a list or object, unparsed, and the total count. List entries have empty names.
 struct Entries<'a> {
     kept: Vec<(String, &'a RawValue)>,
     kept_max: usize,
@@ -121,7 +122,7 @@ struct Entries<'a> {
 }
 
 impl<'a> Entries<'a> {
-    fn of(json: &'a RawValue, kept_max: usize, path: &str) -> Result<Self, JsonFault> {
+    fn parse(json: &'a RawValue, kept_max: usize, path: &str) -> Result<Self, JsonFault> {
         json.deserialize_any(Self { kept: Vec::new(), kept_max, count: 0 }).map_err(|error| not_json(path, &error))
     }
 }
@@ -154,7 +155,7 @@ impl<'a> Visitor<'a> for Entries<'a> {
     }
 }
 
-/// By its name in the protos, or in camel case.
+/// Finds a field by its proto name or its camel-case JSON name.
 fn field(descriptor: &MessageDescriptor, name: &str) -> Option<FieldDescriptor> {
     descriptor.get_field_by_name(name).or_else(|| descriptor.get_field_by_json_name(name))
 }
@@ -167,7 +168,7 @@ fn not_json(path: &str, error: &serde_json::Error) -> JsonFault {
     fault(path, format!("invalid JSON: {error}"))
 }
 
-fn unknown(descriptor: &MessageDescriptor, path: &str) -> JsonFault {
+fn unknown_field(descriptor: &MessageDescriptor, path: &str) -> JsonFault {
     let known: Vec<_> = descriptor.fields().map(|field| field.name().to_owned()).collect();
     let advice = if known.is_empty() { "omit it".to_owned() } else { format!("expected one of {}", known.join(", ")) };
     fault(path, format!("unknown field of {}: {advice}", descriptor.name()))

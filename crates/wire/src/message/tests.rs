@@ -1,4 +1,4 @@
-//! Each state of a send has its word, its instant and its reason.
+//! Tests of converting sends in each state to `baton.v1.Message`.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ fn instant(second: i64) -> Timestamp {
 }
 
 #[test]
-fn each_state_has_its_word_its_instant_and_its_reason() {
+fn each_state_has_its_name_time_and_reason() {
     let at = instant(5);
     let reason = || Reason::new(ReasonCode::QuietHours, "22:00-08:00");
     let hold = Some(AttemptDeferral { reason: reason(), wake: None });
@@ -73,7 +73,7 @@ fn each_state_has_its_word_its_instant_and_its_reason() {
 }
 
 #[test]
-fn a_send_says_where_it_comes_from_and_what_became_of_it() {
+fn message_includes_its_origin_and_outcome() {
     let message = to_pb(&CustomerId::new("ada").unwrap(), &send(SendState::Expired { at: instant(5) }));
     assert_eq!(message.id, "000000000000000000000000000000ab");
     assert_eq!((&*message.customer_id, &*message.journey, &*message.step, message.visit), ("ada", "tips", "nudge", 2));
@@ -85,7 +85,7 @@ fn a_send_says_where_it_comes_from_and_what_became_of_it() {
 }
 
 #[test]
-fn what_was_answered_last_is_why_a_message_is_dead_or_nobody_knows_of_it() {
+fn last_response_explains_a_dead_or_unknown_message() {
     let at = instant(5);
     let attempt = |outcome, answer: &str| {
         let provider = "relay".to_owned();

@@ -1,4 +1,5 @@
-//! Which keys may call the methods of the table: in an open cluster, during a rotation, and at an isolated node.
+//! Tests of which API keys may call the methods of the role table: in an unsecured cluster, during a key rotation, and
+//! at an isolated node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +23,7 @@ fn name() -> KeyName {
     KeyName::new("ci").unwrap()
 }
 
-/// An open cluster with an admin's key, whose secret is 1 and lasts from second 0 to 100.
+/// Returns the keyring of an unsecured cluster with an admin key, whose secret is 1 and valid from second 0 to 100.
 fn keyring() -> Keyring {
     let roles = vec![Role::Admin];
     let hash = KeyHash(vec![1]);
@@ -48,8 +49,8 @@ fn signing(text: &str) -> SigningSecret {
     SigningSecret(text.to_owned())
 }
 
-/// The same with a browser key for `https://shop.example` in its place.
-fn keyring_of_a_site() -> Keyring {
+/// Like [`keyring`], but with a browser key for `https://shop.example` instead.
+fn browser_keyring() -> Keyring {
     let mut keyring = keyring();
     let key = Arc::make_mut(keyring.keys.get_mut(&name()).unwrap());
     let origins = vec!["https://shop.example".parse().unwrap()];
@@ -71,12 +72,12 @@ fn attempt(path: &str, secret: Option<u8>) -> AccessRequest {
     }
 }
 
-fn answer(keyring: &Keyring, attempt: &AccessRequest) -> &'static str {
+fn admission_result(keyring: &Keyring, attempt: &AccessRequest) -> &'static str {
     keyring.admit(attempt).map_or_else(|refusal| refusal.reason(), |_| "served")
 }
 
 #[test]
-fn an_open_cluster_serves_strangers_but_makes_them_no_key() {
+fn unsecured_cluster_serves_anonymous_callers_but_issues_them_no_keys() {
     let create = "/baton.admin.v1.AccessService/CreateKey";
     for (path, transport, secret, open, closed) in [
         (APPLY, CallerTransport::Plain, None, "served", "plaintext"),
@@ -90,15 +91,15 @@ fn an_open_cluster_serves_strangers_but_makes_them_no_key() {
         ("/readyz", CallerTransport::Plain, Some(9), "served", "served"),
         ("/forgotten", CallerTransport::Tls, None, "served", "no_key"),
     ] {
-        let answers = [false, true].map(|is_closed| {
-            answer(&keyring(), &AccessRequest { transport, is_secured: is_closed, ..attempt(path, secret) })
+        let results = [false, true].map(|is_closed| {
+            admission_result(&keyring(), &AccessRequest { transport, is_secured: is_closed, ..attempt(path, secret) })
         });
-        assert_eq!(answers, [open, closed], "{path} by {transport:?} with {secret:?}");
+        assert_eq!(results, [open, closed], "{path} by {transport:?} with {secret:?}");
     }
 }
 
 #[test]
-fn a_node_out_of_touch_takes_events_and_reads_alone() {
+fn node_with_a_stale_keyring_serves_only_events_and_reads() {
     for (path, secret, age, expected) in [
         (APPLY, 1, 10, "served"),
         (APPLY, 1, 11, "out_of_touch"),
@@ -108,7 +109,7 @@ fn a_node_out_of_touch_takes_events_and_reads_alone() {
         ("/metrics", 9, 2, "out_of_touch"),
     ] {
         let attempt = AccessRequest { keyring_age: Duration::from_secs(age), ..attempt(path, Some(secret)) };
-        assert_eq!(answer(&keyring(), &attempt), expected, "{path} after {age} s");
+        assert_eq!(admission_result(&keyring(), &attempt), expected, "{path} after {age} s");
     }
 }
 
@@ -129,20 +130,20 @@ fn a_rotation_overlaps_and_revives_no_secret() {
             .unwrap();
         let attempt = AccessRequest { now: at(now), ..attempt(APPLY, Some(secret)) };
         assert_eq!(
-            answer(&keyring, &attempt),
+            admission_result(&keyring, &attempt),
             expected,
             "secret {secret} at {now}, rotated at {rotated} with {overlap}"
         );
         keyring.revoke(&name()).unwrap();
-        assert_eq!(answer(&keyring, &attempt), "unknown_key");
+        assert_eq!(admission_result(&keyring, &attempt), "unknown_key");
     }
 }
 
 #[test]
 fn a_browser_key_sends_events_from_its_pages_and_does_nothing_else() {
-    let site = keyring_of_a_site();
+    let site = browser_keyring();
     let served = METHODS.iter().filter(|method| method.requirement != AccessRequirement::Nothing);
-    let served = served.filter(|method| answer(&site, &attempt(method.path, Some(1))) == "served");
+    let served = served.filter(|method| admission_result(&site, &attempt(method.path, Some(1))) == "served");
     assert_eq!(served.map(|method| method.path).collect::<Vec<_>>(), ["/v1/{call}", "/v1/projects/{key}/settings"]);
     assert!(site.allows_origin("https://shop.example") && !site.allows_origin("https://other.example"));
     assert_eq!(keyring().keys[&name()].check_origin("https://shop.example"), Err(AccessError::SecretInPage(name())));
@@ -152,7 +153,7 @@ fn a_browser_key_sends_events_from_its_pages_and_does_nothing_else() {
 fn the_signing_secret_rotates_with_its_key() {
     for (overlap, now, expected) in [(10, 59, &["new", "old"][..]), (10, 60, &["new"]), (0, 49, &["new"])] {
         let overlap = SignedDuration::from_secs(overlap);
-        let key = keyring_of_a_site().rotate(&name(), KeyHash(vec![2]), signing("new"), overlap, at(50)).unwrap();
+        let key = browser_keyring().rotate(&name(), KeyHash(vec![2]), signing("new"), overlap, at(50)).unwrap();
         assert_eq!(key.signing_secrets(at(now)).map(|secret| &secret.0).collect::<Vec<_>>(), expected);
     }
 }

@@ -6,7 +6,7 @@ use super::admin::v1::{InitResponse, IssuedKey};
 use super::peer::v1::JoinRequest;
 use super::v1::{InboxKey, ListInboxRequest, UpdateInboxRequest};
 
-/// Stands for a secret.
+/// The placeholder for a secret.
 const HIDDEN: &str = "…";
 
 impl fmt::Debug for JoinRequest {

@@ -1,4 +1,4 @@
-//! Everything a profile says arrives.
+//! Tests of converting a profile to `baton.v1.Customer`.
 
 use baton_model::profile::LastSeen;
 use baton_model::text_id::{ChannelId, Owner, PurposeId, TopicId};
@@ -12,7 +12,7 @@ fn stated<T>(value: T) -> StatedFact<T> {
 }
 
 #[test]
-fn everything_a_profile_says_arrives() {
+fn every_profile_field_is_converted() {
     let since = Timestamp::from_second(3).unwrap();
     let profile = Profile {
         traits: Fields::from_iter([("plan".to_owned(), "pro".into()), ("timezone".to_owned(), "Mars/Base".into())]),

@@ -1,12 +1,13 @@
-//! What libraries post: one call, a list of calls, or an envelope around a list.
+//! Splits the JSON that an analytics library posts into *calls* (events). It is one call, a list, or an envelope around
+//! a list.
 
 use serde_json::{Map, Value};
 
-/// The fields of an envelope that count for its calls.
+/// The fields that calls inherit from their envelope.
 pub(super) const INHERITED: [&str; 2] = ["context", "sentAt"];
 
-/// The calls of a posted value, each an object for [`event`](super::event). `context` and `sentAt` of
-/// an envelope count for each call that does not say them itself.
+/// Returns the posted calls as objects for [`event`](super::event). A call inherits the envelope's `context` and
+/// `sentAt` unless it sets them itself.
 pub fn calls(posted: Value) -> Result<Vec<Map<String, Value>>, String> {
     match posted {
         Value::Array(items) => {
@@ -31,7 +32,8 @@ pub fn calls(posted: Value) -> Result<Vec<Map<String, Value>>, String> {
     }
 }
 
-/// Adds the `context` of the envelope, and when it was sent. Its other fields are about the request, such as its own `timestamp`.
+/// Adds the `context` of the envelope, and when it was sent. Its other fields are about the request, such as its own
+/// `timestamp`.
 pub(super) fn inherit(call: &mut Map<String, Value>, mut envelope: Map<String, Value>) {
     for name in INHERITED {
         match (call.get_mut(name), envelope.remove(name)) {

@@ -1,5 +1,5 @@
-//! The body of a request to the Segment HTTP API: one call, or a batch. Each call is read by itself, so that one which is no JSON to us
-//! costs no other.
+//! Parses the body of a request to the Segment HTTP API, which is one *call* (event) or a batch. Each call is parsed
+//! separately, so an invalid one does not affect the others.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use super::{clear, event, folded};
 use crate::limits::{OBJECT_BYTES_MAX, REQUEST_BYTES_MAX, too_many_values};
 use crate::pb::v1::{Event, EventType};
 
-/// Segment's bound of one call, 32 KB. A larger one is refused: alone, if it is in a batch.
+/// Segment's size limit for a call, 32 KB. In a batch, only the oversized call is refused.
 pub const CALL_BYTES_MAX: usize = 32 * 1024;
 
 /// Segment's bound of a batch, 500 KB. A larger one is refused.
@@ -24,20 +24,20 @@ const BATCH_BYTES_MAX: usize = 500 * 1024;
 /// Segment's bound of the calls of a batch. One with more is refused.
 const BATCH_CALLS_MAX: usize = 2_500;
 
-/// The field of the context with the site's signature of the user id, in any spelling. It is never stored: whoever reads it can speak as
-/// that user.
+/// The normalised name of the context field with the site's signature of the user id. It is never stored, because it
+/// allows impersonating that user.
 const SIGNATURE: &str = "userhash";
 
-/// What a path of the API takes.
+/// The kind of body that a path of the API accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Endpoint {
     /// One call of this type.
     One(EventType),
-    /// Calls that each say their type.
+    /// A batch of calls, each with its own type.
     Batch,
 }
 
-/// A body that is JSON, with calls that are not read yet.
+/// A JSON request body whose calls are not parsed yet.
 pub struct Request<'b> {
     endpoint: Endpoint,
     write_key: Option<String>,
@@ -49,21 +49,21 @@ pub struct Request<'b> {
     bytes: usize,
 }
 
-/// One call.
+/// One parsed call of an analytics library.
 #[derive(Debug)]
 pub struct Call {
-    /// What it says. It has a message id.
+    /// The event, which always has a message id.
     pub event: Event,
-    /// It names nobody but by `anonymousId`.
+    /// Whether the call identifies its customer only by `anonymousId`.
     pub is_anonymous: bool,
-    /// `context.userHash`.
+    /// The site's signature of the user id, from `context.userHash`.
     pub signature: Option<String>,
 }
 
 type Object<'b> = BTreeMap<String, &'b RawValue>;
 
 impl Endpoint {
-    /// By the last part of a path. `analytics.js` and the libraries for phones write the first letter.
+    /// Parses the last segment of a path. `analytics.js` and the mobile libraries abbreviate it to its first letter.
     pub fn named(name: &str) -> Option<Self> {
         Some(match name {
             "identify" | "i" => Self::One(EventType::Identify),
@@ -77,7 +77,7 @@ impl Endpoint {
         })
     }
 
-    /// The most bytes of its body, unpacked.
+    /// Returns the size limit of the decompressed body.
     pub fn bytes_max(self) -> usize {
         match self {
             Self::One(_) => CALL_BYTES_MAX,
@@ -87,7 +87,7 @@ impl Endpoint {
 }
 
 impl<'b> Request<'b> {
-    /// Finds the calls in a text that [`as_json`] gave. The error says what to write instead.
+    /// Splits a body that [`as_json`] returned into its calls. The error suggests a fix.
     pub fn read(body: &'b str, endpoint: Endpoint) -> Result<Self, String> {
         let whole: &RawValue =
             serde_json::from_str(body).map_err(|error| format!("the body is not valid JSON: {error}"))?;
@@ -127,15 +127,16 @@ impl<'b> Request<'b> {
         self.write_key.as_deref()
     }
 
-    /// What its calls take once each has inherited from the envelope, roughly.
+    /// Returns the approximate size of the calls once each has inherited from the envelope.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Each call, or why it is none.
+    /// Parses each call.
     ///
-    /// One without `messageId` gets an id from what it says, so that it is known when its request comes again. Without a time nothing tells
-    /// a repeat from the same thing happening twice: then `nonce`, which no other request has, goes into the id.
+    /// A call without a `messageId` gets one derived from its content, so that a retry is recognised. If it has no
+    /// timestamp either, a retry cannot be distinguished from a second occurrence, so the id also includes `nonce`,
+    /// which must be unique to the request.
     pub fn calls(&self, nonce: [u8; 16]) -> impl Iterator<Item = Result<Call, String>> {
         let mut seen = BTreeMap::<u128, usize>::new();
         self.calls.iter().map(move |text| {
@@ -180,8 +181,8 @@ impl<'b> Request<'b> {
     }
 }
 
-/// A body as JSON: without a byte order mark, and with a number that is too large in the place of each `NaN` and `Infinity`. Python
-/// writes these, and so only the call that has one is refused.
+/// Makes a body valid JSON: removes a byte order mark, and replaces the `NaN` and `Infinity` that Python writes with an
+/// oversized number. Only the call that contains one is then refused.
 pub fn as_json(body: &str) -> Cow<'_, str> {
     const WORDS: [&str; 2] = ["NaN", "Infinity"];
     let mut rest = body.trim_start_matches('\u{feff}');
@@ -222,7 +223,8 @@ fn write_key(fields: &Object<'_>) -> Option<String> {
     serde_json::from_str(key.get()).ok()
 }
 
-/// Also one beside the context, where every field that has no meaning ends up.
+/// Removes and returns the signature. It is also removed from the top level, because unknown fields there end up in the
+/// context.
 fn take_signature(call: &mut Map<String, Value>) -> Option<String> {
     let take = |fields: &mut Map<String, Value>| {
         let mut signature = None;

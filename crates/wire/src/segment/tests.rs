@@ -1,4 +1,4 @@
-//! JSON in, events out: whatever spelling, library or server it comes from.
+//! Tests of converting the JSON of Segment-compatible libraries and servers to events.
 
 use baton_model::value::Value as ModelValue;
 use serde_json::json;
@@ -21,7 +21,7 @@ fn check(object: &Value, expected: &Value) {
 }
 
 #[test]
-fn whatever_libraries_post_is_understood() {
+fn recorded_library_payloads_are_parsed() {
     let recorded = include_str!("../../data/client-libraries.jsonl");
     let mut kinds = std::collections::BTreeMap::<String, Vec<String>>::new();
     for line in recorded.lines() {
@@ -54,7 +54,7 @@ fn whatever_libraries_post_is_understood() {
 }
 
 #[test]
-fn fields_count_in_any_spelling_and_null_as_if_it_were_not_there() {
+fn fields_match_in_any_spelling_and_null_means_absent() {
     let expected = json!({"customer_id": "ada", "message_id": "7", "type": "EVENT_TYPE_TRACK", "name": "Seen"});
     check(&json!({"customer_id": "ada", "message_id": "7", "type": "EVENT_TYPE_TRACK", "name": "Seen"}), &expected);
     check(&json!({"userId": "ada", "messageId": 7, "type": "Track", "event": "Seen"}), &expected);
@@ -82,7 +82,7 @@ fn fields_count_in_any_spelling_and_null_as_if_it_were_not_there() {
 }
 
 #[test]
-fn what_nobody_knows_stays_in_the_context_and_what_is_for_servers_is_left_out() {
+fn unknown_fields_move_to_the_context_and_server_fields_are_dropped() {
     check(
         &json!({"userId": "ada", "event": "Seen", "rudderId": "r", "context": {"ip": "::1"}, "writeKey": "k", "_metadata": {"bundled": []},
             "integrations": {"All": true}, "version": 2, "projectId": "p"}),
@@ -91,7 +91,7 @@ fn what_nobody_knows_stays_in_the_context_and_what_is_for_servers_is_left_out() 
 }
 
 #[test]
-fn an_event_has_one_time_whatever_clocks_it_passed() {
+fn clock_skew_is_corrected_exactly_once() {
     const FIRST: &str = "2025-05-01T08:00:00Z";
     const SENT: &str = "2025-05-01T08:00:05Z";
     const RECEIVED: &str = "2025-05-01T09:00:05Z";
@@ -107,7 +107,7 @@ fn an_event_has_one_time_whatever_clocks_it_passed() {
     // From a library: its clock is still to be corrected.
     check(json!({"timestamp": FIRST, "sentAt": SENT}), (FIRST, SENT));
     check(json!({"originalTimestamp": FIRST, "sentAt": SENT}), (FIRST, SENT));
-    // From a server: it is corrected.
+    // From a server, which has already corrected the time.
     check(json!({"timestamp": TRUE, "sentAt": SENT, "receivedAt": RECEIVED}), (TRUE, ""));
     check(json!({"timestamp": TRUE, "sentAt": SENT, "originalTimestamp": FIRST}), (TRUE, ""));
     check(json!({"originalTimestamp": FIRST, "sentAt": SENT, "receivedAt": RECEIVED}), (TRUE, ""));
@@ -163,7 +163,7 @@ fn a_number_with_more_digits_than_are_exact_is_refused() {
 }
 
 #[test]
-fn what_is_no_event_says_what_to_write() {
+fn errors_for_invalid_events_suggest_a_fix() {
     let check = |object: Value, expected: &str| {
         let error = read(object).unwrap_err();
         assert!(error.starts_with(expected), "{error}");
@@ -179,7 +179,7 @@ fn what_is_no_event_says_what_to_write() {
 }
 
 #[test]
-fn an_envelope_says_for_all_what_they_do_not_say() {
+fn calls_inherit_missing_fields_from_the_envelope() {
     let posted = json!({"batch": [{"userId": "a"}, {"userId": "b", "context": {"ip": "::1"}}], "context": {"ip": "::2", "app": "shop"},
         "timestamp": "2026-05-01T09:00:00Z", "sentAt": "2026-05-01T09:00:01Z", "writeKey": "k"});
     let calls = calls(json!([posted, {"userId": "c"}])).unwrap();

@@ -1,23 +1,24 @@
-//! When a call happened, by the up to four times that it has.
+//! Derives an event's time from the up to four timestamps of a Segment call.
 //!
-//! Segment's servers write `timestamp = receivedAt - (sentAt - originalTimestamp)`. So a call that has been there says in `timestamp` when
-//! it happened, and `sentAt` is used up; a call that comes from a library has its own clock in `timestamp`, and `sentAt` corrects it.
+//! Segment's servers write `timestamp = receivedAt - (sentAt - originalTimestamp)`. If a call has passed through one,
+//! its `timestamp` is already corrected, and `sentAt` must not be applied again. If it comes straight from a library,
+//! `timestamp` is by the device's clock, and `sentAt` corrects it.
 
 use jiff::Timestamp;
 use serde_json::Value;
 
-/// The times of a call, as texts of RFC 3339 where they are valid. Empty means that it has none.
+/// The timestamps of a call, as RFC 3339 strings if they are valid. An empty string means absent.
 #[derive(Debug, Default)]
-pub(super) struct Times {
+pub(super) struct CallTimes {
     pub timestamp: String,
     pub original: String,
     pub sent_at: String,
     pub received_at: String,
 }
 
-impl Times {
-    /// `timestamp` and `sent_at` of the event.
-    pub(super) fn said(self) -> (String, String) {
+impl CallTimes {
+    /// Returns the event's `timestamp` and `sent_at`.
+    pub(super) fn into_event_times(self) -> (String, String) {
         let has_passed_server = !self.received_at.is_empty() || !self.original.is_empty();
         if !self.timestamp.is_empty() {
             let sent_at = if has_passed_server { String::new() } else { self.sent_at };
@@ -25,7 +26,7 @@ impl Times {
         }
         match corrected(&self.original, &self.sent_at, &self.received_at) {
             Some(timestamp) => (timestamp, String::new()),
-            // Received and nothing else: then it happened.
+            // Without another time, the event happened when it was received.
             None if self.original.is_empty() => (self.received_at, String::new()),
             None => (self.original, self.sent_at),
         }
@@ -39,7 +40,7 @@ fn corrected(original: &str, sent_at: &str, received_at: &str) -> Option<String>
     Some(original.ok()?.checked_sub(ahead).ok()?.to_string())
 }
 
-/// A time as text. A number counts from 1970, in the unit in which it lies between 1973 and 2286.
+/// Returns a time as a string. A number is a Unix time in whichever unit puts it between 1973 and 2286.
 pub(super) fn read(name: &str, value: Value) -> Result<String, String> {
     match value {
         Value::String(text) => Ok(text),

@@ -1,20 +1,20 @@
-//! Times as people say them, on the clock of the customer.
+//! Formats times for people, in the customer's time zone.
 
 use baton_model::time::{month_name, zone_name};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-/// When somebody asks, and on whose clock they are told times.
+/// The reference time and time zone for formatting times.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock<'z> {
-    /// The time of the question.
+    /// The time of the query.
     pub now: Timestamp,
     /// The customer's zone.
     pub zone: &'z TimeZone,
 }
 
 impl Clock<'_> {
-    /// `3 March 09:00 in Berlin`, with the year if it is another one.
+    /// Formats a time as `3 March 09:00 in Berlin`, with the year if it is not the current one.
     pub(super) fn moment(self, at: Timestamp) -> String {
         let local = self.zone.to_datetime(at);
         let now = self.zone.to_datetime(self.now);
@@ -22,19 +22,19 @@ impl Clock<'_> {
         format!("{} {}{year} {}", local.day(), month_name(local.date()), self.time(at))
     }
 
-    /// The same of an instant ahead, which has no day if its time comes only once until then.
+    /// Like [`Self::moment`], but omits the date of a time less than 24 hours ahead.
     pub(super) fn deadline(self, at: Timestamp) -> String {
         if at.duration_since(self.now) < SignedDuration::from_hours(24) { self.time(at) } else { self.moment(at) }
     }
 
     fn time(self, at: Timestamp) -> String {
         let time = self.zone.to_datetime(at).time();
-        format!("{:02}:{:02}{}", time.hour(), time.minute(), place(&zone_name(self.zone)))
+        format!("{:02}:{:02}{}", time.hour(), time.minute(), zone_suffix(&zone_name(self.zone)))
     }
 }
 
-/// ` in Berlin` of `Europe/Berlin`; a zone that is no place is named as it is.
-fn place(zone: &str) -> String {
+/// Turns `Europe/Berlin` into the suffix ` in Berlin`. A zone that is not named after a place keeps its name.
+fn zone_suffix(zone: &str) -> String {
     match zone.rsplit_once('/') {
         Some((area, city)) if area != "Etc" => format!(" in {}", city.replace('_', " ")),
         _ => format!(" {}", zone.trim_start_matches("Etc/")),
@@ -43,12 +43,12 @@ fn place(zone: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    //! Asked at noon of the 3rd of March 2026, UTC.
+    //! In these tests, it is 12:00 UTC on 3 March 2026.
 
     use super::*;
 
     #[test]
-    fn people_are_told_as_much_of_a_time_as_they_need() {
+    fn times_omit_redundant_parts() {
         let check = |zone: &str, at: &str, moment: &str, deadline: &str| {
             let now = "2026-03-03T12:00:00Z".parse().unwrap();
             let zone = baton_model::time::zone(zone).unwrap();

@@ -1,10 +1,11 @@
-//! What a reader must know to understand the findings of an experiment.
+//! Formats the results of experiments, and the caveats that a reader needs.
 
 use baton_model::plural::counted;
 
 use crate::pb::v1 as pb;
 
-/// A group's lift in the experiment's outcome with its interval, such as `+3.9 points (+1.8 to +6.0)`. Empty if it has none.
+/// A group's lift in the experiment's outcome with its interval, such as `+3.9 points (+1.8 to +6.0)`. Empty if it has
+/// none.
 pub fn lift_in_words(experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> String {
     let (lift, scale, digits, unit) = if experiment.outcome == "value" {
         (arm.value_lift.zip(arm.value_margin), 1.0, 2, "per unit")
@@ -32,7 +33,7 @@ pub fn verdict_lift(arm: &pb::ExperimentArm) -> f64 {
     arm.verdict.as_ref().and_then(|verdict| verdict.net_lift.or(verdict.lift)).unwrap_or(0.0)
 }
 
-/// That lift with its interval. Empty if there is none.
+/// Formats the lift that a verdict is about, with its interval. Empty if there is none.
 pub fn verdict_in_words(experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> String {
     let Some((verdict, basis)) = arm.verdict.as_ref().zip(experiment.basis.as_ref()) else {
         return lift_in_words(experiment, arm);
@@ -77,7 +78,7 @@ pub fn net_lift(experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> String 
     arm.verdict.as_ref().zip(experiment.basis.as_ref()).and_then(shown).unwrap_or_default()
 }
 
-/// What a reader must know about the amounts of a journey, each a sentence.
+/// Returns the caveats about a journey's amounts, each a sentence.
 pub fn insight_notes(insight: &pb::JourneyInsight) -> Vec<String> {
     let amount = |amount: f64| money(format!("{amount:.2}"), &insight.currency);
     let cost = insight.sending_cost + insight.step_cost;

@@ -2,7 +2,8 @@
 
 use crate::pb::v1 as pb;
 
-/// What is in effect, and how that changes, such as `Fit 3 is in effect. A new fit is proposed every 1d.`
+/// Describes which fit (trained version) is in effect and how it is replaced, such as
+/// `Fit 3 is in effect. A new fit is proposed every 1d.`
 pub fn model_state(model: &pb::Model) -> String {
     let now = match model.fits.first().filter(|_| model.fallback.is_empty()) {
         Some(fit) if !model.embedding_model.is_empty() => {

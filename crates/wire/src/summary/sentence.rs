@@ -1,4 +1,5 @@
-//! The answer to "why?" in one sentence, such as `Not sent: no consent to profiling`.
+//! Explains the state of a message, segment membership or enrolment in one sentence, such as
+//! `Not sent: no consent to profiling`.
 
 use baton_model::decision::{CheckRecord, DecisionOutcome, DecisionRecord, SendStatusChange};
 use baton_model::printable::one_line;
@@ -8,22 +9,23 @@ use baton_model::text_id::{ChannelId, StepId};
 use jiff::Timestamp;
 
 use super::clock::Clock;
-use super::why::{ruled, why, why_not_entered};
+use super::refusal::{why_not_entered, why_not_sent, with_rule_reason};
 
 /// The most characters of a sentence: people read it at a glance.
 const CHARS_MAX: usize = 240;
 
-/// A message as it stands.
-struct Standing {
-    fate: SendStatusChange,
+/// The state of a message at one time.
+struct SendSnapshot {
+    status: SendStatusChange,
     at: Timestamp,
-    /// The earliest instant at which it can go on by itself.
+    /// The earliest time at which the message can continue by itself.
     wake: Option<Timestamp>,
-    /// So many attempts are known to have failed.
-    failed: u32,
+    /// The number of attempts that are known to have failed.
+    failed_attempts: u32,
 }
 
-/// What became of a message. `send` is unset if it is asked about a time that has passed; `expires` is when it has waited for too long.
+/// Explains the outcome of a message. `send` is `None` for a query about a past time, and `expires` is when the message
+/// has waited too long.
 pub fn of_send(
     send: Option<&OutboundMessage>,
     records: &[DecisionRecord],
@@ -31,53 +33,54 @@ pub fn of_send(
     clock: Clock<'_>,
 ) -> String {
     let decided = records.iter().rev().find_map(|record| match &record.verdict {
-        DecisionOutcome::Send { fate, channel, .. } => Some((record, fate, channel)),
+        DecisionOutcome::Send { fate: status, channel, .. } => Some((record, status, channel)),
         _ => None,
     });
-    let now = send.map(standing);
-    let then = decided.map(|(record, fate, _)| {
-        // What waits for an instant says so; else it is the end of its time to wait.
+    let now = send.map(snapshot_of);
+    let then = decided.map(|(record, status, _)| {
+        // `next` is a wake time only for deferrals with a known end. Otherwise it is the message's expiry.
         let wake =
-            record.next.filter(|_| matches!(fate, SendStatusChange::Deferred(reason) if is_for_a_time(reason.code)));
-        Standing { fate: fate.clone(), at: record.at, wake, failed: 0 }
+            record.next.filter(|_| matches!(status, SendStatusChange::Deferred(reason) if has_known_end(reason.code)));
+        SendSnapshot { status: status.clone(), at: record.at, wake, failed_attempts: 0 }
     });
     let channel = send.map(|send| &send.kind.channel).or(decided.map(|(.., channel)| channel));
-    let (Some(standing), Some(channel)) = (with_reason(now, then), channel) else { return String::new() };
-    let sentence = tell(&standing, channel, records, expires, clock);
+    let (Some(snapshot), Some(channel)) = (merge_snapshots(now, then), channel) else { return String::new() };
+    let sentence = describe_send(&snapshot, channel, records, expires, clock);
     let bounced = send.and_then(|send| send.engagement.get().bounced);
     let bounced = bounced.map(|at| format!(", and bounced on {}", clock.moment(at))).unwrap_or_default();
     one_line(&(sentence + &bounced), CHARS_MAX)
 }
 
-/// As it is now. Why an operator has to decide only the record knows.
-fn with_reason(now: Option<Standing>, then: Option<Standing>) -> Option<Standing> {
+/// Prefers the current state to the recorded one, but takes the reason for a dead message from the record, which alone
+/// has it.
+fn merge_snapshots(now: Option<SendSnapshot>, then: Option<SendSnapshot>) -> Option<SendSnapshot> {
     match (now, then) {
-        (Some(now), Some(Standing { fate: fate @ SendStatusChange::Dead(_), .. }))
-            if matches!(now.fate, SendStatusChange::Dead(_)) =>
+        (Some(now), Some(SendSnapshot { status: status @ SendStatusChange::Dead(_), .. }))
+            if matches!(now.status, SendStatusChange::Dead(_)) =>
         {
-            Some(Standing { fate, ..now })
+            Some(SendSnapshot { status, ..now })
         }
         (now, then) => now.or(then),
     }
 }
 
-fn is_for_a_time(code: ReasonCode) -> bool {
+fn has_known_end(code: ReasonCode) -> bool {
     use ReasonCode::{FrequencyCap, MinGap, QuietHours, SendTime};
     matches!(code, FrequencyCap | MinGap | QuietHours | SendTime)
 }
 
-fn standing(send: &OutboundMessage) -> Standing {
-    let of = |fate, at| Standing { fate, at, wake: None, failed: 0 };
+fn snapshot_of(send: &OutboundMessage) -> SendSnapshot {
+    let of = |status, at| SendSnapshot { status, at, wake: None, failed_attempts: 0 };
     match send.state.clone() {
         SendState::Deferred { wake, reason } => {
-            Standing { wake, ..of(SendStatusChange::Deferred(reason), send.decided_at) }
+            SendSnapshot { wake, ..of(SendStatusChange::Deferred(reason), send.decided_at) }
         }
         SendState::Released { at, .. } => of(SendStatusChange::Released, at),
         SendState::Attempting { since, refused, hold: None, .. } => {
-            Standing { failed: refused, ..of(SendStatusChange::Permitted, since) }
+            SendSnapshot { failed_attempts: refused, ..of(SendStatusChange::Permitted, since) }
         }
         SendState::Attempting { since, hold: Some(AttemptDeferral { reason, wake }), .. } => {
-            Standing { wake, ..of(SendStatusChange::Held(reason), since) }
+            SendSnapshot { wake, ..of(SendStatusChange::Held(reason), since) }
         }
         SendState::Accepted { at, after_exit: false } => of(SendStatusChange::Accepted, at),
         SendState::Accepted { at, after_exit: true } => of(SendStatusChange::AcceptedAfterExit, at),
@@ -92,24 +95,24 @@ fn standing(send: &OutboundMessage) -> Standing {
     }
 }
 
-fn tell(
-    standing: &Standing,
+fn describe_send(
+    snapshot: &SendSnapshot,
     channel: &ChannelId,
     records: &[DecisionRecord],
     expires: Option<Timestamp>,
     clock: Clock<'_>,
 ) -> String {
-    let at = clock.moment(standing.at);
-    match &standing.fate {
+    let at = clock.moment(snapshot.at);
+    match &snapshot.status {
         SendStatusChange::Deferred(reason) | SendStatusChange::Held(reason) => {
-            let wake = standing.wake.filter(|wake| expires.is_none_or(|expires| *wake <= expires));
+            let wake = snapshot.wake.filter(|wake| expires.is_none_or(|expires| *wake <= expires));
             let (until, latest) = if wake.is_some() { (wake, "") } else { (expires, " at the latest") };
             let until = until.filter(|until| *until > clock.now);
             let until = until.map(|until| format!(" until {}{latest}", clock.deadline(until))).unwrap_or_default();
-            let state = if matches!(standing.fate, SendStatusChange::Deferred(_)) { "Deferred" } else { "Waiting" };
-            format!("{state}{until}: {}", why(reason, refusals(records)))
+            let state = if matches!(snapshot.status, SendStatusChange::Deferred(_)) { "Deferred" } else { "Waiting" };
+            format!("{state}{until}: {}", why_not_sent(reason, refusals(records)))
         }
-        SendStatusChange::Released | SendStatusChange::Permitted => match standing.failed {
+        SendStatusChange::Released | SendStatusChange::Permitted => match snapshot.failed_attempts {
             0 => format!("Being sent by {channel} since {at}"),
             1 => format!("Not sent yet: 1 attempt by {channel} has failed since {at}"),
             failed => format!("Not sent yet: {failed} attempts by {channel} have failed since {at}"),
@@ -124,31 +127,31 @@ fn tell(
         SendStatusChange::Dropped(reason)
         | SendStatusChange::Cancelled(reason)
         | SendStatusChange::Failed(reason)
-        | SendStatusChange::RenderError(reason) => format!("Not sent: {}", why(reason, refusals(records))),
+        | SendStatusChange::RenderError(reason) => format!("Not sent: {}", why_not_sent(reason, refusals(records))),
         SendStatusChange::Dead(reason) => {
             let said = if reason.detail.is_empty() { String::new() } else { format!(" ({})", reason.detail) };
             format!("Not sent: every attempt failed{said}, so an operator must retry or drop the message")
         }
         SendStatusChange::GuardFalse => {
-            format!("Not sent: {}", why(&Reason::new(ReasonCode::Guard, ""), refusals(records)))
+            format!("Not sent: {}", why_not_sent(&Reason::new(ReasonCode::Guard, ""), refusals(records)))
         }
         SendStatusChange::Expired => {
-            match records.iter().rev().find_map(|record| Some((held(record)?, &record.checks))) {
-                Some((reason, checks)) => format!("Not sent in time: {}", why(reason, checks)),
+            match records.iter().rev().find_map(|record| Some((deferral_reason(record)?, &record.checks))) {
+                Some((reason, checks)) => format!("Not sent in time: {}", why_not_sent(reason, checks)),
                 None => "Not sent: the message was deferred for too long".to_owned(),
             }
         }
     }
 }
 
-/// The checks of the newest decision in which one refused.
+/// Returns the checks of the latest decision in which a check failed.
 fn refusals(records: &[DecisionRecord]) -> &[CheckRecord] {
     let refused = records.iter().rev().find(|record| record.checks.iter().any(|check| !check.passed));
     refused.map_or(&[], |record| &record.checks)
 }
 
-/// What a message waited for since that decision.
-fn held(record: &DecisionRecord) -> Option<&Reason> {
+/// Returns why this decision made the message wait, if it did.
+fn deferral_reason(record: &DecisionRecord) -> Option<&Reason> {
     match &record.verdict {
         DecisionOutcome::Send { fate: SendStatusChange::Deferred(reason) | SendStatusChange::Held(reason), .. } => {
             Some(reason)
@@ -157,22 +160,27 @@ fn held(record: &DecisionRecord) -> Option<&Reason> {
     }
 }
 
-/// Whether the customer is in a segment, and why not. `rule` is what it says now; it counts from the next decision on.
+/// Explains whether the customer is in a segment. `rule` is the rule's current result, which takes effect at the next
+/// decision.
 pub fn of_segment(since: Option<Timestamp>, member: bool, rule: Option<&CheckRecord>, clock: Clock<'_>) -> String {
     let since = since.map(|since| format!(" since {}", clock.moment(since))).unwrap_or_default();
     let sentence = match (member, rule) {
         (true, Some(rule)) if !rule.passed => {
-            format!("In the segment{since}, but will leave it at the next evaluation: {}", ruled("", Some(rule)))
+            format!(
+                "In the segment{since}, but will leave it at the next evaluation: {}",
+                with_rule_reason("", Some(rule))
+            )
         }
         (true, _) => format!("In the segment{since}"),
         (false, Some(rule)) if rule.passed => "Not in the segment yet: will enter it at the next evaluation".to_owned(),
-        (false, Some(rule)) => format!("Not in the segment: {}", ruled("", Some(rule))),
+        (false, Some(rule)) => format!("Not in the segment: {}", with_rule_reason("", Some(rule))),
         (false, None) => "Not in the segment".to_owned(),
     };
     one_line(&sentence, CHARS_MAX)
 }
 
-/// Whether the customer is in a journey, where, and why not. `outlook` is what its entry would say if nothing was decided yet.
+/// Explains whether the customer is in a journey. `stay` is the start and step of their enrolment. `outlook` is the
+/// current result of the entry checks, which is used if no record gives a reason.
 pub fn of_journey(
     stay: Option<(Timestamp, Option<&StepId>)>,
     records: &[DecisionRecord],
@@ -191,7 +199,7 @@ pub fn of_journey(
         DecisionOutcome::EntryRefused { reason, .. } => Some(why_not_entered(reason, &record.checks)),
         _ => None,
     });
-    let sentence = match why.or_else(|| outlook.iter().find(|check| !check.passed).map(keeps_out)) {
+    let sentence = match why.or_else(|| outlook.iter().find(|check| !check.passed).map(describe_entry_blocker)) {
         Some(why) => format!("Not in the journey: {why}"),
         None if outlook.is_empty() => "Not in the journey".to_owned(),
         None => "Not in the journey yet: the customer now meets its entry conditions".to_owned(),
@@ -199,11 +207,11 @@ pub fn of_journey(
     one_line(&sentence, CHARS_MAX)
 }
 
-/// What a check says that would refuse an entry now.
-fn keeps_out(check: &CheckRecord) -> String {
+/// Describes a check that would refuse entry now.
+fn describe_entry_blocker(check: &CheckRecord) -> String {
     match check.name.parse::<ReasonCode>() {
         Ok(code) => why_not_entered(&Reason::new(code, &check.detail), std::slice::from_ref(check)),
-        Err(_) if check.detail.is_empty() => ruled("", Some(check)),
+        Err(_) if check.detail.is_empty() => with_rule_reason("", Some(check)),
         Err(_) => check.detail.replace('`', ""),
     }
 }

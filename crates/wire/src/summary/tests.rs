@@ -1,4 +1,4 @@
-//! One clear line per verdict.
+//! Tests of the one-line summaries of decision records and events.
 
 use baton_model::decision::{CheckRecord, DecisionCause};
 use baton_model::history::InputNumber;
@@ -17,12 +17,12 @@ fn step(id: &str) -> StepId {
     StepId::new(id).unwrap()
 }
 
-fn sent(fate: SendStatusChange) -> DecisionOutcome {
+fn sent(status: SendStatusChange) -> DecisionOutcome {
     let channel = ChannelId::new("push").unwrap();
-    DecisionOutcome::Send { send: SendId(2), enrolled: enrolled(), step: step("nudge"), channel, fate }
+    DecisionOutcome::Send { send: SendId(2), enrolled: enrolled(), step: step("nudge"), channel, fate: status }
 }
 
-fn of(verdict: DecisionOutcome) -> DecisionRecord {
+fn record_with(verdict: DecisionOutcome) -> DecisionRecord {
     DecisionRecord {
         number: 1,
         at: Timestamp::UNIX_EPOCH,
@@ -36,10 +36,10 @@ fn of(verdict: DecisionOutcome) -> DecisionRecord {
     }
 }
 
-/// A verdict, its word, the word of its send's fate, its line.
-type Row = (DecisionOutcome, &'static str, &'static str, &'static str);
+/// A verdict, its API name, the API name of its send's status, and its summary.
+type Case = (DecisionOutcome, &'static str, &'static str, &'static str);
 
-fn about_journeys() -> Vec<Row> {
+fn journey_cases() -> Vec<Case> {
     let segment = |entered| DecisionOutcome::Segment { segment: SegmentId::new("vip").unwrap(), entered };
     let journey = || JourneyId::new("tips").unwrap();
     let left = |visit, to: Option<&str>| DecisionOutcome::StepLeft {
@@ -96,7 +96,7 @@ fn about_journeys() -> Vec<Row> {
     ]
 }
 
-fn about_sends() -> Vec<Row> {
+fn send_cases() -> Vec<Case> {
     let quiet = || Reason::new(ReasonCode::QuietHours, "");
     let caps = || Reason::new(ReasonCode::FrequencyCap, "2 of 2 in 24h");
     vec![
@@ -153,15 +153,15 @@ fn about_sends() -> Vec<Row> {
 }
 
 #[test]
-fn each_verdict_has_its_line_and_its_words() {
-    for (verdict, word, fate, summary) in about_journeys().into_iter().chain(about_sends()) {
-        let message = decision::to_pb(&of(verdict));
-        assert_eq!((&*message.verdict, &*message.fate, &*message.summary), (word, fate, summary));
+fn each_verdict_has_a_summary_and_api_names() {
+    for (verdict, word, status, summary) in journey_cases().into_iter().chain(send_cases()) {
+        let message = decision::to_pb(&record_with(verdict));
+        assert_eq!((&*message.verdict, &*message.fate, &*message.summary), (word, status, summary));
     }
 }
 
 #[test]
-fn an_event_is_told_with_what_it_was_about() {
+fn event_summary_includes_key_properties() {
     let check = |kind, historical, properties: &str, traits: &str, expected: &str| {
         let event = StoredEvent {
             number: InputNumber(1),
@@ -186,19 +186,21 @@ fn an_event_is_told_with_what_it_was_about() {
 }
 
 #[test]
-fn an_exit_over_a_message_names_the_check_that_refused_it() {
+fn exit_caused_by_a_message_names_the_refusing_check() {
     let reason = Reason::for_check(ReasonCode::SuppressWhile, "require_before", "`first`");
     let check = CheckRecord { name: "message".to_owned(), passed: false, detail: reason.to_string(), explain: None };
     let exited =
         DecisionOutcome::Exited { enrolled: enrolled(), step: None, reason: "suppress_while".to_owned(), goal: false };
-    let record = DecisionRecord { checks: vec![check], ..of(exited) };
+    let record = DecisionRecord { checks: vec![check], ..record_with(exited) };
     let message = decision::to_pb(&record);
     assert_eq!((&*message.reason, &*message.summary), ("suppress_while", "left tips: require_before: `first`"));
 }
 
 #[test]
 fn a_deferral_without_an_end_names_none() {
-    let record =
-        DecisionRecord { next: None, ..of(sent(SendStatusChange::Deferred(Reason::new(ReasonCode::Paused, "jo")))) };
+    let record = DecisionRecord {
+        next: None,
+        ..record_with(sent(SendStatusChange::Deferred(Reason::new(ReasonCode::Paused, "jo"))))
+    };
     assert_eq!(super::record(&record), "push nudge deferred: paused: jo");
 }

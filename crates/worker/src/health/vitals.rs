@@ -14,7 +14,7 @@ use baton_placement::operation::MoveState;
 use baton_ports::clock::{Clock, MachineTime};
 use baton_ports::readiness::Readiness;
 use baton_storage::disk_size::DiskSize;
-use baton_telemetry::{DiskState, Metrics, NodeState, PeerState, ShardState};
+use baton_telemetry::{DiskGauges, Metrics, NodeGauges, PeerGauges, ShardGauges};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -90,20 +90,20 @@ impl NodeVitals {
     }
 
     /// Returns the values that are exported as metrics.
-    pub fn state(&self) -> NodeState {
+    pub fn state(&self) -> NodeGauges {
         let ShardLeadership { system, shards, .. } = &self.leadership;
         let topology = system.topology();
         let lags = self.lags();
         let oldest_request = shards.all().iter().filter_map(|one| one.handle.status().oldest_request).min();
-        let shard = |has_quorum, leads| ShardState { leads, has_quorum };
+        let shard = |has_quorum, leads| ShardGauges { leads, has_quorum };
         let shards = shards.all().into_iter();
         let shards = shards.map(|one| (one.shard, shard(one.group.has_quorum(), one.handle.status().leading)));
         let others = topology.nodes.keys().filter(|node| **node != system.node());
         let peers = others.filter_map(|node| Some((*node, peer(self.peers.get(*node)?, lags.get(node).copied()))));
         let (moves, move_age_seconds) = self.moves(&topology);
-        NodeState {
+        NodeGauges {
             obstacles: self.readiness.blockers().into_iter().map(|obstacle| obstacle.reason).collect(),
-            disk: self.disk.borrow().map(|DiskSize { free_bytes, size_bytes }| DiskState {
+            disk: self.disk.borrow().map(|DiskSize { free_bytes, size_bytes }| DiskGauges {
                 free_bytes,
                 size_bytes,
                 free_min_bytes: self.free_min_bytes,
@@ -145,8 +145,8 @@ impl NodeVitals {
     }
 }
 
-fn peer(peer: PeerHealth, lag: Option<u64>) -> PeerState {
-    PeerState {
+fn peer(peer: PeerHealth, lag: Option<u64>) -> PeerGauges {
+    PeerGauges {
         is_reachable: peer.outage.is_none(),
         lag_entries: lag.unwrap_or(0),
         clock_offset_seconds: peer.clock_offset.map(|offset| offset.as_secs_f64()),

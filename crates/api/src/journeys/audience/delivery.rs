@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use baton_control::definitions::template_source;
 use baton_customer::{AttemptOutcome, CustomerForecast, DeliveryPermit, PredictedOutcome};
-use baton_delivery::links::Links;
+use baton_delivery::links::MessageLinks;
 use baton_journey::journey::Journey;
 use baton_journey::library::DefinitionsLibrary;
 use baton_journey::step::StepKind;
@@ -47,7 +47,7 @@ struct PendingAttempt {
 struct SimulatedSender {
     snapshot: EnvironmentSnapshot,
     journey: Arc<Journey>,
-    links: Links,
+    links: MessageLinks,
     is_paused: bool,
     templates: BTreeMap<(DefinitionsVersion, TemplateId), TemplateSet>,
     page: AudiencePage,
@@ -229,9 +229,9 @@ impl SimulatedSender {
             TemplateSet::for_template(&attempt.template, &|id| template_source(library.version(attempt.version)?, id))
         });
         let request = RenderRequest {
-            unsubscribe: attempt.topic.as_ref().and_then(|_| self.links.of_a_test()),
+            unsubscribe: attempt.topic.as_ref().and_then(|_| self.links.test_link()),
             ..baton_actors::render_request(customer, Some(kind), attempt.clone(), library, |form| {
-                self.links.form_of_a_test(form)
+                self.links.test_form_link(form)
             })
         };
         if let Ok(rendered) = templates.render(&request) {

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use baton_config::LoadedConfig;
 use baton_ctl::{CliError, CliExit, CommandOutput};
-use baton_delivery::providers::Trial;
-use baton_provider_recipe::{Keyword, Named, Reply, Report, WebhookReport};
+use baton_delivery::providers::ProviderTrial;
+use baton_provider_recipe::{InboundReply, ProviderStatusReport, ReplyKeyword, ReportedMessageRef, WebhookReport};
 use serde_json::{Value, json};
 
 use crate::commands::config::refused;
@@ -29,12 +29,12 @@ pub(crate) struct TryPayloadArgs {
 impl TryPayloadArgs {
     pub(super) fn run(self) -> Result<CommandOutput, CliError> {
         let loaded = LoadedConfig::load(self.config.as_deref(), &[]).map_err(|error| refused(&error))?;
-        let recipe = Trial::recipe(&loaded.config, &self.name).map_err(|error| refused(&error))?;
+        let recipe = ProviderTrial::recipe(&loaded.config, &self.name).map_err(|error| refused(&error))?;
         let body = std::fs::read(&self.payload).map_err(|error| CliError::file(&self.payload, &error))?;
         // JSON is recognised under this media type too.
         let form = ("content-type".to_owned(), "application/x-www-form-urlencoded".to_owned());
         let headers: BTreeMap<_, _> = [form].into_iter().chain(self.headers).collect();
-        let news = recipe.unverified_news(&headers, body.trim_ascii_end());
+        let news = recipe.parse_webhook_unverified(&headers, body.trim_ascii_end());
         let WebhookReport { reports, replies, ignored, without_sender, subscribe_url } =
             news.map_err(|error| CliError::new(CliExit::Refused, error.to_string(), ""))?;
         let reports: Vec<Value> = reports.iter().map(report).collect();
@@ -64,17 +64,17 @@ fn header(written: &str) -> Result<(String, String), &'static str> {
     Ok((name.trim().to_ascii_lowercase(), value.trim().to_owned()))
 }
 
-fn report(Report { message, status, at, detail, .. }: &Report) -> Value {
+fn report(ProviderStatusReport { message, status, at, detail, .. }: &ProviderStatusReport) -> Value {
     let (key, name) = match message {
-        Named::Reference(reference) => ("ref", reference),
-        Named::Id(id) => ("id", id),
+        ReportedMessageRef::Reference(reference) => ("ref", reference),
+        ReportedMessageRef::Id(id) => ("id", id),
     };
     json!({"is": status.name(), key: name, "at": at.map(|at| at.to_string()), "detail": detail})
 }
 
-fn reply(reply: &Reply) -> Value {
+fn reply(reply: &InboundReply) -> Value {
     json!({
         "from": reply.from.as_str(), "text": reply.text, "subject": reply.subject, "at": reply.at.map(|at| at.to_string()),
-        "keyword": reply.keyword.map(Keyword::name), "confirmed": reply.is_confirmed, "automatic": reply.is_automatic,
+        "keyword": reply.keyword.map(ReplyKeyword::name), "confirmed": reply.is_confirmed, "automatic": reply.is_automatic,
     })
 }

@@ -1,4 +1,4 @@
-//! One node: takes events of the shards that it leads, forwards others, and names the leaders.
+//! A fake node that accepts events for the shards that it leads, forwards others, and reports the leaders.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -16,17 +16,17 @@ use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::Server;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use super::{SHARDS, State, shard_of};
+use super::{FakeClusterState, SHARDS, shard_of};
 
 #[derive(Clone)]
-struct Fake {
+struct FakeNode {
     id: u64,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<FakeClusterState>>,
 }
 
-pub(super) async fn start(id: u64, state: Arc<Mutex<State>>) -> (Runtime, SocketAddr) {
+pub(super) async fn start(id: u64, state: Arc<Mutex<FakeClusterState>>) -> (Runtime, SocketAddr) {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let fake = Fake { id, state };
+    let fake = FakeNode { id, state };
     let listening = runtime.spawn(async move {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -45,13 +45,13 @@ fn unused() -> Status {
 }
 
 #[tonic::async_trait]
-impl EventService for Fake {
+impl EventService for FakeNode {
     async fn ingest(&self, request: Request<pb::IngestRequest>) -> Result<Response<pb::IngestResponse>, Status> {
         let mut state = self.state.lock().unwrap();
-        if state.ending == Some(self.id) {
+        if state.shutting_down == Some(self.id) {
             return Err(Status::with_details(Code::Unavailable, "the node is shutting down", vec![8, 1].into()));
         }
-        state.answered_by.insert(self.id);
+        state.responders.insert(self.id);
         let mut hints = Vec::new();
         let mut held_back = BTreeSet::new();
         let mut results = Vec::new();
@@ -64,15 +64,15 @@ impl EventService for Fake {
             } else if state.dead.contains(&leader) {
                 held_back.insert(event.customer_id.clone());
                 retry("no_leader")
-            } else if state.taken.iter().any(|taken| taken.message_id == event.message_id) {
+            } else if state.accepted.iter().any(|taken| taken.message_id == event.message_id) {
                 Answered::Duplicate(pb::Duplicate {})
             } else {
-                state.taken.push(event);
+                state.accepted.push(event);
                 Answered::Accepted(pb::Accepted::default())
             };
             results.push(pb::EventResult { result: Some(result) });
             if leader != self.id {
-                state.detours += 1;
+                state.forwarded_events += 1;
                 let grpc_address = state.nodes[&leader].to_string();
                 hints.push(pb::RoutingHint { shard, node: leader, grpc_address, epoch });
             }
@@ -92,7 +92,7 @@ impl EventService for Fake {
 }
 
 #[tonic::async_trait]
-impl ClusterService for Fake {
+impl ClusterService for FakeNode {
     async fn get_cluster(&self, _: Request<admin::GetClusterRequest>) -> Result<Response<admin::Cluster>, Status> {
         let state = self.state.lock().unwrap();
         let node = |(id, address): (&u64, &SocketAddr)| admin::Node {
@@ -102,7 +102,7 @@ impl ClusterService for Fake {
             ..admin::Node::default()
         };
         let shard = |(id, (leader, epoch)): (u32, &(u64, u64))| {
-            let leader = if state.dead.contains(leader) || !state.tells_leaders { 0 } else { *leader };
+            let leader = if state.dead.contains(leader) || !state.reports_leaders { 0 } else { *leader };
             admin::Shard { id, leader, epoch: *epoch, ..admin::Shard::default() }
         };
         Ok(Response::new(admin::Cluster {

@@ -118,12 +118,12 @@ fn delivery(api: &Arc<NodeApi>) -> Vec<Job> {
         Job::continuous("old-push-tokens", api, |api| {
             api.list.clone().release_old_tokens(move || api.shards.led_replicas())
         }),
-        Job::continuous("provider-health", api, |api| api.providers.clone().tell(api.list.clone())),
+        Job::continuous("provider-health", api, |api| api.providers.clone().run_reporter(api.list.clone())),
         Job::continuous("provider-rates", api, |api| {
             baton_jobs::rates::share(api.providers.clone(), api.customers.clone())
         }),
         Job::continuous("list-notices", api, |api| {
-            holders::keep_telling(api.list.clone(), api.internal_client(), api.definitions.clone())
+            holders::run_notifier(api.list.clone(), api.internal_client(), api.definitions.clone())
         }),
         Job::continuous("reputation", api, |api| async move {
             let calls = api.internal_client();

@@ -10,7 +10,7 @@ use baton_http::{HttpServer, PublicHandlers};
 use baton_ingress::callbacks::ProviderCallbacks;
 use baton_ingress::intake::LibraryIntake;
 use baton_ingress::preferences::{CustomerPreferences, SignUpRate};
-use baton_ingress::sources::Sources;
+use baton_ingress::sources::SourceRuntime;
 use baton_ingress::surveys::SurveyAnswers;
 use baton_ingress::tracking::LinkTracker;
 use baton_rpc::peer::server::{PeerServer, PeerServices};
@@ -50,7 +50,7 @@ pub(super) fn open(
         readiness: Arc::clone(&api.readiness) as _,
         observer: Arc::clone(&api.observer),
     };
-    let sources = Sources::new(api);
+    let sources = SourceRuntime::new(api);
     let world = bind_public_listener(context, api, &sources)?;
     let public = world.as_ref().map(HttpServer::address);
     web.console.serve(ConsoleNode {
@@ -69,7 +69,7 @@ pub(super) fn open(
     let peer = raft.threads.handle().spawn(log_failure("the peer server", peer.run(Box::pin(jobs.stopped()))));
     let rpc = tokio::spawn(log_failure("the gRPC server", rpc.run(Box::pin(jobs.stopped()))));
     let world = world.map(|world| tokio::spawn(operator_http::run(world, jobs)));
-    jobs.spawn(Job::continuous("sources", &sources, Sources::read_topics));
+    jobs.spawn(Job::continuous("sources", &sources, SourceRuntime::read_topics));
     let (http, web) = web.finish_startup(Arc::clone(&api.readiness));
     Ok(RunningServers { grpc, http, public, running: [rpc, peer, web].into_iter().chain(world).collect() })
 }
@@ -78,7 +78,7 @@ pub(super) fn open(
 fn bind_public_listener(
     context: &StartContext,
     api: &NodeApi,
-    sources: &Arc<Sources>,
+    sources: &Arc<SourceRuntime>,
 ) -> Result<Option<HttpServer>, StartError> {
     let public = &context.config.public;
     let Some(address) = public.listen else { return Ok(None) };

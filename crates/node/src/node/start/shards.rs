@@ -12,12 +12,12 @@ use baton_control::settings::SettingsUpdater;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_delivery::courier::{CourierParts, NodeCourier};
-use baton_delivery::delivery_health::NationalNumbers;
-use baton_delivery::items::{CatalogItems, Files, Services};
-use baton_delivery::links::Links;
+use baton_delivery::delivery_health::NationalNumberCounter;
+use baton_delivery::items::{AttachmentDownloader, CatalogItems, CatalogServiceClient};
+use baton_delivery::links::MessageLinks;
 use baton_delivery::provider_health::ProviderHealth;
-use baton_delivery::providers::Providers;
-use baton_delivery::reputation::Reputation;
+use baton_delivery::providers::ConfiguredProviders;
+use baton_delivery::reputation::ReputationTracker;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_ports::clock::Clock;
 use baton_ports::courier::Courier;
@@ -55,7 +55,7 @@ pub(super) async fn start(
     system: &Arc<SystemGroup>,
     definitions: &Arc<DefinitionStore>,
     list: &Arc<SuppressionList>,
-    providers: Providers,
+    providers: ConfiguredProviders,
 ) -> Result<StartedShards, StartError> {
     let arbiters = Arc::new(Arbiters::start(threads(&context.config))?);
     let capabilities = providers.capabilities();
@@ -64,21 +64,21 @@ pub(super) async fn start(
     let keeper = Arc::new(SettingsUpdater::new(Arc::clone(system), capabilities, country));
     definitions.update_before_loading(&keeper);
     context.jobs.spawn(Job::continuous("settings", &keeper, SettingsUpdater::run).essential());
-    let links = Arc::new(Links { system: Arc::clone(system), url: context.config.public.url.clone() });
-    let courier = providers.courier(context.clock(), Some(&(Arc::clone(&links) as _)))?;
+    let links = Arc::new(MessageLinks { system: Arc::clone(system), url: context.config.public.url.clone() });
+    let courier = providers.into_courier(context.clock(), Some(&(Arc::clone(&links) as _)))?;
     let topology = system.watch_topology();
     courier.isolate_while(move || topology.borrow().restore_source.is_rehearsal);
-    let services = Services::new(Arc::clone(&courier), context.clock());
-    let files = Files::new(Arc::clone(&courier), context.clock());
+    let services = CatalogServiceClient::new(Arc::clone(&courier), context.clock());
+    let files = AttachmentDownloader::new(Arc::clone(&courier), context.clock());
     let items =
         Arc::new(CatalogItems { system: Arc::clone(system), definitions: Arc::clone(definitions), services, files });
     let providers = Arc::new(ProviderHealth {
         courier,
         accounts,
-        reputation: Reputation::default(),
+        reputation: ReputationTracker::default(),
         waiting: Arc::default(),
         rules: Arc::new(FailingRules::new(Arc::clone(definitions), context.clock(), Arc::clone(&context.metrics))),
-        national_numbers: NationalNumbers::default(),
+        national_numbers: NationalNumberCounter::default(),
         clock: context.clock(),
         metrics: Arc::clone(&context.metrics),
     });
@@ -86,7 +86,7 @@ pub(super) async fn start(
         providers: Arc::clone(&providers),
         list: Arc::clone(list),
         definitions: Arc::clone(definitions),
-        links: Links::clone(&links),
+        links: MessageLinks::clone(&links),
     }));
     let (merge_work, merges) = channel(MERGE_WORK_MAX);
     let budgets = NodeBudgets::new(Arc::clone(system), raft.peers.clone());

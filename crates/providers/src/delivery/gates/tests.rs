@@ -1,9 +1,9 @@
-//! Two providers, a preferred one and a stand-in.
+//! Tests of admission and failover, with a preferred provider (index 0) and a fallback (index 1).
 
 use std::time::Duration;
 
 use super::super::breaker::BreakerConfig;
-use super::super::rate::Rate;
+use super::super::rate::ProviderRate;
 use baton_ports::channel::ProviderOutcome;
 
 use super::*;
@@ -12,10 +12,10 @@ fn at(millis: u64) -> MachineTime {
     MachineTime(Duration::from_millis(millis))
 }
 
-fn gates(in_flight_max: u32, per_second: f64, burst: u32) -> Gates {
+fn gates(in_flight_max: u32, per_second: f64, burst: u32) -> ProviderGates {
     let breaker = BreakerConfig { failures_max: 2, open_for: Duration::from_secs(10) };
-    let gate = GateConfig { breaker, in_flight_max, rate: Rate::new(per_second, burst).unwrap() };
-    Gates::new([gate, gate])
+    let gate = GateConfig { breaker, in_flight_max, rate: ProviderRate::new(per_second, burst).unwrap() };
+    ProviderGates::new([gate, gate])
 }
 
 const BOTH: &[usize] = &[0, 1];
@@ -28,19 +28,19 @@ fn accepted() -> ProviderOutcome {
     ProviderOutcome::Accepted { provider_message_id: None }
 }
 
-fn settle(gates: &mut Gates, permit: Permit, outcome: &ProviderOutcome, now: MachineTime) {
-    gates.of(permit.provider).record(permit.pass, outcome, now);
-    gates.of(permit.provider).leave(permit.pass, true);
+fn settle(gates: &mut ProviderGates, permit: GatePermit, outcome: &ProviderOutcome, now: MachineTime) {
+    gates.gate_mut(permit.provider).record(permit.pass, outcome, now);
+    gates.gate_mut(permit.provider).leave(permit.pass, true);
 }
 
 #[test]
-fn a_paused_account_is_probed_with_a_message_that_was_turned_away_if_one_comes() {
+fn paused_account_is_preferably_probed_with_a_refused_message() {
     let mut gates = gates(8, 1e6, 8);
     let first = gates.enter(&[0], at(0), false).unwrap();
     settle(&mut gates, first, &ProviderOutcome::AccountProblem { reason: "401".to_owned() }, at(0));
-    assert_eq!(gates.enter(&[0], at(10_000), false), Err(Wait::AllBroken(at(15_000))));
+    assert_eq!(gates.enter(&[0], at(10_000), false), Err(GateWait::AllCircuitsOpen(at(15_000))));
     let cancelled = gates.enter(&[0], at(10_000), true).unwrap();
-    gates.of(0).leave(cancelled.pass, false);
+    gates.gate_mut(0).leave(cancelled.pass, false);
     assert!(gates.clone().enter(&[0], at(10_001), true).is_ok(), "a probe that was not made is replaced at once");
     assert!(gates.enter(&[0], at(15_000), false).is_ok());
 }
@@ -49,13 +49,13 @@ fn a_paused_account_is_probed_with_a_message_that_was_turned_away_if_one_comes()
 fn after_a_slow_commit_admissions_wait_until_the_requests_have_caught_up() {
     let mut gates = gates(8, 1.0, 1);
     let _slow = gates.enter(&[0], at(0), false).unwrap();
-    assert_eq!(gates.of(0).pace(at(900)), at(900));
-    assert_eq!(gates.enter(&[0], at(1_000), false).unwrap_err(), Wait::Throttled(at(1_650)));
+    assert_eq!(gates.gate_mut(0).pace(at(900)), at(900));
+    assert_eq!(gates.enter(&[0], at(1_000), false).unwrap_err(), GateWait::Throttled(at(1_650)));
     assert!(gates.enter(&[0], at(1_650), false).is_ok());
 }
 
 #[test]
-fn the_stand_in_works_while_the_preferred_one_is_broken_and_hands_back() {
+fn fallback_is_used_until_the_preferred_provider_recovers() {
     let mut gates = gates(8, 1000.0, 100);
     for now in [0, 1] {
         let permit = gates.enter(BOTH, at(now), true).unwrap();
@@ -76,7 +76,7 @@ fn the_stand_in_works_while_the_preferred_one_is_broken_and_hands_back() {
 }
 
 #[test]
-fn a_failing_provider_is_told_with_its_first_failure_and_its_last_answer() {
+fn failure_streak_has_the_first_failure_and_the_last_response() {
     let mut gates = gates(8, 1000.0, 100);
     let early = gates.enter(BOTH, at(0), true).unwrap();
     let answer = |reason: &str| ProviderOutcome::RetryLater { reason: reason.to_owned(), after: None };
@@ -90,21 +90,21 @@ fn a_failing_provider_is_told_with_its_first_failure_and_its_last_answer() {
             settle(&mut gates, early, &accepted(), at(3));
         }
         let failing = gates.all()[0].failing().cloned();
-        told.push(failing.map(|failing| (failing.since, failing.last, failing.answer)));
+        told.push(failing.map(|failing| (failing.since, failing.last, failing.last_response)));
     }
     let failing = |last: u64, answer: &str| Some((at(1), at(last), answer.to_owned()));
     assert_eq!(told, [None, failing(2, "timed out"), failing(10_002, "535"), None]);
 }
 
 #[test]
-fn when_all_are_broken_the_first_to_be_probed_is_waited_for() {
+fn waits_for_the_earliest_probe_if_all_circuits_are_open() {
     let mut gates = gates(8, 1000.0, 100);
     for now in [0, 1, 500, 501] {
         let permit = gates.enter(BOTH, at(now), true).unwrap();
         settle(&mut gates, permit, &retry(), at(now));
     }
-    assert!(gates.all().iter().all(Gate::is_broken));
-    assert_eq!(gates.enter(BOTH, at(600), true), Err(Wait::AllBroken(at(10_001))));
+    assert!(gates.all().iter().all(ProviderGate::is_circuit_open));
+    assert_eq!(gates.enter(BOTH, at(600), true), Err(GateWait::AllCircuitsOpen(at(10_001))));
     assert_eq!(gates.enter(BOTH, at(10_001), true).unwrap().provider, 0);
 }
 
@@ -113,7 +113,7 @@ fn a_busy_or_throttled_provider_is_waited_for_and_nothing_is_used_up() {
     let mut busy = gates(2, 1000.0, 100);
     let first = busy.enter(BOTH, at(0), true).unwrap();
     let _second = busy.enter(BOTH, at(0), true).unwrap();
-    assert_eq!(busy.enter(BOTH, at(0), true), Err(Wait::Busy));
+    assert_eq!(busy.enter(BOTH, at(0), true), Err(GateWait::Busy));
     settle(&mut busy, first, &accepted(), at(5));
     assert_eq!(busy.enter(BOTH, at(5), true).unwrap().provider, 0);
     assert!(busy.all()[0].is_busy());
@@ -121,23 +121,23 @@ fn a_busy_or_throttled_provider_is_waited_for_and_nothing_is_used_up() {
     let mut throttled = gates(8, 10.0, 1);
     let _only = throttled.enter(BOTH, at(0), true).unwrap();
     for now in [0, 50, 99] {
-        assert_eq!(throttled.enter(BOTH, at(now), true), Err(Wait::Throttled(at(100))));
+        assert_eq!(throttled.enter(BOTH, at(now), true), Err(GateWait::Throttled(at(100))));
     }
     assert_eq!(throttled.enter(BOTH, at(100), true).unwrap().provider, 0);
 }
 
 #[test]
-fn an_abandoned_attempt_frees_its_slot_and_says_nothing() {
+fn abandoned_attempt_frees_its_slot_without_an_outcome() {
     let mut gates = gates(1, 1000.0, 100);
     for now in 0..5 {
         let permit = gates.enter(BOTH, at(now), true).unwrap();
         assert_eq!(permit.provider, 0);
-        gates.of(permit.provider).leave(permit.pass, false);
+        gates.gate_mut(permit.provider).leave(permit.pass, false);
     }
-    assert!(!gates.all()[0].is_broken());
+    assert!(!gates.all()[0].is_circuit_open());
 }
 
 #[test]
 fn without_a_provider_there_is_nothing_to_wait_for() {
-    assert_eq!(gates(1, 1.0, 1).enter(&[], at(7), true), Err(Wait::AllBroken(at(7))));
+    assert_eq!(gates(1, 1.0, 1).enter(&[], at(7), true), Err(GateWait::AllCircuitsOpen(at(7))));
 }

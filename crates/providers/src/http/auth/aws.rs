@@ -1,4 +1,4 @@
-//! AWS signature version 4, by the signer that backups use.
+//! Signs requests with AWS Signature Version 4, using the same library as backups.
 
 use baton_ports::channel::ProviderOutcome;
 use baton_provider_recipe::AccountError;
@@ -6,25 +6,28 @@ use object_store::aws::{AwsAuthorizer, AwsCredential};
 use object_store::client::HttpRequest;
 use reqwest::Request;
 
-use super::{Keys, no_header};
-use crate::http::for_good;
+use super::{AccountSettings, invalid_header_error};
+use crate::http::permanent_failure;
 
-pub(in crate::http) struct Aws {
+pub(in crate::http) struct AwsSigner {
     service: String,
     region: String,
     credential: AwsCredential,
 }
 
-impl Aws {
+impl AwsSigner {
     pub(super) fn new(
-        keys: Keys<'_>,
+        keys: AccountSettings<'_>,
         service: &str,
         [region, id, secret]: [&String; 3],
         session: Option<&str>,
     ) -> Result<Self, AccountError> {
         let word = |key: &str| {
             let word = keys.get(key)?;
-            word.bytes().all(|byte| byte.is_ascii_graphic()).then(|| word.to_owned()).ok_or_else(|| no_header(key))
+            word.bytes()
+                .all(|byte| byte.is_ascii_graphic())
+                .then(|| word.to_owned())
+                .ok_or_else(|| invalid_header_error(key))
         };
         let token = session.filter(|key| keys.get(key).is_ok()).map(word).transpose()?;
         let credential = AwsCredential { key_id: word(id)?, secret_key: word(secret)?, token };
@@ -32,9 +35,10 @@ impl Aws {
     }
 
     pub(super) fn sign(&self, request: &mut Request) -> Result<(), ProviderOutcome> {
-        let unsigned = |error: &dyn std::error::Error| for_good(format!("the request cannot be signed: {error}"));
+        let unsigned =
+            |error: &dyn std::error::Error| permanent_failure(format!("the request cannot be signed: {error}"));
         if request.headers().values().any(|value| value.to_str().is_err()) {
-            return Err(for_good("the request cannot be signed: a header is not ASCII".to_owned()));
+            return Err(permanent_failure("the request cannot be signed: a header is not ASCII".to_owned()));
         }
         let body = request.body().and_then(reqwest::Body::as_bytes).unwrap_or_default();
         let mut signed = HttpRequest::new(body.to_vec().into());

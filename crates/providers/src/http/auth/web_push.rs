@@ -1,4 +1,4 @@
-//! Web Push: a token by our own key (RFC 8292), and a body that only the browser can read (RFC 8291, RFC 8188).
+//! Web Push: signs VAPID tokens (RFC 8292), and encrypts the body for the browser (RFC 8291, RFC 8188).
 
 use std::sync::Arc;
 
@@ -15,28 +15,31 @@ use ring::hmac;
 use ring::rand::{SystemRandom, generate};
 use serde_json::json;
 
-use super::Keys;
-use super::jwt::{Signer, Tokens};
-use crate::http::for_good;
+use super::AccountSettings;
+use super::jwt::{JwtCache, JwtSigner};
+use crate::http::permanent_failure;
 
-/// A token may last for a day, and Apple wants no new one within an hour.
-const TOKEN_LASTS: SignedDuration = SignedDuration::from_hours(12);
-const TOKEN_KEPT: SignedDuration = SignedDuration::from_hours(6);
+/// A token may be valid for up to a day, and Apple allows at most one renewal an hour.
+const TOKEN_LIFETIME: SignedDuration = SignedDuration::from_hours(12);
+const TOKEN_CACHE_TTL: SignedDuration = SignedDuration::from_hours(6);
 
-/// What every push service takes, and what is left of it for the message.
+/// The record size that every push service accepts. It leaves `PLAIN_BYTES_MAX` for the message.
 const RECORD_BYTES: u32 = 4_096;
 const PLAIN_BYTES_MAX: usize = 3_993;
 
-pub(in crate::http) struct Vapid {
+pub(in crate::http) struct VapidSigner {
     public_key: String,
     subject: String,
-    tokens: Tokens,
+    tokens: JwtCache,
 }
 
-impl Vapid {
-    pub(super) fn new(keys: Keys<'_>, [public_key, private_key, subject]: [&String; 3]) -> Result<Self, AccountError> {
+impl VapidSigner {
+    pub(super) fn new(
+        keys: AccountSettings<'_>,
+        [public_key, private_key, subject]: [&String; 3],
+    ) -> Result<Self, AccountError> {
         let pair = decode(keys.get(private_key)?).zip(decode(keys.get(public_key)?));
-        let signer = pair.and_then(|(private, public)| Some((Signer::of_pair(&private, &public)?, public)));
+        let signer = pair.and_then(|(private, public)| Some((JwtSigner::from_key_pair(&private, &public)?, public)));
         let wrong = || {
             AccountError::new(
                 private_key,
@@ -54,11 +57,11 @@ impl Vapid {
         Ok(Self {
             public_key: BASE64_URL_SAFE_NO_PAD.encode(public),
             subject: contact.to_owned(),
-            tokens: Tokens::new(signer, TOKEN_KEPT),
+            tokens: JwtCache::new(signer, TOKEN_CACHE_TTL),
         })
     }
 
-    /// Encrypts the body for the message's device, and gives the token with what `authorization` says.
+    /// Encrypts the body for the message's device. Returns the token and the `authorization` header value.
     pub(super) fn seal(
         &self,
         request: &mut Request,
@@ -67,35 +70,37 @@ impl Vapid {
     ) -> Result<(Arc<str>, String), ProviderOutcome> {
         let plain = request.body().and_then(reqwest::Body::as_bytes).unwrap_or_default();
         if plain.len() > PLAIN_BYTES_MAX {
-            return Err(for_good(format!(
+            return Err(permanent_failure(format!(
                 "the message is {} bytes, but Web Push allows at most {PLAIN_BYTES_MAX}",
                 plain.len()
             )));
         }
         let key = |name| message.get("device")?.at(["keys", name]).and_then(Value::as_str).and_then(decode);
-        let sealed =
-            key("p256dh").zip(key("auth")).and_then(|(public, auth)| encrypt(plain, &Browser { public, auth }));
-        let sealed =
-            sealed.ok_or_else(|| for_good("the device has no valid `keys.p256dh` and `keys.auth`".to_owned()))?;
+        let sealed = key("p256dh")
+            .zip(key("auth"))
+            .and_then(|(public, auth)| encrypt(plain, &SubscriptionKeys { public, auth }));
+        let sealed = sealed
+            .ok_or_else(|| permanent_failure("the device has no valid `keys.p256dh` and `keys.auth`".to_owned()))?;
         *request.body_mut() = Some(sealed.into());
         request.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("aes128gcm"));
         request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
         let audience = request.url().origin().ascii_serialization();
-        let claims = || json!({"aud": audience, "exp": now.as_second() + TOKEN_LASTS.as_secs(), "sub": self.subject});
+        let claims =
+            || json!({"aud": audience, "exp": now.as_second() + TOKEN_LIFETIME.as_secs(), "sub": self.subject});
         let token = self.tokens.get(&audience, now, claims)?;
         let text = format!("vapid t={token}, k={}", self.public_key);
         Ok((token, text))
     }
 }
 
-/// The keys of a subscription.
-struct Browser {
+/// The keys of a browser's push subscription.
+struct SubscriptionKeys {
     public: Vec<u8>,
     auth: Vec<u8>,
 }
 
-/// Under a key pair and a salt of its own. `None` if the browser's key is not on the curve.
-fn encrypt(plain: &[u8], browser: &Browser) -> Option<Vec<u8>> {
+/// Encrypts with a fresh key pair and salt. Returns `None` if the browser's key is not on the curve.
+fn encrypt(plain: &[u8], browser: &SubscriptionKeys) -> Option<Vec<u8>> {
     let random = SystemRandom::new();
     let private = EphemeralPrivateKey::generate(&ECDH_P256, &random).ok()?;
     let public = private.compute_public_key().ok()?;
@@ -104,8 +109,8 @@ fn encrypt(plain: &[u8], browser: &Browser) -> Option<Vec<u8>> {
     agree_ephemeral(private, &theirs, |shared| record(plain, browser, shared, public.as_ref(), salt)).ok()?
 }
 
-/// The header and the only record (RFC 8291 §3.4).
-fn record(plain: &[u8], browser: &Browser, shared: &[u8], public: &[u8], salt: [u8; 16]) -> Option<Vec<u8>> {
+/// Builds the encrypted body: a header and a single record (RFC 8291 §3.4).
+fn record(plain: &[u8], browser: &SubscriptionKeys, shared: &[u8], public: &[u8], salt: [u8; 16]) -> Option<Vec<u8>> {
     let mac = |key: &[u8], parts: &[&[u8]]| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), &parts.concat());
     let derive = |salt: &[u8], secret: &[u8], info: &[u8]| mac(mac(salt, &[secret]).as_ref(), &[info, &[1]]);
     let material = derive(&browser.auth, shared, &[b"WebPush: info\0", &*browser.public, public].concat());
@@ -113,13 +118,13 @@ fn record(plain: &[u8], browser: &Browser, shared: &[u8], public: &[u8], salt: [
     let nonce = derive(&salt, material.as_ref(), b"Content-Encoding: nonce\0");
     let key = LessSafeKey::new(UnboundKey::new(&AES_128_GCM, &key.as_ref()[..AES_128_GCM.key_len()]).ok()?);
     let nonce = Nonce::try_assume_unique_for_key(&nonce.as_ref()[..NONCE_LEN]).ok()?;
-    // 2 ends the last record.
+    // The delimiter byte 2 marks the last record.
     let mut sealed = [plain, &[2]].concat();
     key.seal_in_place_append_tag(nonce, Aad::empty(), &mut sealed).ok()?;
     Some([&salt[..], &RECORD_BYTES.to_be_bytes(), &[u8::try_from(public.len()).ok()?], public, &sealed].concat())
 }
 
-/// In either alphabet, with or without padding.
+/// Decodes standard or URL-safe base64, with or without padding.
 fn decode(text: &str) -> Option<Vec<u8>> {
     BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=').replace('+', "-").replace('/', "_")).ok()
 }
@@ -129,9 +134,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_example_of_rfc_8291_comes_out() {
+    fn encryption_matches_the_example_of_rfc_8291() {
         let bytes = |text| decode(text).unwrap();
-        let browser = Browser {
+        let browser = SubscriptionKeys {
             public: bytes("BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4bjyPjs7Vd8pZGH6SRpkNtoIAiw4"),
             auth: bytes("BTBZMqHH6r4Tts7J_aSIgg"),
         };

@@ -1,4 +1,5 @@
-//! Differential fuzzing: whenever the direct decoder has a result, the general one has the same. `PROPTEST_CASES` lengthens it.
+//! Differential fuzzing: whenever the direct decoder has a result, the general one has the same. `PROPTEST_CASES`
+//! lengthens it.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -32,7 +33,7 @@ fn a_usual_request_is_decoded_directly_and_no_changed_byte_makes_the_decoders_di
         anonymous_id: "visitor".to_owned(),
         former_message_id: "m0".to_owned(),
         historical: true,
-        ..good()
+        ..valid_event()
     };
     let encoded = encode(vec![event]);
     assert!(compare(&encoded, true));
@@ -47,11 +48,11 @@ fn a_usual_request_is_decoded_directly_and_no_changed_byte_makes_the_decoders_di
 
 #[test]
 fn too_many_events_and_too_deep_objects_are_left_to_the_general_decoder() {
-    assert!(!compare(&encode(vec![good(); crate::limits::BATCH_EVENTS_MAX + 1]), false));
+    assert!(!compare(&encode(vec![valid_event(); crate::limits::BATCH_EVENTS_MAX + 1]), false));
     let mut object = Fields::new();
     for depth in 1..=crate::limits::FIELDS_DEPTH_MAX + 1 {
         object = Fields::from_iter([("a".to_owned(), Value::Map(object))]);
-        let event = pb::Event { properties: Some(fields::to_pb(&object)), ..good() };
+        let event = pb::Event { properties: Some(fields::to_pb(&object)), ..valid_event() };
         assert_eq!(compare(&encode(vec![event]), false), depth <= crate::limits::FIELDS_DEPTH_MAX);
     }
 }

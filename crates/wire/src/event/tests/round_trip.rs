@@ -1,5 +1,4 @@
-//! A node that forwards an event says exactly what it was told: whatever an event holds, it is the same event after
-//! another trip.
+//! Property test: converting any valid event to protobuf and back, as forwarding does, leaves it unchanged.
 
 use jiff::SignedDuration;
 use jiff::tz::Offset;
@@ -8,7 +7,7 @@ use prost_types::value::Kind;
 
 use super::*;
 
-/// An instant of the years 1 to 9999, as clients write them: with any offset, and any part of a second.
+/// Generates timestamps in the years 1 to 9999, with any offset and fraction of a second.
 fn instant_text() -> impl Strategy<Value = String> {
     let seconds = -62_135_500_000_i64..253_402_100_000;
     let written = (seconds, 0..1_000_000_000_i32, -14..=14_i8).prop_map(|(seconds, nanos, hours)| {
@@ -43,13 +42,13 @@ fn object() -> impl Strategy<Value = Option<prost_types::Struct>> {
     prop::option::of(fields.prop_map(|fields| prost_types::Struct { fields: fields.into_iter().collect() }))
 }
 
-/// An object as text, with whole numbers of 64 bits; empty if there is none.
+/// Generates the JSON text of an object with 64-bit integers, or an empty string.
 fn object_text() -> impl Strategy<Value = String> {
     let fields = prop::collection::btree_map(".{0,6}", any::<i64>(), 0..4);
     prop_oneof![3 => Just(String::new()), 1 => fields.prop_map(|fields| serde_json::to_string(&fields).unwrap())]
 }
 
-/// A message that is an event.
+/// Generates valid event messages.
 pub(super) fn message() -> impl Strategy<Value = pb::Event> {
     let ids = ("[a-zäß0-9][a-zäß0-9 .:-]{0,40}", "[A-Z0-9|]{1,40}", "[A-Z0-9|]{0,4}");
     let what = (1..=6_i32, "[A-Za-z][A-Za-z ]{0,20}", any::<bool>(), any::<bool>());
@@ -90,7 +89,7 @@ pub(super) fn message() -> impl Strategy<Value = pb::Event> {
 
 proptest! {
     #[test]
-    fn an_event_that_is_handed_on_stays_the_same(message in message()) {
+    fn forwarded_event_is_unchanged(message in message()) {
         let event = CustomerEvent::try_from(message).unwrap();
         let handed_on = CustomerEvent::try_from(pb::Event::from(event.clone()));
         prop_assert_eq!(handed_on, Ok(event));

@@ -1,4 +1,4 @@
-//! Bodies as libraries and people post them.
+//! Tests of parsing request bodies of the Segment HTTP API into calls (events).
 
 use serde_json::json;
 
@@ -15,7 +15,7 @@ fn ids(body: &Value, nonce: u8) -> Vec<String> {
 }
 
 #[test]
-fn a_call_that_cannot_be_read_costs_no_other() {
+fn invalid_call_does_not_affect_the_others() {
     let good = r#"{"userId": "ada", "event": "NaN \" Infinity \\", "messageId": "m"}"#;
     let deep =
         format!(r#"{{"userId": "ada", "event": "E", "properties": {{"a": {}{}}}}}"#, "[".repeat(200), "]".repeat(200));
@@ -37,7 +37,7 @@ fn a_call_that_cannot_be_read_costs_no_other() {
 }
 
 #[test]
-fn a_body_that_is_wrong_as_a_whole_says_what_to_write() {
+fn error_for_an_invalid_body_suggests_a_fix() {
     let many = json!({"batch": vec![json!({}); BATCH_CALLS_MAX + 1]}).to_string();
     let multiplied = json!({"batch": vec![json!({}); 200], "context": {"a": "x".repeat(30_000)}}).to_string();
     for (endpoint, body, said) in [
@@ -55,7 +55,7 @@ fn a_body_that_is_wrong_as_a_whole_says_what_to_write() {
 }
 
 #[test]
-fn the_path_says_the_type_and_no_credential_is_kept() {
+fn path_sets_the_type_and_credentials_are_removed() {
     let body = json!({
         "type": "track", "userId": "ada", "anonymousId": "a-1", "messageId": "m", "name": "Cart", "writeKey": "baton_k",
         "context": {"userHash": "ab12", "locale": "de"}, "user_hash": "cd34",
@@ -73,7 +73,7 @@ fn the_path_says_the_type_and_no_credential_is_kept() {
 }
 
 #[test]
-fn a_call_without_an_id_is_known_again_if_it_has_a_time() {
+fn call_with_a_time_but_no_id_gets_a_stable_id() {
     let timed = json!({"userId": "ada", "event": "Clicked", "timestamp": "2026-05-01T09:00:00Z"});
     let timeless = json!({"userId": "ada", "event": "Clicked"});
     let batch = |sent_at: &str| json!({"batch": [timed, timed, timeless, timeless], "sentAt": sent_at});

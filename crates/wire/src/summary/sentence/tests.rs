@@ -1,4 +1,4 @@
-//! Asked on the 3rd of March 2026 at 13:00 in Berlin, about what was decided at 10:00.
+//! Tests of the one-sentence explanations. It is 13:00 on 3 March 2026 in Berlin, and the decisions were made at 10:00.
 
 use std::sync::Arc;
 
@@ -34,10 +34,10 @@ fn record(verdict: DecisionOutcome, checks: Vec<CheckRecord>, next: Option<&str>
     }
 }
 
-fn decided(fate: SendStatusChange, checks: Vec<CheckRecord>, next: Option<&str>) -> DecisionRecord {
+fn decided(status: SendStatusChange, checks: Vec<CheckRecord>, next: Option<&str>) -> DecisionRecord {
     let step = StepId::new("nudge").unwrap();
     let channel = ChannelId::new("email").unwrap();
-    record(DecisionOutcome::Send { send: SendId(2), enrolled: enrolled(), step, channel, fate }, checks, next)
+    record(DecisionOutcome::Send { send: SendId(2), enrolled: enrolled(), step, channel, fate: status }, checks, next)
 }
 
 fn refused(name: &str, detail: &str, explain: Option<RuleExplanation>) -> CheckRecord {
@@ -73,13 +73,13 @@ fn send(state: SendState, bounced: Option<&str>) -> OutboundMessage {
     }
 }
 
-fn with_clock<T>(ask: impl FnOnce(Clock<'_>) -> T) -> T {
+fn with_clock<T>(run: impl FnOnce(Clock<'_>) -> T) -> T {
     let zone = baton_model::time::zone("Europe/Berlin").unwrap();
-    ask(Clock { now: instant("2026-03-03T12:00:00Z"), zone: &zone })
+    run(Clock { now: instant("2026-03-03T12:00:00Z"), zone: &zone })
 }
 
 #[test]
-fn a_refusal_is_told_with_its_numbers() {
+fn refusal_includes_its_numbers() {
     use ReasonCode as Code;
     let check = |reason: Reason, name: &str, seen: &str, expected: &str| {
         let records = [decided(SendStatusChange::Dropped(reason), vec![refused(name, seen, None)], None)];
@@ -122,13 +122,13 @@ fn a_refusal_is_told_with_its_numbers() {
         "frequency cap of policy caps reached (2 of 2 in calendar month)",
     );
     check(gap(), "min_gap gap", "until 2026-03-03T14:00:00Z", "too soon after another message");
-    // What was typed by somebody stays on the line.
+    // Control characters in a person's input must not break the line.
     let typed = Reason::new(Code::Operator, "dropped by jo\n\u{1b}[2J");
     check(typed, "operator", "dropped by jo\n\u{1b}[2J", "dropped by jo [2J");
 }
 
 #[test]
-fn a_rule_that_refuses_is_told_with_what_it_saw() {
+fn refusing_rule_includes_its_operands() {
     let bought = RuleExplanation::leaf("did: Order Completed", false);
     let not = RuleExplanation { parts: vec![bought], ..RuleExplanation::leaf("not", true) };
     let ticket = RuleExplanation {
@@ -155,7 +155,7 @@ fn a_rule_that_refuses_is_told_with_what_it_saw() {
 }
 
 #[test]
-fn a_message_is_told_as_it_stands() {
+fn message_is_described_in_its_current_state() {
     let check = |state: SendState, expires: Option<&str>, expected: &str| {
         let sentence = with_clock(|clock| of_send(Some(&send(state, None)), &[], expires.map(instant), clock));
         assert_eq!(sentence, expected);
@@ -196,7 +196,7 @@ fn a_message_is_told_as_it_stands() {
 }
 
 #[test]
-fn a_segment_is_told_with_what_keeps_the_customer_out() {
+fn segment_sentence_names_the_failing_condition() {
     let check = |member: bool, rule: Option<bool>, expected: &str| {
         let since = member.then(|| instant("2026-03-03T09:00:00Z"));
         let rule = rule.map(|value| CheckRecord {
@@ -217,7 +217,7 @@ fn a_segment_is_told_with_what_keeps_the_customer_out() {
 }
 
 #[test]
-fn a_journey_is_told_with_where_the_customer_is_or_why_not() {
+fn journey_sentence_gives_the_step_or_the_reason_for_absence() {
     let check = |stay: bool, records: &[DecisionRecord], outlook: &[CheckRecord], expected: &str| {
         let step = StepId::new("wait").unwrap();
         let stay = stay.then_some((instant("2026-03-03T09:00:00Z"), Some(&step)));

@@ -1,17 +1,17 @@
-//! A document with a fault says where it is, and what to write.
+//! Tests that each error in a source document has a path and suggests a fix.
 
 use serde_json::{Value, json};
 
 use super::compile;
 
 #[track_caller]
-fn assert_told(fields: Value, path: &str, words: &str) {
+fn assert_error(fields: Value, path: &str, words: &str) {
     let faults = compile(fields).unwrap_err();
     assert!(faults.starts_with(&format!("{path}: ")) && faults.contains(words) && !faults.contains('\n'), "{faults}");
 }
 
 #[test]
-fn of_where_payloads_come_from() {
+fn invalid_origins_are_reported() {
     let custom = |more: Value| {
         let mut verify = json!({"hmac": "sha256", "header": "x-signature"});
         verify.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
@@ -38,13 +38,13 @@ fn of_where_payloads_come_from() {
         (json!({"each": ["body.a", "item.b", "item.c", "item.d"]}), "each", "the limit is 3"),
     ] {
         fields["events"] = json!([{"customer": "item.user", "event": "Seen"}]);
-        assert_told(fields, path, words);
+        assert_error(fields, path, words);
     }
 }
 
 #[test]
-fn of_lines() {
-    assert_told(json!({}), "events", "found 0 entries");
+fn invalid_event_mappings_are_reported() {
+    assert_error(json!({}), "events", "found 0 entries");
     for (field, written, path, words) in [
         ("customer", Value::Null, "customer", "how to identify the customer"),
         ("customer", json!("user"), "customer[0]", "item"),
@@ -59,6 +59,6 @@ fn of_lines() {
     ] {
         let mut line = json!({"customer": "item.user", "event": "Seen"});
         line[field] = written;
-        assert_told(json!({"events": [line]}), &format!("events[0].{path}"), words);
+        assert_error(json!({"events": [line]}), &format!("events[0].{path}"), words);
     }
 }

@@ -26,46 +26,47 @@ const FAILURE_CACHED_FOR: Duration = Duration::from_secs(5);
 
 /// Concurrent downloads through one provider, and how long another waits for its turn.
 const DOWNLOADS_MAX: usize = 16;
-const TURN_WAIT: Duration = Duration::from_secs(2);
+const SLOT_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The provider and the URL.
-type Key = (String, String);
+type CacheKey = (String, String);
 
 /// A file or a permanent failure, and when it was downloaded.
-type Cached = (Result<Bytes, ItemsError>, MachineTime);
+type CachedFile = (Result<Bytes, ItemsError>, MachineTime);
 
-/// The attachments of a node.
-pub struct Files {
+/// Downloads and caches the attachments of a node's emails.
+pub struct AttachmentDownloader {
     courier: Arc<ProviderCourier>,
     clock: Arc<dyn Clock>,
-    /// By provider: for other messages, and for transactional ones, which never wait for those.
-    turns: BTreeMap<String, [Semaphore; 2]>,
-    cache: Cache<Key, Cached, Size>,
+    /// Each provider's download slots, as `[other, transactional]`, so that transactional messages never wait for
+    /// others.
+    download_slots: BTreeMap<String, [Semaphore; 2]>,
+    cache: Cache<CacheKey, CachedFile, FileWeighter>,
 }
 
 #[derive(Clone)]
-struct Size;
+struct FileWeighter;
 
-impl Weighter<Key, Cached> for Size {
-    fn weight(&self, (_, url): &Key, (content, _): &Cached) -> u64 {
-        (size_of::<(Key, Cached)>() + url.len() + content.as_ref().map_or(0, Bytes::len)) as u64
+impl Weighter<CacheKey, CachedFile> for FileWeighter {
+    fn weight(&self, (_, url): &CacheKey, (content, _): &CachedFile) -> u64 {
+        (size_of::<(CacheKey, CachedFile)>() + url.len() + content.as_ref().map_or(0, Bytes::len)) as u64
     }
 }
 
-impl Files {
+impl AttachmentDownloader {
     /// Starts with an empty cache.
     pub fn new(courier: Arc<ProviderCourier>, clock: Arc<dyn Clock>) -> Self {
-        // With several shards, a large file would exceed the capacity of its own.
+        // With several cache shards, a large file would exceed the capacity of one.
         let options =
             OptionsBuilder::new().shards(1).estimated_items_capacity(CACHE_FILES).weight_capacity(CACHE_BYTES).build();
         let cache = Cache::with_options(
             options.expect("all options are set"),
-            Size,
+            FileWeighter,
             DefaultHashBuilder::default(),
             DefaultLifecycle::default(),
         );
         let turns = courier.names().map(|name| (name.to_owned(), [DOWNLOADS_MAX; 2].map(Semaphore::new))).collect();
-        Self { courier, clock, turns, cache }
+        Self { courier, clock, download_slots: turns, cache }
     }
 
     pub(super) async fn attach(&self, message: &mut RenderedMessage, category: Category) -> Result<(), ItemsError> {
@@ -108,12 +109,12 @@ impl Files {
         let busy = |_| Unavailable(format!("provider `{provider}` is busy with other downloads"));
         // Messages with the same file wait for one download.
         let vacancy =
-            match tokio::time::timeout(TURN_WAIT, self.cache.get_value_or_guard_async(&key)).await.map_err(busy)? {
+            match tokio::time::timeout(SLOT_WAIT_MAX, self.cache.get_value_or_guard_async(&key)).await.map_err(busy)? {
                 Ok((content, _)) => return content,
                 Err(vacancy) => vacancy,
             };
-        let turns = &self.turns[provider][usize::from(category == Category::Transactional)];
-        let _turn = tokio::time::timeout(TURN_WAIT, turns.acquire()).await.map_err(busy)?;
+        let turns = &self.download_slots[provider][usize::from(category == Category::Transactional)];
+        let _turn = tokio::time::timeout(SLOT_WAIT_MAX, turns.acquire()).await.map_err(busy)?;
         let content = download.await;
         if !matches!(content, Err(Unavailable(_))) {
             // This fails only if the entry was removed meanwhile.
@@ -123,7 +124,8 @@ impl Files {
     }
 }
 
-/// Whether a file with the name of another type is a web page. Servers label files too carelessly to go by their media type.
+/// Whether a file with the name of another type is a web page. Servers label files too carelessly to go by their media
+/// type.
 fn is_unexpected_page(file: &EmailAttachment) -> bool {
     // Spreadsheet and word processing programs open HTML under their older extensions.
     const MAY_BE_HTML: [&str; 7] = ["html", "htm", "xhtml", "txt", "xml", "xls", "doc"];

@@ -1,7 +1,7 @@
-//! A mail's bytes (RFC 5322), made from what was rendered. The same attempt always gives the same bytes.
+//! Builds an RFC 5322 email from a rendered message. The same attempt always gives the same bytes.
 //!
-//! The Message-ID is made from the send id, so that mail servers and readers that drop repeated messages drop a repeated
-//! attempt. The send, epoch and attempt also stand in headers of their own.
+//! The Message-ID is derived from the send id, so that servers and clients that deduplicate messages drop a repeated
+//! attempt. The send id, epoch and attempt number also have their own headers.
 
 use std::time::SystemTime;
 
@@ -13,16 +13,16 @@ use lettre::message::{Mailbox, MessageBuilder, MultiPart, SinglePart};
 
 use crate::payload::media_type;
 
-/// Names the send.
+/// The header with the send id.
 pub const HEADER_SEND_ID: &str = "X-Baton-Send-Id";
-/// Names the activation that permitted the attempt.
+/// The header with the epoch (a leader's activation of the shard) that permitted the attempt.
 pub const HEADER_EPOCH: &str = "X-Baton-Epoch";
-/// Counts the attempts of one epoch, from 1.
+/// The header with the attempt's number within its epoch, from 1.
 pub const HEADER_ATTEMPT: &str = "X-Baton-Attempt";
 
-/// Why no mail can be made.
+/// Why an email cannot be built.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum MailError {
+pub(super) enum BuildEmailError {
     #[error("{field} `{text}` is not a valid email address")]
     Mailbox { field: &'static str, text: String },
     #[error("`{0}` is not a valid header name")]
@@ -33,7 +33,11 @@ pub(super) enum MailError {
     Build(#[from] lettre::error::Error),
 }
 
-pub(super) fn build(email: &EmailMessage, delivery: &DeliveryAttempt, from: &Mailbox) -> Result<Message, MailError> {
+pub(super) fn build(
+    email: &EmailMessage,
+    delivery: &DeliveryAttempt,
+    from: &Mailbox,
+) -> Result<Message, BuildEmailError> {
     let from = match &email.from {
         Some(text) => mailbox("from", text)?,
         None => from.clone(),
@@ -58,7 +62,7 @@ pub(super) fn build(email: &EmailMessage, delivery: &DeliveryAttempt, from: &Mai
     }
     let mut message = with_body(builder, email, &send.to_string())?;
     for (name, value) in &email.extras.headers {
-        let name = HeaderName::new_from_ascii(name.clone()).map_err(|_| MailError::Header(name.clone()))?;
+        let name = HeaderName::new_from_ascii(name.clone()).map_err(|_| BuildEmailError::Header(name.clone()))?;
         message.headers_mut().insert_raw(HeaderValue::new(name, value.clone()));
     }
     let mut add = |name, value| {
@@ -75,8 +79,8 @@ pub(super) fn build(email: &EmailMessage, delivery: &DeliveryAttempt, from: &Mai
     Ok(message)
 }
 
-/// The boundaries come from the send id, where lettre would draw random ones.
-fn with_body(builder: MessageBuilder, email: &EmailMessage, send: &str) -> Result<Message, MailError> {
+/// Adds the body. MIME boundaries are derived from the send id, because lettre's would be random.
+fn with_body(builder: MessageBuilder, email: &EmailMessage, send: &str) -> Result<Message, BuildEmailError> {
     let files = &email.extras.attachments;
     let mixed = MultiPart::mixed().boundary(format!("=_files_{send}"));
     let mixed = match (email.text.clone().map(SinglePart::plain), email.html.clone().map(SinglePart::html)) {
@@ -89,13 +93,13 @@ fn with_body(builder: MessageBuilder, email: &EmailMessage, send: &str) -> Resul
         }
         (Some(only), None) | (None, Some(only)) if files.is_empty() => return Ok(builder.singlepart(only)?),
         (Some(only), None) | (None, Some(only)) => mixed.singlepart(only),
-        (None, None) => return Err(MailError::Empty),
+        (None, None) => return Err(BuildEmailError::Empty),
     };
-    Ok(builder.multipart(files.iter().map(attached).fold(mixed, MultiPart::singlepart))?)
+    Ok(builder.multipart(files.iter().map(attachment_part).fold(mixed, MultiPart::singlepart))?)
 }
 
-/// Always in base64, because other encodings let relays change line endings.
-fn attached(file: &EmailAttachment) -> SinglePart {
+/// Encodes an attachment, always in base64, because other encodings let relays change line endings.
+fn attachment_part(file: &EmailAttachment) -> SinglePart {
     SinglePart::builder()
         .header(ContentType::parse(media_type(file)).unwrap_or(ContentType::TEXT_PLAIN))
         .header(ContentDisposition::attachment(&file.name))
@@ -104,8 +108,8 @@ fn attached(file: &EmailAttachment) -> SinglePart {
 }
 
 /// The domain is written in Punycode, so that only a non-ASCII local part needs a relay with SMTPUTF8.
-fn mailbox(field: &'static str, text: &str) -> Result<Mailbox, MailError> {
-    let invalid = || MailError::Mailbox { field, text: text.to_owned() };
+fn mailbox(field: &'static str, text: &str) -> Result<Mailbox, BuildEmailError> {
+    let invalid = || BuildEmailError::Mailbox { field, text: text.to_owned() };
     let mut mailbox: Mailbox = text.parse().map_err(|_: AddressError| invalid())?;
     if !mailbox.email.domain().is_ascii() {
         let domain = idna::domain_to_ascii(mailbox.email.domain()).map_err(|_| invalid())?;

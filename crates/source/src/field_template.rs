@@ -1,4 +1,4 @@
-//! The traits, properties and context of a line: objects whose fields are computed.
+//! Evaluates the `traits`, `properties` and `context` of an event mapping, which are objects with computed fields.
 
 use std::borrow::Cow;
 
@@ -6,60 +6,65 @@ use baton_model::event::Event;
 use baton_model::value::{Fields, Value};
 use baton_rules::{Formula, FormulaError};
 
-use crate::line::{Drafting, Fault, Gap};
+use crate::event_mapping::{DraftEvaluator, InvalidField, OmittedField};
 
-/// 2⁵³: from there on a double may stand for several whole numbers.
+/// 2⁵³, from which a double no longer represents every integer.
 const EXACT_END: f64 = 9_007_199_254_740_992.0;
 
-/// How a value is made.
+/// Describes how a field's value is computed.
 #[derive(Debug, Clone)]
-pub(crate) enum Shape {
+pub(crate) enum FieldTemplate {
     Literal(Value),
-    /// Left out where it has no value, or null: a field that a sender does not know removes no trait.
+    /// An expression. The field is omitted if it is null or has no value, so data that a sender lacks never removes a
+    /// trait.
     Computed(Formula),
-    /// In the order of the names.
-    Object(Vec<(String, Shape)>),
-    /// The `data` of a `CloudEvent` if that is an object, and else an object with it.
+    /// Nested fields, sorted by name.
+    Object(Vec<(String, FieldTemplate)>),
+    /// The `data` of a `CloudEvent`, wrapped in an object unless it is one.
     CloudData,
 }
 
-impl Shape {
-    /// The fields, as an event has them.
-    pub(crate) fn object<'a>(&'a self, field: &str, drafting: &mut Drafting<'a>) -> Result<Fields, Fault> {
+impl FieldTemplate {
+    /// Evaluates the template to the fields of an event.
+    pub(crate) fn object<'a>(
+        &'a self,
+        field: &str,
+        evaluator: &mut DraftEvaluator<'a>,
+    ) -> Result<Fields, InvalidField> {
         let value = match self {
             // Only an object is copied.
-            Self::Computed(formula) => match drafting.value(field, formula) {
-                Some(value) if matches!(*value, Value::Map(_)) => drafting.copy(value).map(Cow::Owned),
+            Self::Computed(formula) => match evaluator.value(field, formula) {
+                Some(value) if matches!(*value, Value::Map(_)) => evaluator.copy(value).map(Cow::Owned),
                 other => other,
             },
-            _ => self.value(field, drafting).map(Cow::Owned),
+            _ => self.value(field, evaluator).map(Cow::Owned),
         };
         match value {
             Some(Cow::Owned(Value::Map(mut fields))) => {
                 for (name, value) in fields.iter_mut() {
-                    settle(value, Event::NESTING_MAX).map_err(|reason| (format!("{field}.{name}"), reason))?;
+                    normalise(value, Event::NESTING_MAX).map_err(|reason| (format!("{field}.{name}"), reason))?;
                 }
                 Ok(fields)
             }
             Some(other) => {
                 let unfit = FormulaError::InvalidOperand(format!("expected an object, found {}", other.kind()));
-                drafting.gaps.push(Gap::of(field, &unfit));
+                evaluator.omitted_fields.push(OmittedField::new(field, &unfit));
                 Ok(Fields::new())
             }
             None => Ok(Fields::new()),
         }
     }
 
-    fn value<'a>(&'a self, field: &str, drafting: &mut Drafting<'a>) -> Option<Value> {
+    fn value<'a>(&'a self, field: &str, evaluator: &mut DraftEvaluator<'a>) -> Option<Value> {
         match self {
             Self::Literal(value) => Some(value.clone()),
             Self::Computed(formula) => {
-                let value = drafting.value(field, formula)?;
-                drafting.copy(value)
+                let value = evaluator.value(field, formula)?;
+                evaluator.copy(value)
             }
             Self::Object(shapes) => {
                 let mut value = |(name, shape): &'a (String, Self)| {
-                    let value = shape.value(&format!("{field}.{name}"), drafting)?;
+                    let value = shape.value(&format!("{field}.{name}"), evaluator)?;
                     Some((name.clone(), value))
                 };
                 let fields: Fields = shapes.iter().filter_map(&mut value).collect();
@@ -68,8 +73,8 @@ impl Shape {
             Self::CloudData => {
                 let (name, data) = ["data", "data_base64"]
                     .into_iter()
-                    .find_map(|name| Some((name, drafting.values.first()?.at([name])?)))?;
-                let data = drafting.charge(data.weight()).then(|| drafting.copy(Cow::Borrowed(data)))??;
+                    .find_map(|name| Some((name, evaluator.values.first()?.at([name])?)))?;
+                let data = evaluator.charge(data.weight()).then(|| evaluator.copy(Cow::Borrowed(data)))??;
                 Some(if matches!(data, Value::Map(_)) {
                     data
                 } else {
@@ -80,8 +85,9 @@ impl Shape {
     }
 }
 
-/// Makes a value what it would be if it had come over the API, so that it is the same on whichever node its shard is.
-fn settle(value: &mut Value, depth_left: usize) -> Result<(), String> {
+/// Normalises a value as if it had come over the API, so that it is the same whether or not the event is forwarded to
+/// another node.
+fn normalise(value: &mut Value, depth_left: usize) -> Result<(), String> {
     let too_deep = || format!("the value is nested more than {} levels deep", Event::NESTING_MAX);
     let deeper = || depth_left.checked_sub(1).ok_or_else(too_deep);
     match value {
@@ -92,11 +98,11 @@ fn settle(value: &mut Value, depth_left: usize) -> Result<(), String> {
         Value::Double(number) if number.fract() == 0.0 => *value = Value::Int(*number as i64),
         Value::List(items) => {
             let depth_left = deeper()?;
-            items.iter_mut().try_for_each(|item| settle(item, depth_left))?;
+            items.iter_mut().try_for_each(|item| normalise(item, depth_left))?;
         }
         Value::Map(fields) => {
             let depth_left = deeper()?;
-            fields.iter_mut().try_for_each(|(_, field)| settle(field, depth_left))?;
+            fields.iter_mut().try_for_each(|(_, field)| normalise(field, depth_left))?;
         }
         _ => {}
     }

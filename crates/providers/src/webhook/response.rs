@@ -1,11 +1,14 @@
-//! What an HTTP answer means for an attempt.
+//! Maps a webhook receiver's HTTP response to the outcome of an attempt.
 //!
-//! | status | outcome |
+//! | Status | Outcome |
 //! |---|---|
-//! | 2xx | accepted; `id` of a JSON body is the provider's message id |
-//! | 400 413 414 422 431 | failed for good: the receiver has read the message, and refuses what it says |
-//! | 410 | failed for good: the receiver's way of saying *never again* |
-//! | anything else | retry, after `Retry-After` if given: a deploy answers 404, a wrong account 401, a moved URL 301, and all of them get mended |
+//! | 2xx | Accepted. The `id` of a JSON body is the provider's message id |
+//! | 400 413 414 422 431 | Permanent failure: the receiver rejects the content |
+//! | 410 | Permanent failure: the receiver wants no more requests |
+//! | Any other | Retry, after `Retry-After` if given |
+//!
+//! Other statuses are retried because their causes get fixed: 404 during a deployment, 401 for a wrong account, 301 for
+//! a moved URL.
 
 use std::time::Duration;
 
@@ -13,25 +16,25 @@ use baton_ports::channel::ProviderOutcome;
 use jiff::{SignedDuration, Timestamp};
 use reqwest::header::{HeaderMap, RETRY_AFTER};
 
-/// The longest wait we let a provider ask for, so that a slip in its header does not park a message for years.
+/// The cap on `Retry-After`, so that a wrong header cannot delay a message for years.
 pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 
-/// How much of an answer's body is repeated as the reason. Longer bodies are cut.
+/// How much of a response body is quoted in the reason.
 const REASON_CHARS_MAX: usize = 200;
 
-/// How much of a provider's message id is kept. Longer ids are not ids.
+/// A provider's message id is ignored if it is longer than this.
 const MESSAGE_ID_BYTES_MAX: usize = 256;
 
 pub(super) fn outcome(status: u16, headers: &HeaderMap, body: &[u8], attempted_at: Timestamp) -> ProviderOutcome {
     match status {
         200..=299 => ProviderOutcome::Accepted { provider_message_id: message_id(body) },
         400 | 410 | 413 | 414 | 422 | 431 => ProviderOutcome::FailedPermanently { reason: reason(status, body) },
-        _ => later(status, headers, body, attempted_at),
+        _ => retry_later(status, headers, body, attempted_at),
     }
 }
 
-/// Asked for later.
-pub(crate) fn later(status: u16, headers: &HeaderMap, body: &[u8], attempted_at: Timestamp) -> ProviderOutcome {
+/// Returns a retry outcome that honours `Retry-After`.
+pub(crate) fn retry_later(status: u16, headers: &HeaderMap, body: &[u8], attempted_at: Timestamp) -> ProviderOutcome {
     ProviderOutcome::RetryLater { reason: reason(status, body), after: retry_after(headers, attempted_at) }
 }
 

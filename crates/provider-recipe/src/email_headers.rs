@@ -2,10 +2,10 @@
 
 use baton_model::value::Value;
 
-/// Whether the value of `automatic` marks a reply as automatic. It is a boolean, or headers: those of RFC 3834 count, and the older ones
-/// that autoresponders still use.
+/// Whether the value of `automatic` marks a reply as automatic. It is a boolean, or headers: those of RFC 3834 count,
+/// and the older ones that autoresponders still use.
 pub(crate) fn is_automatic(value: &Value) -> bool {
-    *value == Value::Bool(true) || headers(value).iter().any(|(name, text)| marks(name, text))
+    *value == Value::Bool(true) || headers(value).iter().any(|(name, text)| marks_automatic(name, text))
 }
 
 /// The value of the first header with that name.
@@ -13,7 +13,8 @@ pub(crate) fn header(value: &Value, wanted: &str) -> Option<String> {
     headers(value).into_iter().find(|(name, _)| name.eq_ignore_ascii_case(wanted)).map(|(_, text)| text)
 }
 
-/// Headers are raw text, an object, or a list of pairs or of `{name, value}` objects. An object or a list may be a JSON string.
+/// Headers are raw text, an object, or a list of pairs or of `{name, value}` objects. An object or a list may be a JSON
+/// string.
 fn headers(value: &Value) -> Vec<(String, String)> {
     let owned = |(name, text): (&str, &str)| (name.to_owned(), text.to_owned());
     match value {
@@ -41,8 +42,9 @@ fn pair(header: &Value) -> Option<(&str, &str)> {
     field(["Name", "name"]).zip(field(["Value", "value"]))
 }
 
-/// `Precedence: list` does not count, because mailing lists add it to mail that people wrote.
-fn marks(name: &str, text: &str) -> bool {
+/// Whether a header marks an email as automatic. `Precedence: list` does not, because mailing lists add it to emails
+/// that people wrote.
+fn marks_automatic(name: &str, text: &str) -> bool {
     let word = text.split([';', '(']).next().unwrap_or_default().trim().to_ascii_lowercase();
     match name.to_ascii_lowercase().as_str() {
         "auto-submitted" | "x-autoreply" | "x-autorespond" | "x-autoresponder" => !matches!(&*word, "no" | "false"),

@@ -1,4 +1,4 @@
-//! The calls that are put together at one moment, within the bounds of requests and of calls in flight.
+//! Groups events into calls, within the limits on request size and on calls in flight.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,10 @@ use baton_wire::limits::{BATCH_EVENTS_MAX, REQUEST_BYTES_MAX};
 
 use crate::address::Address;
 
-/// Calls in the making.
-pub(super) struct Batches {
-    /// Calls that may still begin, in all.
-    room: usize,
+/// Builds the batches of one planning round.
+pub(super) struct BatchBuilder {
+    /// How many more calls may start.
+    calls_left: usize,
     per_node_max: usize,
     in_flight: BTreeMap<Address, usize>,
     open: BTreeMap<Address, Batch>,
@@ -22,8 +22,8 @@ struct Batch {
     bytes: usize,
 }
 
-impl Batches {
-    /// No calls yet, beside those in flight to these places.
+impl BatchBuilder {
+    /// Creates an empty builder. `calls` are the destinations of the calls already in flight.
     pub(super) fn new<'a>(calls_max: usize, calls: impl Iterator<Item = &'a Address>) -> Self {
         let mut in_flight: BTreeMap<Address, usize> = BTreeMap::new();
         let mut count = 0;
@@ -32,16 +32,22 @@ impl Batches {
             *in_flight.entry(address.clone()).or_default() += 1;
         }
         let room = calls_max.saturating_sub(count);
-        Self { room, per_node_max: calls_max.div_ceil(2), in_flight, open: BTreeMap::new(), full: Vec::new() }
+        Self {
+            calls_left: room,
+            per_node_max: calls_max.div_ceil(2),
+            in_flight,
+            open: BTreeMap::new(),
+            full: Vec::new(),
+        }
     }
 
     /// Whether nothing more can be added.
-    pub(super) fn are_full(&self) -> bool {
-        self.room == 0 && self.open.is_empty()
+    pub(super) fn is_full(&self) -> bool {
+        self.calls_left == 0 && self.open.is_empty()
     }
 
-    /// Adds events of one customer, with their sizes: as many as fit one call, from the first on. None if no call may begin.
-    /// No event is larger than a request.
+    /// Adds as many of one customer's first events, given as `(index, size)`, as fit in one call. Adds none if no call
+    /// may start. Every event must fit in a request.
     pub(super) fn add(&mut self, to: &Address, events: impl IntoIterator<Item = (usize, usize)>) {
         let mut events = events.into_iter().peekable();
         let Some((_, first)) = events.peek() else { return };
@@ -61,7 +67,7 @@ impl Batches {
         }
     }
 
-    /// The calls, the events of each in the order in which they were given.
+    /// Returns the destination and event indexes of each call, with the events in their original order.
     pub(super) fn into_calls(mut self) -> Vec<(Address, Vec<usize>)> {
         self.full.extend(self.open.into_iter().map(|(to, batch)| (to, batch.events)));
         for (_, events) in &mut self.full {
@@ -72,10 +78,10 @@ impl Batches {
 
     fn begin(&mut self, to: &Address) -> bool {
         let in_flight = self.in_flight.entry(to.clone()).or_default();
-        let may_begin = self.room > 0 && *in_flight < self.per_node_max;
+        let may_begin = self.calls_left > 0 && *in_flight < self.per_node_max;
         if may_begin {
             *in_flight += 1;
-            self.room -= 1;
+            self.calls_left -= 1;
         }
         may_begin
     }

@@ -1,10 +1,10 @@
-//! What the preference page reads from the suppression list and writes to it.
+//! Reads and writes the suppression list on behalf of the preference page.
 
 use std::collections::BTreeSet;
 
 use baton_api::internal_client::CustomerContactState;
 use baton_control::suppression::{BY_PAGE, new_statement_id};
-use baton_delivery::links::Named;
+use baton_delivery::links::UnsubscribeTarget;
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
 use baton_model::profile::{Profile, StatedFact, Subscription};
 use baton_model::suppression::{
@@ -15,25 +15,27 @@ use baton_model::text_id::TopicId;
 use baton_model::value::{Fields, Value};
 use baton_ports::preferences::{PreferenceChange, PreferencesError};
 
-use super::{CustomerPreferences, Statements, source, unavailable};
+use super::{CustomerPreferences, TopicStatements, source, unavailable};
 
 impl CustomerPreferences {
-    /// The address that had the link. An older link does not say, and most are in mails.
-    pub(super) fn address(&self, named: &Named, known: &CustomerContactState) -> Option<CanonicalAddress> {
+    /// Returns the address that received the link. Older links do not contain it, so the customer's email address is
+    /// assumed.
+    pub(super) fn address(&self, target: &UnsubscribeTarget, known: &CustomerContactState) -> Option<CanonicalAddress> {
         let email =
-            known.traits.get("email").and_then(Value::as_str).filter(|_| named.send.is_none() && self.list.exists());
-        named
+            known.traits.get("email").and_then(Value::as_str).filter(|_| target.send.is_none() && self.list.exists());
+        target
             .address
             .clone()
             .or_else(|| Some(self.list.destination(ChannelKind::Email, email?, &known.traits)?.address))
     }
 
-    /// The statement that applies to each topic, whether the customer made it or anybody else who has the address.
-    pub(super) async fn in_effect(
+    /// Returns the choice that applies to each topic, whether it was made by this customer or by another with the same
+    /// address.
+    pub(super) async fn effective_statements(
         &self,
-        named: &Named,
+        target: &UnsubscribeTarget,
         known: &CustomerContactState,
-    ) -> Result<Statements, PreferencesError> {
+    ) -> Result<TopicStatements, PreferencesError> {
         let library = self.definitions.newest();
         let taxonomy = &library.current().taxonomy;
         // Choices about one type of channel have checkboxes of their own.
@@ -44,7 +46,7 @@ impl CustomerPreferences {
             former_addresses: known.former_addresses.clone(),
             ..Profile::default()
         };
-        let address = self.address(named, known);
+        let address = self.address(target, known);
         let channel = Channel::placeholder(address.as_ref().map_or(ChannelKind::Email, |address| address.kind));
         let mut listed = RecipientSuppressions::default();
         if let Some(address) = address {
@@ -61,10 +63,10 @@ impl CustomerPreferences {
             let is_on_channel = |scope: &SuppressionScope| matches!(scope, SuppressionScope::Topic(id) if taxonomy.is_topic_on_channel(id.as_str()));
             record.entries.retain(|entry| entry.cause == SuppressionCause::Unsubscribe && !is_on_channel(&entry.scope));
         }
-        let person = CustomerRecipient { id: known.id.as_ref().unwrap_or(&named.customer), profile: &profile };
+        let person = CustomerRecipient { id: known.id.as_ref().unwrap_or(&target.customer), profile: &profile };
         let recipient = ContactTarget { channel: &channel, person: Some(person), suppressions: &listed };
         let mut statements = known.subscriptions.clone();
-        for topic in taxonomy.topics.keys().chain([&named.topic]) {
+        for topic in taxonomy.topics.keys().chain([&target.topic]) {
             if let Err(reason) =
                 may_contact(&ContactIntent::marketing_for(topic.clone()), recipient, taxonomy, &mut Vec::new())
             {
@@ -74,7 +76,7 @@ impl CustomerPreferences {
                 );
             }
         }
-        for address in self.addresses(named, known) {
+        for address in self.addresses(target, known) {
             let kind = address.kind;
             let record = self.list.record(address).await.map_err(unavailable)?;
             for id in channel_topics(taxonomy, kind) {
@@ -84,19 +86,19 @@ impl CustomerPreferences {
         Ok(statements)
     }
 
-    /// Writes a wish to the suppression list; of a choice, those topics that differ.
-    pub(super) async fn tell_list(
+    /// Writes a change to the suppression list. For a selection of topics, only the `differing` ones are written.
+    pub(super) async fn write_to_list(
         &self,
         address: Option<CanonicalAddress>,
-        named: &Named,
-        wish: &PreferenceChange,
+        target: &UnsubscribeTarget,
+        change: &PreferenceChange,
         differing: &[(TopicId, Subscription)],
         is_gone: bool,
     ) -> Result<(), PreferencesError> {
         let Some(address) = address else { return Ok(()) };
-        let actions = match wish {
+        let actions = match change {
             PreferenceChange::OneClick | PreferenceChange::Unsubscribe => {
-                vec![action(&(named.topic.clone(), Subscription::Unsubscribed))]
+                vec![action(&(target.topic.clone(), Subscription::Unsubscribed))]
             }
             PreferenceChange::UnsubscribeFromAll => {
                 vec![SuppressionAction::Suppress(SuppressionCause::Unsubscribe, SuppressionScope::Marketing)]
@@ -107,37 +109,37 @@ impl CustomerPreferences {
                 differing.iter().filter(|(id, _)| topics.contains_key(id)).map(action).collect()
             }
         };
-        self.state(&address, actions, source(wish), is_gone).await
+        self.write_actions(&address, actions, source(change), is_gone).await
     }
 
     /// Writes each choice about a type of channel for the customer's address of that type.
-    pub(super) async fn tell_list_of_channels(
+    pub(super) async fn write_channel_choices(
         &self,
-        named: &Named,
+        target: &UnsubscribeTarget,
         known: &CustomerContactState,
         differing: &[(TopicId, Subscription)],
     ) -> Result<(), PreferencesError> {
         let library = self.definitions.newest();
-        for address in self.addresses(named, known) {
+        for address in self.addresses(target, known) {
             let ids = channel_topics(&library.current().taxonomy, address.kind);
             let actions = differing.iter().filter(|(id, _)| ids.contains(id)).map(action).collect();
-            self.state(&address, actions, BY_PAGE, known.id.is_none()).await?;
+            self.write_actions(&address, actions, BY_PAGE, known.id.is_none()).await?;
         }
         Ok(())
     }
 
     /// The address that had the link, and the customer's email address and phone number.
-    fn addresses(&self, named: &Named, known: &CustomerContactState) -> BTreeSet<CanonicalAddress> {
+    fn addresses(&self, target: &UnsubscribeTarget, known: &CustomerContactState) -> BTreeSet<CanonicalAddress> {
         let traits = [(ChannelKind::Email, "email"), (ChannelKind::Sms, "phone"), (ChannelKind::Whatsapp, "phone")];
         let own = traits.into_iter().filter_map(|(kind, name)| {
             Some(self.list.destination(kind, &text_or_number(known.traits.get(name)?)?, &known.traits)?.address)
         });
-        own.chain(named.address.clone())
+        own.chain(target.address.clone())
             .filter(|address| address.kind != ChannelKind::Chat && self.list.exists())
             .collect()
     }
 
-    async fn state(
+    async fn write_actions(
         &self,
         address: &CanonicalAddress,
         actions: Vec<SuppressionAction>,

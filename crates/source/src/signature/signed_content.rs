@@ -1,8 +1,8 @@
-//! What is signed, as a text with places for parts of the request: `v0:{timestamp}:{body}`.
+//! Parses a signature scheme's `over`, the template of the signed content: `v0:{timestamp}:{body}`.
 
-/// One part of what is signed.
+/// A literal or a placeholder in the template.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Piece {
+pub(super) enum SignedPart {
     Text(String),
     Body,
     Timestamp,
@@ -10,27 +10,27 @@ pub(super) enum Piece {
     Header(String),
 }
 
-pub(super) fn parse(text: &str) -> Result<Vec<Piece>, String> {
+pub(super) fn parse(text: &str) -> Result<Vec<SignedPart>, String> {
     const PLACES: &str = "`{body}`, `{timestamp}`, `{url}` or `{headers.NAME}`";
     if text == "body" {
-        return Ok(vec![Piece::Body]);
+        return Ok(vec![SignedPart::Body]);
     }
     let mut pieces = Vec::new();
     let mut rest = text;
     while let Some((before, opened)) = rest.split_once('{') {
         let (place, after) = opened.split_once('}').ok_or_else(|| format!("unclosed `{{`: expected {PLACES}"))?;
-        pieces.push(Piece::Text(before.to_owned()));
+        pieces.push(SignedPart::Text(before.to_owned()));
         pieces.push(match (place.trim(), place.trim().strip_prefix("headers.")) {
-            (_, Some(name)) => Piece::Header(header_name(name)?),
-            ("body", _) => Piece::Body,
-            ("timestamp", _) => Piece::Timestamp,
-            ("url", _) => Piece::Url,
+            (_, Some(name)) => SignedPart::Header(header_name(name)?),
+            ("body", _) => SignedPart::Body,
+            ("timestamp", _) => SignedPart::Timestamp,
+            ("url", _) => SignedPart::Url,
             _ => return Err(format!("unknown placeholder `{{{place}}}`: expected {PLACES}")),
         });
         rest = after;
     }
-    pieces.push(Piece::Text(rest.to_owned()));
-    if !pieces.contains(&Piece::Body) {
+    pieces.push(SignedPart::Text(rest.to_owned()));
+    if !pieces.contains(&SignedPart::Body) {
         let message =
             "`over` must contain `{body}`, or anyone could alter the body: use a value such as `'{timestamp}.{body}'`";
         return Err(message.to_owned());
@@ -38,7 +38,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Piece>, String> {
     Ok(pieces)
 }
 
-/// The name of a header as requests have it.
+/// Validates a header name, and converts it to lower case.
 pub fn header_name(name: &str) -> Result<String, String> {
     let is_one = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
     if is_one {

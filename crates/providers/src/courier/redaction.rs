@@ -1,4 +1,4 @@
-//! What providers say, as it is kept: on one line, of a bounded length, and without the secrets that they were told.
+//! Prepares provider responses for storage: one line, of bounded length, without secrets.
 
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD};
@@ -7,20 +7,20 @@ use baton_ports::channel::ProviderOutcome;
 
 use crate::Secret;
 
-/// How much of an answer is kept: a line of a mail server, which has at most 512 characters, and mostly less than 100.
-const ANSWER_CHARS_MAX: usize = 200;
+/// The stored length of a response. An SMTP reply line has at most 512 characters, and usually fewer than 100.
+const RESPONSE_CHARS_MAX: usize = 200;
 
-/// What stands in place of a secret.
+/// The replacement for a secret.
 pub(crate) const HIDDEN: &str = "(hidden)";
 
-/// So much of the beginning of a secret tells of it, where an answer was cut within.
-const TELLING_BYTES: usize = 4;
+/// If a truncated response ends with at least this many leading bytes of a secret, they are redacted too.
+const SECRET_PREFIX_BYTES_MIN: usize = 4;
 
-/// What a provider may repeat and nobody may read.
-pub(crate) struct Secrets(Vec<String>);
+/// Removes the secrets that a provider might echo.
+pub(crate) struct SecretRedactor(Vec<String>);
 
-impl Secrets {
-    /// The secrets, as they are and as logins, URLs and JSON carry them.
+impl SecretRedactor {
+    /// Creates a redactor for the secrets, both verbatim and as they are encoded in logins, URLs and JSON.
     pub(crate) fn new(secrets: &[Secret]) -> Self {
         let plain = secrets.iter().map(Secret::expose).filter(|secret| !secret.is_empty());
         let forms = |secret: &str| {
@@ -38,62 +38,65 @@ impl Secrets {
             ]
         };
         let mut all: Vec<String> = plain.flat_map(forms).collect();
-        // One may be a part of another.
+        // Longest first, because one secret may contain another.
         all.sort_by(|one, other| (other.len(), other).cmp(&(one.len(), one)));
         all.dedup();
         Self(all)
     }
 
-    /// The outcome with all that a provider said made fit to be kept.
-    pub(crate) fn clean(&self, outcome: ProviderOutcome) -> ProviderOutcome {
+    /// Redacts and shortens the reason or provider message id of `outcome`.
+    pub(crate) fn redact_outcome(&self, outcome: ProviderOutcome) -> ProviderOutcome {
         match outcome {
             ProviderOutcome::Accepted { provider_message_id } => {
-                let provider_message_id = provider_message_id.map(|id| self.hide(&id)).filter(|id| !id.is_empty());
+                let provider_message_id =
+                    provider_message_id.map(|id| self.redact_to_line(&id)).filter(|id| !id.is_empty());
                 ProviderOutcome::Accepted { provider_message_id }
             }
             ProviderOutcome::FailedPermanently { reason } => {
-                ProviderOutcome::FailedPermanently { reason: self.hide(&reason) }
+                ProviderOutcome::FailedPermanently { reason: self.redact_to_line(&reason) }
             }
             ProviderOutcome::RetryLater { reason, after } => {
-                ProviderOutcome::RetryLater { reason: self.hide(&reason), after }
+                ProviderOutcome::RetryLater { reason: self.redact_to_line(&reason), after }
             }
             ProviderOutcome::InvalidAddress { reason } => {
-                ProviderOutcome::InvalidAddress { reason: self.hide(&reason) }
+                ProviderOutcome::InvalidAddress { reason: self.redact_to_line(&reason) }
             }
-            ProviderOutcome::OptedOut { reason } => ProviderOutcome::OptedOut { reason: self.hide(&reason) },
+            ProviderOutcome::OptedOut { reason } => ProviderOutcome::OptedOut { reason: self.redact_to_line(&reason) },
             ProviderOutcome::Throttled { reason, after } => {
-                ProviderOutcome::Throttled { reason: self.hide(&reason), after }
+                ProviderOutcome::Throttled { reason: self.redact_to_line(&reason), after }
             }
             ProviderOutcome::AccountProblem { reason } => {
-                ProviderOutcome::AccountProblem { reason: self.hide(&reason) }
+                ProviderOutcome::AccountProblem { reason: self.redact_to_line(&reason) }
             }
-            ProviderOutcome::Postponed { reason } => ProviderOutcome::Postponed { reason: self.hide(&reason) },
+            ProviderOutcome::Postponed { reason } => {
+                ProviderOutcome::Postponed { reason: self.redact_to_line(&reason) }
+            }
             ProviderOutcome::NotAttempted { reason, after } => {
-                ProviderOutcome::NotAttempted { reason: self.hide(&reason), after }
+                ProviderOutcome::NotAttempted { reason: self.redact_to_line(&reason), after }
             }
-            ProviderOutcome::Unknown { reason } => ProviderOutcome::Unknown { reason: self.hide(&reason) },
-            // That is for the journey that asked.
+            ProviderOutcome::Unknown { reason } => ProviderOutcome::Unknown { reason: self.redact_to_line(&reason) },
+            // The response to a call goes to the journey unchanged.
             answered @ ProviderOutcome::Responded { .. } => answered,
         }
     }
 
-    /// A text of any length without them.
-    pub(crate) fn erase(&self, text: &str) -> String {
+    /// Replaces the secrets in `text`, without shortening it.
+    pub(crate) fn redact(&self, text: &str) -> String {
         self.0.iter().fold(text.to_owned(), |text, secret| text.replace(secret, HIDDEN))
     }
 
-    fn hide(&self, text: &str) -> String {
-        let may_be_cut = text.len() >= ANSWER_CHARS_MAX;
+    fn redact_to_line(&self, text: &str) -> String {
+        let may_be_cut = text.len() >= RESPONSE_CHARS_MAX;
         let mut text = text.to_owned();
         for secret in &self.0 {
             text = text.replace(secret, HIDDEN);
-            let begun = secret.char_indices().map(|(at, _)| at).filter(|at| *at >= TELLING_BYTES).rev();
+            let begun = secret.char_indices().map(|(at, _)| at).filter(|at| *at >= SECRET_PREFIX_BYTES_MIN).rev();
             if let Some(begun) = begun.filter(|_| may_be_cut).find(|at| text.ends_with(&secret[..*at])) {
                 text.truncate(text.len() - begun);
                 text.push_str(HIDDEN);
             }
         }
-        one_line(&text, ANSWER_CHARS_MAX)
+        one_line(&text, RESPONSE_CHARS_MAX)
     }
 }
 
@@ -102,9 +105,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_providers_say_is_one_line_without_secrets() {
+    fn responses_become_one_line_without_secrets() {
         let secrets =
-            Secrets::new(&[String::new(), "hunter2".to_owned(), "\0shop\0hunter2".to_owned()].map(Secret::new));
+            SecretRedactor::new(&[String::new(), "hunter2".to_owned(), "\0shop\0hunter2".to_owned()].map(Secret::new));
         let cut = format!("{:x<189}AHNob3AAaHV", "501 aHVudGVyMg== ");
         let kept = format!("501 (hidden) {}(hidden)", "x".repeat(172));
         for (said, kept) in [
@@ -115,11 +118,11 @@ mod tests {
             (cut.as_str(), kept.as_str()),
         ] {
             let reason = said.to_owned();
-            let cleaned = secrets.clean(ProviderOutcome::FailedPermanently { reason });
+            let cleaned = secrets.redact_outcome(ProviderOutcome::FailedPermanently { reason });
             assert_eq!(cleaned, ProviderOutcome::FailedPermanently { reason: kept.to_owned() });
         }
-        let long = secrets.clean(ProviderOutcome::Unknown { reason: "x".repeat(100_000) });
+        let long = secrets.redact_outcome(ProviderOutcome::Unknown { reason: "x".repeat(100_000) });
         let ProviderOutcome::Unknown { reason } = long else { panic!("{long:?}") };
-        assert_eq!(reason.chars().count(), ANSWER_CHARS_MAX);
+        assert_eq!(reason.chars().count(), RESPONSE_CHARS_MAX);
     }
 }

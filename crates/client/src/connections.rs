@@ -1,4 +1,4 @@
-//! A connection per node, opened when it is first used and again when it broke.
+//! One connection per node, opened on first use and reopened after a failure.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -13,26 +13,26 @@ use crate::config::ClientConfig;
 use crate::key::Key;
 use crate::node::Node;
 
-/// How long a node may take to take a connection; then another one is asked.
+/// The connect timeout, after which another node is tried.
 const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// A node that says nothing for this long is asked for a sign of life.
-const SILENCE_MAX: Duration = Duration::from_secs(2);
+/// A node that is silent for this long is pinged.
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How long the sign of life may take. Then all calls on the connection fail: a node that is paused or cut off is noticed
-/// although its machine still takes packets.
-const SIGN_OF_LIFE_WAIT_MAX: Duration = Duration::from_secs(3);
+/// The timeout of a ping, after which all calls on the connection fail. This detects a paused or partitioned node even
+/// if its machine still accepts packets.
+const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The connections of a client.
 #[derive(Debug)]
-pub(crate) struct Nodes {
+pub(crate) struct NodeConnections {
     open: Mutex<BTreeMap<Address, Node>>,
-    /// The machine's authorities are read only when they are needed.
+    /// The trusted CAs. The system's are loaded only when needed.
     trust: OnceLock<TrustedCas>,
     key: Option<Key>,
 }
 
-impl Nodes {
+impl NodeConnections {
     pub(crate) fn new(config: &ClientConfig) -> Result<Self, TlsError> {
         let trust = config.authority.as_deref().map(TrustedCas::from_file).transpose()?;
         Ok(Self {
@@ -42,26 +42,26 @@ impl Nodes {
         })
     }
 
-    /// The node there. It is connected to when it is first asked.
-    pub(crate) fn at(&self, address: &Address) -> Node {
+    /// Returns the node at `address`, which connects on first use.
+    pub(crate) fn get_or_create(&self, address: &Address) -> Node {
         let lazy = || Node::new(self.channel(address, self.dialer(address).lazy(&endpoint(address), CONNECT_WAIT_MAX)));
         self.open().entry(address.clone()).or_insert_with(lazy).clone()
     }
 
-    /// Connects to the node there.
+    /// Connects to the node at `address` now.
     pub(crate) async fn connect(&self, address: &Address) -> Result<Node, Error> {
         let node = Node::new(self.dial(address).await?);
         self.open().insert(address.clone(), node.clone());
         Ok(node)
     }
 
-    /// A new connection that is shared with nobody.
+    /// Opens a dedicated connection.
     pub(crate) async fn dial(&self, address: &Address) -> Result<Channel, Error> {
         Ok(self.channel(address, self.dialer(address).connect(endpoint(address), CONNECT_WAIT_MAX).await?))
     }
 
-    /// Lets the connections go to places where no node is any more.
-    pub(crate) fn keep(&self, is_known: impl Fn(&Address) -> bool) {
+    /// Drops the connections to addresses that are no longer known.
+    pub(crate) fn retain(&self, is_known: impl Fn(&Address) -> bool) {
         self.open().retain(|address, _| is_known(address));
     }
 
@@ -73,13 +73,14 @@ impl Nodes {
         }
     }
 
-    /// A client that began in plain text on this machine may be told of nodes on others: the key does not go there.
+    /// Adds the API key to a connection, unless it would cross a network unencrypted. A client that connected locally
+    /// in plaintext may learn of remote nodes.
     fn channel(&self, address: &Address, connection: transport::Channel) -> Channel {
         let key = self.key.as_ref().filter(|_| !address.is_exposed());
         Channel { connection, authorization: key.map(Key::authorization) }
     }
 
-    /// A panic under the lock leaves a whole map behind.
+    /// Locks the map. Poisoning is ignored, because a panic leaves the map intact.
     fn open(&self) -> MutexGuard<'_, BTreeMap<Address, Node>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -89,7 +90,7 @@ fn endpoint(address: &Address) -> Endpoint {
     let url = if address.socket().is_some() { "http://localhost" } else { address.as_str() };
     Endpoint::from_shared(url.to_owned())
         .expect("an address is a URL")
-        .http2_keep_alive_interval(SILENCE_MAX)
-        .keep_alive_timeout(SIGN_OF_LIFE_WAIT_MAX)
+        .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
+        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true)
 }

@@ -1,12 +1,12 @@
-//! What to send next, to whom, and when to give up. Pure: the clock, the routes and chance come in as arguments, calls are
-//! made elsewhere.
+//! Plans which events to send next, to which node, and when to give up. It is pure: time, routes and randomness are
+//! arguments, and the caller makes the calls. An *answer* is an event's final result.
 //!
-//! * A customer's events go in the order in which they were given. Those of one customer are in at most one call at a
-//!   time, so no event is ever in flight twice, and none is overtaken by a later one.
-//! * What is not answered for good is sent again after a pause, before anything later of that customer.
-//! * Should a node take a later event of a customer although an earlier one was not taken, the earlier one is never sent
-//!   again: it would be decided out of order. It is given back unanswered.
-//! * At the end of the time everything that is open is given back, also what is in flight.
+//! * A customer's events are sent in the given order, in at most one call at a time. No event is therefore in flight
+//!   twice, or overtaken by a later one.
+//! * An event without a final result is resent after a backoff, before any later event of its customer.
+//! * If a node accepts a customer's later event but not an earlier one, the earlier one is returned unanswered, because
+//!   resending it would process it out of order.
+//! * At the deadline, all pending events are returned unanswered, including those in flight.
 
 mod batches;
 
@@ -22,44 +22,45 @@ use tonic::Status;
 use crate::address::Address;
 use crate::answer::Answer;
 use crate::backoff;
-use batches::Batches;
+use batches::BatchBuilder;
 
-/// The events of one call of [`Client::ingest`](crate::Client::ingest), until each is answered.
+/// Tracks the events of one [`Client::ingest`](crate::Client::ingest) until each has an answer. Events and customers
+/// are identified by index.
 #[derive(Debug)]
-pub(super) struct Delivery {
-    bounds: Bounds,
+pub(super) struct IngestPlanner {
+    limits: IngestLimits,
     sizes: Vec<usize>,
     owner: Vec<usize>,
     answers: Vec<Option<Answer>>,
     unanswered: usize,
-    /// In the order of their first events.
-    customers: Vec<Customer>,
-    /// Those with open events, none of them in flight.
+    /// The customers, in the order of their first events.
+    customers: Vec<CustomerQueue>,
+    /// The customers with pending events, none of which is in flight.
     idle: BTreeSet<usize>,
-    calls: BTreeMap<u64, Call>,
+    calls: BTreeMap<u64, PlannedCall>,
     next_call: u64,
 }
 
-/// The bounds of a delivery.
+/// The time and concurrency limits of one ingest.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Bounds {
-    /// When it ends at the latest.
+pub(super) struct IngestLimits {
+    /// The deadline for all events.
     pub(super) give_up_at: Duration,
     /// How long a call may take.
     pub(super) call_wait_max: Duration,
-    /// Calls in flight in all, at least 1. One node gets at most half of them, rounded up, so that one that hangs does not
-    /// hold the others' events back.
+    /// The limit of calls in flight, at least 1. One node gets at most half of them, rounded up, so that a hanging node
+    /// does not delay the events for others.
     pub(super) calls_in_flight_max: usize,
 }
 
 /// A call to make.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Call {
-    /// Its number.
+pub(super) struct PlannedCall {
+    /// Identifies the call when it completes.
     pub(super) id: u64,
-    /// The node to ask.
+    /// The node to call.
     pub(super) to: Address,
-    /// Which events, in this order.
+    /// The indexes of the events to send, in order.
     pub(super) events: Vec<usize>,
     /// How long it may take.
     pub(super) timeout: Duration,
@@ -67,48 +68,48 @@ pub(super) struct Call {
 
 /// How a call ended.
 #[derive(Debug)]
-pub(super) enum CallEnd {
-    /// Each event is answered.
-    Answered(Vec<pb::EventResult>),
-    /// It failed as a whole, and may work later.
+pub(super) enum IngestCallOutcome {
+    /// The node returned a result for each event.
+    Responded(Vec<pb::EventResult>),
+    /// The whole call failed, but a retry may succeed.
     Failed {
-        /// Why.
+        /// The error message.
         reason: String,
-        /// When it makes sense to try again.
+        /// The retry delay that the node requested.
         after: Duration,
     },
-    /// It would fail again.
+    /// The whole call failed permanently.
     Refused(Status),
 }
 
 #[derive(Debug, Default)]
-struct Customer {
+struct CustomerQueue {
     id: String,
-    /// In order.
-    open: BTreeSet<usize>,
+    /// The indexes of the events without an answer.
+    pending: BTreeSet<usize>,
     not_before: Duration,
-    /// Calls since one had an answer for good about this customer.
+    /// The number of calls since one returned a final result for this customer.
     tries: u32,
-    /// Why the last one gave none.
+    /// Why the last call returned no final result.
     reason: String,
 }
 
-/// What a call means for the next one about the same customer.
+/// The results of one call for one customer, which determine the backoff.
 #[derive(Debug, Default)]
-struct Pause {
+struct CustomerOutcome {
     has_accepted: bool,
     has_progress: bool,
-    /// Some of its events are to be sent again.
+    /// Whether some of the customer's events must be resent.
     has_failed: bool,
-    /// At least so long.
+    /// The minimum delay before resending them.
     after: Duration,
 }
 
-impl Delivery {
-    /// Events of customers, each with its size in a request.
-    pub(super) fn new<'a>(events: impl IntoIterator<Item = (&'a str, usize)>, bounds: Bounds) -> Self {
+impl IngestPlanner {
+    /// Creates a planner from the customer id and encoded size of each event.
+    pub(super) fn new<'a>(events: impl IntoIterator<Item = (&'a str, usize)>, limits: IngestLimits) -> Self {
         let mut delivery = Self {
-            bounds,
+            limits,
             sizes: Vec::new(),
             owner: Vec::new(),
             answers: Vec::new(),
@@ -121,14 +122,14 @@ impl Delivery {
         let mut numbers = BTreeMap::new();
         for (event, (customer, size)) in events.into_iter().enumerate() {
             let number = *numbers.entry(customer).or_insert_with(|| {
-                delivery.customers.push(Customer { id: customer.to_owned(), ..Customer::default() });
+                delivery.customers.push(CustomerQueue { id: customer.to_owned(), ..CustomerQueue::default() });
                 delivery.customers.len() - 1
             });
             delivery.sizes.push(size);
             delivery.owner.push(number);
             delivery.unanswered += 1;
             delivery.answers.push(None);
-            delivery.customers[number].open.insert(event);
+            delivery.customers[number].pending.insert(event);
             delivery.idle.insert(number);
             if size > REQUEST_BYTES_MAX {
                 delivery.settle(event, too_large(size));
@@ -142,32 +143,32 @@ impl Delivery {
         self.unanswered == 0
     }
 
-    /// One answer per event, in their order. Only when it is done.
+    /// Returns one answer per event, in order. Call it only when [`Self::is_done`].
     pub(super) fn into_answers(self) -> Vec<Answer> {
-        let given_back = || Answer::Unanswered(String::new());
-        self.answers.into_iter().map(|answer| answer.unwrap_or_else(given_back)).collect()
+        let unanswered = || Answer::Unanswered(String::new());
+        self.answers.into_iter().map(|answer| answer.unwrap_or_else(unanswered)).collect()
     }
 
     /// The calls to make now.
-    pub(super) fn plan(&mut self, now: Duration, route: impl Fn(&str) -> Address) -> Vec<Call> {
+    pub(super) fn plan(&mut self, now: Duration, route: impl Fn(&str) -> Address) -> Vec<PlannedCall> {
         self.give_up(now);
-        let timeout = self.bounds.call_wait_max.min(self.bounds.give_up_at.saturating_sub(now));
-        let mut batches = Batches::new(self.bounds.calls_in_flight_max, self.calls.values().map(|call| &call.to));
+        let timeout = self.limits.call_wait_max.min(self.limits.give_up_at.saturating_sub(now));
+        let mut batches = BatchBuilder::new(self.limits.calls_in_flight_max, self.calls.values().map(|call| &call.to));
         for number in &self.idle {
-            if batches.are_full() {
+            if batches.is_full() {
                 break;
             }
             let customer = &self.customers[*number];
             if customer.not_before <= now {
-                let open = customer.open.iter().map(|event| (*event, self.sizes[*event]));
+                let open = customer.pending.iter().map(|event| (*event, self.sizes[*event]));
                 batches.add(&route(&customer.id), open);
             }
         }
         let planned = batches.into_calls().into_iter().map(|(to, events)| {
             self.next_call += 1;
-            Call { id: self.next_call, to, events, timeout }
+            PlannedCall { id: self.next_call, to, events, timeout }
         });
-        let planned: Vec<Call> = planned.collect();
+        let planned: Vec<PlannedCall> = planned.collect();
         for call in &planned {
             for event in &call.events {
                 self.idle.remove(&self.owner[*event]);
@@ -180,60 +181,65 @@ impl Delivery {
     /// When to plan again if no call ends before.
     pub(super) fn next_plan(&self, now: Duration) -> Duration {
         let pauses = self.idle.iter().map(|number| self.customers[*number].not_before).filter(|at| *at > now);
-        pauses.min().unwrap_or(self.bounds.give_up_at).min(self.bounds.give_up_at)
+        pauses.min().unwrap_or(self.limits.give_up_at).min(self.limits.give_up_at)
     }
 
-    /// A call ended. `chance` spreads the repetitions of many clients.
-    pub(super) fn conclude(&mut self, id: u64, end: CallEnd, now: Duration, chance: u128) {
+    /// Records the end of a call. `jitter` is a random number that spreads the retries of many clients.
+    pub(super) fn complete_call(&mut self, id: u64, end: IngestCallOutcome, now: Duration, jitter: u128) {
         let Some(call) = self.calls.remove(&id) else { return };
-        let mut pauses: BTreeMap<usize, Pause> = BTreeMap::new();
+        let mut outcomes: BTreeMap<usize, CustomerOutcome> = BTreeMap::new();
         for event in &call.events {
-            pauses.entry(self.owner[*event]).or_default();
+            outcomes.entry(self.owner[*event]).or_default();
         }
         match end {
-            CallEnd::Answered(results) if results.len() == call.events.len() => {
-                self.take(&call.events, results, &mut pauses);
+            IngestCallOutcome::Responded(results) if results.len() == call.events.len() => {
+                self.apply_results(&call.events, results, &mut outcomes);
             }
-            CallEnd::Answered(results) => {
+            IngestCallOutcome::Responded(results) => {
                 let events = counted(call.events.len(), "event");
                 let results = counted(results.len(), "result");
                 let fault = format!("the node returned {results} for {events}");
                 self.refuse(&call.events, &Status::internal(fault));
             }
-            CallEnd::Refused(status) => self.refuse(&call.events, &status),
-            CallEnd::Failed { reason, after } => {
-                for (number, pause) in &mut pauses {
-                    pause.has_failed = true;
-                    pause.after = after;
+            IngestCallOutcome::Refused(status) => self.refuse(&call.events, &status),
+            IngestCallOutcome::Failed { reason, after } => {
+                for (number, outcome) in &mut outcomes {
+                    outcome.has_failed = true;
+                    outcome.after = after;
                     self.customers[*number].reason.clone_from(&reason);
                 }
             }
         }
-        for (number, pause) in pauses {
-            self.pause(number, &pause, now, chance);
+        for (number, outcome) in outcomes {
+            self.schedule_retry(number, &outcome, now, jitter);
         }
     }
 
-    /// Takes the answers of one call, the last first: so a later event that was taken is seen before an earlier one that was
-    /// not.
-    fn take(&mut self, events: &[usize], results: Vec<pb::EventResult>, pauses: &mut BTreeMap<usize, Pause>) {
+    /// Applies the results of a call in reverse order, so that an accepted later event is seen before a failed earlier
+    /// one.
+    fn apply_results(
+        &mut self,
+        events: &[usize],
+        results: Vec<pb::EventResult>,
+        outcomes: &mut BTreeMap<usize, CustomerOutcome>,
+    ) {
         for (event, result) in events.iter().zip(results).rev() {
             let number = self.owner[*event];
-            let pause = pauses.entry(number).or_default();
-            let (reason, after) = match settled(result) {
+            let outcome = outcomes.entry(number).or_default();
+            let (reason, after) = match final_answer(result) {
                 Ok(answer) => {
-                    pause.has_progress = true;
-                    pause.has_accepted |= matches!(answer, Answer::Accepted(_));
+                    outcome.has_progress = true;
+                    outcome.has_accepted |= matches!(answer, Answer::Accepted(_));
                     self.settle(*event, answer);
                     continue;
                 }
                 Err(again) => again,
             };
-            if pause.has_accepted {
+            if outcome.has_accepted {
                 self.settle(*event, Answer::Unanswered("overtaken".to_owned()));
                 continue;
             }
-            (pause.has_failed, pause.after) = (true, pause.after.max(after));
+            (outcome.has_failed, outcome.after) = (true, outcome.after.max(after));
             self.customers[number].reason = reason;
         }
     }
@@ -244,62 +250,62 @@ impl Delivery {
         }
     }
 
-    /// What is to be sent again waits, and with it what is later; if it would wait beyond the end, it is given back at once.
-    fn pause(&mut self, number: usize, pause: &Pause, now: Duration, chance: u128) {
-        let give_up_at = self.bounds.give_up_at;
+    /// Delays the customer's pending events by the backoff, or abandons them at once if that would pass the deadline.
+    fn schedule_retry(&mut self, number: usize, outcome: &CustomerOutcome, now: Duration, jitter: u128) {
+        let give_up_at = self.limits.give_up_at;
         let customer = &mut self.customers[number];
-        if customer.open.is_empty() {
+        if customer.pending.is_empty() {
             return;
         }
         self.idle.insert(number);
-        if pause.has_progress {
+        if outcome.has_progress {
             customer.tries = 0;
         }
-        if pause.has_failed {
+        if outcome.has_failed {
             let longest = backoff::longest_after(&customer.reason);
-            customer.not_before = now + backoff::wait(customer.tries, pause.after, longest, chance);
+            customer.not_before = now + backoff::wait(customer.tries, outcome.after, longest, jitter);
             customer.tries = customer.tries.saturating_add(1);
         }
         if customer.not_before >= give_up_at {
-            self.give_back(number);
+            self.abandon_customer(number);
         }
     }
 
-    /// At the end of the time.
+    /// Abandons all pending events once the deadline has passed.
     fn give_up(&mut self, now: Duration) {
-        if now >= self.bounds.give_up_at {
+        if now >= self.limits.give_up_at {
             self.calls.clear();
             for number in 0..self.customers.len() {
-                self.give_back(number);
+                self.abandon_customer(number);
             }
         }
     }
 
-    fn give_back(&mut self, number: usize) {
+    fn abandon_customer(&mut self, number: usize) {
         let customer = &mut self.customers[number];
         let reason = if customer.reason.is_empty() { "no answer in time" } else { &customer.reason }.to_owned();
-        for event in std::mem::take(&mut customer.open) {
+        for event in std::mem::take(&mut customer.pending) {
             self.settle(event, Answer::Unanswered(reason.clone()));
         }
         self.idle.remove(&number);
     }
 
-    /// The one place where an event is answered.
+    /// Records an event's answer. No other function sets one.
     fn settle(&mut self, event: usize, answer: Answer) {
         let number = self.owner[event];
         debug_assert!(self.answers[event].is_none(), "an event is answered once");
         self.answers[event] = Some(answer);
         self.unanswered -= 1;
         let customer = &mut self.customers[number];
-        customer.open.remove(&event);
-        if customer.open.is_empty() {
+        customer.pending.remove(&event);
+        if customer.pending.is_empty() {
             self.idle.remove(&number);
         }
     }
 }
 
-/// An answer for good, or why there is none and when to send the event again.
-fn settled(result: pb::EventResult) -> Result<Answer, (String, Duration)> {
+/// Converts a final result to an answer. The error is the reason and delay for a retry.
+fn final_answer(result: pb::EventResult) -> Result<Answer, (String, Duration)> {
     match result.result {
         Some(Answered::Accepted(accepted)) => Ok(Answer::Accepted(accepted)),
         Some(Answered::Duplicate(_)) => Ok(Answer::Duplicate),

@@ -1,4 +1,4 @@
-//! The table of status codes.
+//! Tests of the mapping from HTTP responses to outcomes.
 
 use super::*;
 

@@ -1,0 +1,67 @@
+//! Retries on behalf of senders that do not retry: events in order until each has a final outcome, and other calls
+//! until they succeed.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use baton_api::internal_client::{InternalCallError, InternalClient};
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
+use tokio::time::{Instant, sleep};
+
+/// How long events are retried before the sender is asked to retry. It outlasts an election, and libraries wait ten
+/// seconds for a response.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// The timeout that even the last attempt gets.
+const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+
+/// The wait after an attempt that made no progress.
+pub(crate) const RETRY_WAIT: Duration = Duration::from_millis(100);
+
+/// Ingests the events, and returns the last outcome of each. An event that time ran out for before its first attempt is
+/// `unknown`.
+pub(crate) async fn ingest_with_retries(calls: &InternalClient, events: &[&IngestEvent]) -> Vec<EventOutcome> {
+    let began = Instant::now();
+    let mut outcomes = vec![EventOutcome::Unknown; events.len()];
+    let mut waiting: VecDeque<usize> = (0..events.len()).collect();
+    while !waiting.is_empty() && began.elapsed() < WAIT_MAX {
+        let waited = began.elapsed();
+        let before = waiting.len();
+        let tried: Vec<usize> = waiting.drain(..before.min(InternalClient::EVENTS_MAX)).collect();
+        let sent = tried.iter().map(|place| advance_sent_at(events[*place].clone(), waited)).collect();
+        let answered = calls
+            .ingest(sent, ParkedEventPolicy::Store, WAIT_MAX.saturating_sub(waited).max(ATTEMPT_TIMEOUT_MIN))
+            .await;
+        for (place, outcome) in tried.into_iter().zip(answered).rev() {
+            if matches!(outcome, EventOutcome::Retry { .. } | EventOutcome::Unknown) {
+                waiting.push_front(place);
+            }
+            outcomes[place] = outcome;
+        }
+        if waiting.len() == before {
+            sleep(RETRY_WAIT).await;
+        }
+    }
+    outcomes
+}
+
+/// Adds the time that the event waited here to `sent_at`. Otherwise the wait would be mistaken for skew of the sender's
+/// clock.
+fn advance_sent_at(mut event: IngestEvent, waited: Duration) -> IngestEvent {
+    event.event.sent_at = event.event.sent_at.map(|sent_at| sent_at.checked_add(waited).unwrap_or(sent_at));
+    event
+}
+
+/// Repeats a call until it succeeds, for at most [`WAIT_MAX`].
+pub(crate) async fn retry<T, F: Future<Output = Result<T, InternalCallError>>>(
+    call: impl Fn() -> F,
+) -> Result<T, InternalCallError> {
+    let end = Instant::now() + WAIT_MAX;
+    loop {
+        match call().await {
+            Err(_) if Instant::now() < end => {}
+            answered => return answered,
+        }
+        sleep(RETRY_WAIT).await;
+    }
+}
