@@ -1,9 +1,9 @@
 //! Three equal variants learn while the base rate drifts from 10 to 13 %. This calls the code of fits and findings directly, because it
 //! needs 15 million participants.
 
-use baton_learning::split::{Period, Tally, learn};
-use baton_learning::{real, to_share};
-use baton_stats::{Arm, Experiment, Finding, Outcome};
+use baton_learning::split::{PeriodTallies, VariantTally, learn};
+use baton_learning::{to_f64, to_share};
+use baton_stats::{ArmFinding, ArmTotals, ExperimentMetric, StratifiedExperiment};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 const RUNS: u64 = 500;
@@ -13,7 +13,7 @@ const PARTICIPANTS: u64 = 1_000;
 pub fn run() -> String {
     let calls: Vec<_> = (0..RUNS).map(experiment).collect();
     let [own, pooled] =
-        [0, 1].map(|method| 100.0 * real(calls.iter().map(|it| u64::from(it[method])).sum()) / real(RUNS));
+        [0, 1].map(|method| 100.0 * to_f64(calls.iter().map(|it| u64::from(it[method])).sum()) / to_f64(RUNS));
     format!(
         "Equal variants under drift: a difference is found in {own:.1} % of {RUNS} runs (pooled periods {pooled:.1} %)"
     )
@@ -23,19 +23,25 @@ pub fn run() -> String {
 fn experiment(seed: u64) -> [bool; 2] {
     let mut weights = vec![1.0 / 3.0; 3];
     let mut strata = Vec::new();
-    let mut periods = Vec::<Period>::new();
+    let mut periods = Vec::<PeriodTallies>::new();
     let mut calls = [false; 2];
     for period in 0..PERIODS {
-        let rate = 0.10 + 0.03 * real(period) / real(PERIODS - 1);
-        let mut arms: Vec<_> = weights.iter().map(|share| Arm { share: *share, ..Arm::default() }).collect();
+        let rate = 0.10 + 0.03 * to_f64(period) / to_f64(PERIODS - 1);
+        let mut arms: Vec<_> =
+            weights.iter().map(|share| ArmTotals { share: *share, ..ArmTotals::default() }).collect();
         for number in period * PARTICIPANTS..(period + 1) * PARTICIPANTS {
             let luck = xxh3_64_with_seed(&number.to_be_bytes(), seed);
-            let [place, chance] = [luck >> 32, luck & 0xffff_ffff].map(|half| real(half) / real(1 << 32));
+            let [place, chance] = [luck >> 32, luck & 0xffff_ffff].map(|half| to_f64(half) / to_f64(1 << 32));
             let arm = &mut arms[usize::from(place >= weights[0]) + usize::from(place >= weights[0] + weights[1])];
             (arm.units, arm.goals) = (arm.units + 1, arm.goals + u64::from(chance < rate));
         }
-        let tally =
-            |&Arm { units, goals, .. }| Tally { units, goals, sum: real(goals), squares: real(goals), cost: 0.0 };
+        let tally = |&ArmTotals { units, goals, .. }| VariantTally {
+            units,
+            goals,
+            sum: to_f64(goals),
+            squares: to_f64(goals),
+            cost: 0.0,
+        };
         periods.push(arms.iter().map(tally).collect());
         strata.push(arms);
         calls = [calls[0] || is_called(strata.clone()), calls[1] || is_called(vec![pooled(&strata)])];
@@ -48,15 +54,15 @@ fn experiment(seed: u64) -> [bool; 2] {
     calls
 }
 
-fn pooled(strata: &[Vec<Arm>]) -> Vec<Arm> {
-    let sum = |arm: usize| strata.iter().map(|arms| arms[arm]).fold(Arm::default(), Arm::plus);
+fn pooled(strata: &[Vec<ArmTotals>]) -> Vec<ArmTotals> {
+    let sum = |arm: usize| strata.iter().map(|arms| arms[arm]).fold(ArmTotals::default(), ArmTotals::plus);
     (0..3)
         .map(sum)
-        .map(|arm| Arm { share: real(arm.units) / real(PARTICIPANTS * strata.len() as u64), ..arm })
+        .map(|arm| ArmTotals { share: to_f64(arm.units) / to_f64(PARTICIPANTS * strata.len() as u64), ..arm })
         .collect()
 }
 
-fn is_called(strata: Vec<Vec<Arm>>) -> bool {
-    let findings = Experiment { arms: 3, strata }.findings(Outcome::Conversion, 1);
-    findings.iter().any(|finding| matches!(finding, Finding::Better(_) | Finding::Worse(_)))
+fn is_called(strata: Vec<Vec<ArmTotals>>) -> bool {
+    let findings = StratifiedExperiment { arms: 3, strata }.findings(ExperimentMetric::Conversion, 1);
+    findings.iter().any(|finding| matches!(finding, ArmFinding::Better(_) | ArmFinding::Worse(_)))
 }

@@ -2,7 +2,7 @@
 
 use baton_model::ids::{Slot, WorkspaceId};
 use baton_model::text_id::CustomerId;
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 use baton_wire::pb::admin::v1::ReadPartRequest;
 use baton_wire::pb::admin::v1::backup_service_client::BackupServiceClient;
 use serde_json::json;
@@ -82,7 +82,7 @@ async fn a_forwarded_backup_stream_fails_when_its_source_dies() {
     let operator = Caller::to(shop.cluster.node(1).endpoint());
     operator.until_settled().await;
     // 17 MB that hardly compress, which is more than the flow control windows of both hops hold.
-    let mut random = Seeded::new(1);
+    let mut random = SimRng::new(1);
     let mut noise =
         || -> String { (0..3_000).map(|_| format!("{:08x}", random.below(1 << 32))).collect::<Vec<_>>().concat() };
     let is_in_shard =

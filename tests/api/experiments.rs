@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::ops::Range;
 
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
@@ -146,12 +146,12 @@ fn generated(is_edited: bool) -> String {
         {kind: Policy, id: few, checks: [{frequency_cap: {scope: global, limit: 2, window: rolling 3d}}]}\n"
             .to_owned();
     for number in 0..COHORTS * JOURNEYS_PER_COHORT {
-        let mut random = Seeded::new(number as u64);
+        let mut random = SimRng::new(number as u64);
         let shares = [[0.3, 0.5][random.below(2)], [0.3, 0.5, 0.7][random.below(3)]];
         let share = shares[usize::from(is_edited)];
         let delay = 1 + random.below(46) + usize::from(is_edited);
         let rest = 1.0 - share;
-        let running = random.one(&["pin", "follow"]);
+        let running = random.choose(&["pin", "follow"]);
         let (holdout, split) = if random.below(3) == 0 {
             // A smaller share would move customers between the groups.
             (f64::max(share, shares[0]), String::new())
@@ -167,10 +167,10 @@ fn generated(is_edited: bool) -> String {
              exit: [{}], goal: {{event: Bought, within: {}d, value: event.properties.total, outcome: {}}}, \
              steps: [{split}{{id: wait, delay: {{for: {delay}h}}}}, {{id: tell, message: {{channel: bell, template: note, on_capped: drop}}}}]}}\n",
             number % COHORTS,
-            random.one(&["never", "after_exit"]),
-            random.one(&["", "{event: Bought, as: goal}"]),
+            random.choose(&["never", "after_exit"]),
+            random.choose(&["", "{event: Bought, as: goal}"]),
             2 + random.below(3),
-            random.one(&["conversion", "conversion", "value"]),
+            random.choose(&["conversion", "conversion", "value"]),
         )
         .unwrap();
     }
@@ -182,7 +182,7 @@ fn generated(is_edited: bool) -> String {
 async fn long_sweep_journeys_without_an_effect_are_seldom_found_to_have_one() {
     const NEW_PER_DAY: usize = 30 * COHORTS;
     let shop = Shop::open(1, &generated(false)).await;
-    let mut random = Seeded::new(1);
+    let mut random = SimRng::new(1);
     shop.sees(consents(0..6 * NEW_PER_DAY as u64)).await;
     let client = shop.caller.client();
     let mut called = BTreeSet::new();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use baton_client::{Answer, Client};
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use futures::StreamExt;
@@ -101,7 +101,7 @@ async fn a_cap_is_exact_while_a_leader_dies() {
     })
     .await;
 
-    let mut chance = Seeded::new(7);
+    let mut chance = SimRng::new(7);
     let events = (0..in_turn_count).map(|number| {
         let mut left: Vec<u32> = (1..=JOURNEYS).collect();
         let mut draw = || left.swap_remove(chance.below(left.len()));

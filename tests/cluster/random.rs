@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use baton_local_cluster::{Links, Mode};
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 use tokio::time::Instant;
 
 use crate::arena::{Arena, SERVING_MAX};
@@ -43,7 +43,7 @@ async fn long_sweep_faults_in_any_order_lose_nothing_and_repeat_nothing() {
     let mut arena = Arena::start().await;
     let mut left = Duration::from_secs(seconds);
     let mut faults = Faults {
-        choices: Seeded::new(seed),
+        choices: SimRng::new(seed),
         kinds: Vec::new(),
         ailing: BTreeMap::new(),
         replaced: None,
@@ -73,7 +73,7 @@ async fn long_sweep_faults_in_any_order_lose_nothing_and_repeat_nothing() {
 
 /// What is broken.
 struct Faults {
-    choices: Seeded,
+    choices: SimRng,
     /// The kinds of steps that are left of this round.
     kinds: Vec<usize>,
     ailing: BTreeMap<usize, NodeFault>,

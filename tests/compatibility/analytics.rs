@@ -9,7 +9,8 @@ use baton_model::money::Money;
 use baton_model::value::EncodedFields;
 use baton_ports::record_store::KeyspaceName;
 use baton_stats::{
-    Amount, Attribution, Bound, Calendar, Depth, Fact, Figure, JournalEntry, Measure, Scope, Subject, Weighting,
+    AssignmentWeighting, AttributionModel, BucketBound, CounterDelta, CounterKey, CounterKind, CounterValue,
+    StatsCalendar, StatsDepth, StatsJournalEntry, StatsScope, StatsSubject,
 };
 use baton_storage::engine::StorageEngine;
 use baton_storage::records::{self, StatsReader, SubjectFilter, budgets, proposals};
@@ -30,7 +31,7 @@ fn trials_and_stopwatches_are_written_and_read_as_ever() {
     let trial = enrolments.experiments.assignments[0].trial.as_mut().unwrap();
     trial.value = 2.5;
     trial.segments = segments.clone();
-    let weighting = Arc::new(Weighting::Fit { number: 2, group: segments.first().cloned() });
+    let weighting = Arc::new(AssignmentWeighting::Fit { number: 2, group: segments.first().cloned() });
     trial.stratum =
         Some(TrialStratum { version: DefinitionsVersion(4), weighting, until: Some(Timestamp::UNIX_EPOCH) });
     let side = HoldoutSide { held_out: true, trial: trial.clone() };
@@ -46,43 +47,46 @@ fn trials_and_stopwatches_are_written_and_read_as_ever() {
 
 #[test]
 fn statistics_of_measures_segments_and_channels_are_written_and_read_as_ever() {
-    let cart = Scope::Journey("cart".parse().unwrap());
+    let cart = StatsScope::Journey("cart".parse().unwrap());
     let vip = || "vip".parse().unwrap();
     let of_journey = [
-        Measure::Squares { held_out: true },
-        Measure::Stayed(Bound(60_000)),
-        Measure::Clicked("https://shop.example/new".to_owned()),
-        Measure::Credited(Attribution::FirstTouch),
-        Measure::Credited(Attribution::LastTouch),
-        Measure::Credited(Attribution::EqualShares),
-        Measure::SendingCost,
-        Measure::StepCost,
-        Measure::HeldBy("news".parse().unwrap()),
+        CounterKind::Squares { held_out: true },
+        CounterKind::Stayed(BucketBound(60_000)),
+        CounterKind::Clicked("https://shop.example/new".to_owned()),
+        CounterKind::Credited(AttributionModel::FirstTouch),
+        CounterKind::Credited(AttributionModel::LastTouch),
+        CounterKind::Credited(AttributionModel::EqualShares),
+        CounterKind::SendingCost,
+        CounterKind::StepCost,
+        CounterKind::HeldBy("news".parse().unwrap()),
     ];
-    let sliced = |measure| Figure { segment: Some(vip()), channel: "sms".parse().ok(), ..Figure::of(measure) };
-    let weighted = |weighting| Figure { weighting: Some(Arc::new(weighting)), ..sliced(Measure::Spent) };
-    let observed = Measure::Observed { group: "pro".to_owned(), up_to: Bound::NONE };
-    let of_measure = [observed, Measure::Started, Measure::Completed];
+    let sliced = |measure| CounterKey { segment: Some(vip()), channel: "sms".parse().ok(), ..CounterKey::new(measure) };
+    let weighted = |weighting| CounterKey { weighting: Some(Arc::new(weighting)), ..sliced(CounterKind::Spent) };
+    let observed = CounterKind::Observed { group: "pro".to_owned(), up_to: BucketBound::UNBOUNDED };
+    let of_measure = [observed, CounterKind::Started, CounterKind::Completed];
     let figures = (of_journey.map(|measure| (cart.clone(), sliced(measure))).into_iter())
-        .chain(of_measure.map(|measure| (Scope::Measure("effort".parse().unwrap()), Figure::of(measure))))
-        .chain([Measure::Joined, Measure::Departed].map(|measure| (Scope::Segment(vip()), Figure::of(measure))))
+        .chain(of_measure.map(|measure| (StatsScope::Measure("effort".parse().unwrap()), CounterKey::new(measure))))
+        .chain(
+            [CounterKind::Joined, CounterKind::Departed]
+                .map(|measure| (StatsScope::Segment(vip()), CounterKey::new(measure))),
+        )
         .chain([
-            (cart.clone(), weighted(Weighting::Fit { number: 2, group: Some(vip()) })),
+            (cart.clone(), weighted(AssignmentWeighting::Fit { number: 2, group: Some(vip()) })),
             (
-                Scope::Policy("few".parse().unwrap()),
-                weighted(Weighting::Trial { design: "a".to_owned(), waived: 5_000 }),
+                StatsScope::Policy("few".parse().unwrap()),
+                weighted(AssignmentWeighting::Trial { design: "a".to_owned(), waived: 5_000 }),
             ),
         ]);
     check_figures(figures, "analytics-1.txt");
 }
 
-pub(crate) fn check_figures(figures: impl Iterator<Item = (Scope, Figure)>, name: &str) {
-    let mut entry = JournalEntry::default();
-    entry.extend(figures.map(|(scope, figure)| Fact {
-        subject: Subject { scope, version: DefinitionsVersion(3) },
+pub(crate) fn check_figures(figures: impl Iterator<Item = (StatsScope, CounterKey)>, name: &str) {
+    let mut entry = StatsJournalEntry::default();
+    entry.extend(figures.map(|(scope, figure)| CounterDelta {
+        subject: StatsSubject { scope, version: DefinitionsVersion(3) },
         at: Some(Timestamp::UNIX_EPOCH),
-        figure,
-        amount: Amount { value: 1.5, ..Amount::of(2) },
+        key: figure,
+        amount: CounterValue { value: 1.5, ..CounterValue::from_count(2) },
     }));
 
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
@@ -91,13 +95,15 @@ pub(crate) fn check_figures(figures: impl Iterator<Item = (Scope, Figure)>, name
     let mut rows = vec![records::journal_write(1, &entry)];
     shard.write(&rows).unwrap();
     rows.extend(
-        records::fold_journal(&*shard, &Calendar { zone: TimeZone::UTC, now: Timestamp::UNIX_EPOCH }).unwrap().writes,
+        records::fold_journal(&*shard, &StatsCalendar { zone: TimeZone::UTC, now: Timestamp::UNIX_EPOCH })
+            .unwrap()
+            .writes,
     );
     let written: Vec<_> = rows.iter().map(text).collect();
     assert_eq!(written, golden(name, &written));
 
     let read = stored(&directories[1], name);
-    let totals = StatsReader::new(read.as_ref()).unwrap().totals(Depth::Steps, SubjectFilter::All).unwrap();
+    let totals = StatsReader::new(read.as_ref()).unwrap().totals(StatsDepth::Steps, SubjectFilter::All).unwrap();
     assert_eq!(totals, entry.0.into_iter().map(|((subject, _), counts)| (subject, counts)).collect());
 }
 

@@ -8,7 +8,10 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::send::MessageStatus;
 use baton_ports::record_store::Records;
-use baton_stats::{Amount, By, Calendar, Fact, Figure, Grain, JournalEntry, Measure, Query, Scope, Subject, Variant};
+use baton_stats::{
+    CounterDelta, CounterKey, CounterKind, CounterValue, StatsCalendar, StatsGrouping, StatsJournalEntry, StatsQuery,
+    StatsScope, StatsSubject, TimeGrain, VariantRef,
+};
 use baton_storage::records::{self, GaugeCoverage, StatsReader};
 use jiff::tz::TimeZone;
 
@@ -18,53 +21,53 @@ use crate::{
     rows, stored, text, {FORMAT_8, decision_writes},
 };
 
-fn variant() -> Variant {
-    Variant { split: "tone".parse().unwrap(), id: "warm".to_owned() }
+fn variant() -> VariantRef {
+    VariantRef { split: "tone".parse().unwrap(), id: "warm".to_owned() }
 }
 
-fn entry(calendar: &Calendar) -> JournalEntry {
+fn entry(calendar: &StatsCalendar) -> StatsJournalEntry {
     let reason = || "consent".to_owned();
     let measures = [
-        Measure::Entered,
-        Measure::Refused(reason()),
-        Measure::Arrived,
-        Measure::Left { by: "else".to_owned(), to: "b".parse().ok() },
-        Measure::Exited(reason()),
-        Measure::Goal,
-        Measure::Message(MessageStatus::Opened),
-        Measure::Held(reason()),
-        Measure::NotSent(reason()),
-        Measure::Units { held_out: true },
-        Measure::Converted { held_out: false },
-        Measure::Waiting,
-        Measure::Stuck,
-        Measure::Asking,
-        Measure::HeldNow(reason()),
-        Measure::Underway,
-        Measure::Dead,
-        Measure::Parked,
-        Measure::Customers,
+        CounterKind::Entered,
+        CounterKind::Refused(reason()),
+        CounterKind::Arrived,
+        CounterKind::Left { by: "else".to_owned(), to: "b".parse().ok() },
+        CounterKind::Exited(reason()),
+        CounterKind::Goal,
+        CounterKind::Message(MessageStatus::Opened),
+        CounterKind::Held(reason()),
+        CounterKind::NotSent(reason()),
+        CounterKind::Units { held_out: true },
+        CounterKind::Converted { held_out: false },
+        CounterKind::Waiting,
+        CounterKind::Stuck,
+        CounterKind::Asking,
+        CounterKind::HeldNow(reason()),
+        CounterKind::Underway,
+        CounterKind::Dead,
+        CounterKind::Parked,
+        CounterKind::Customers,
     ];
-    let mut entry = JournalEntry::default();
-    entry.extend(measures.into_iter().zip(-3..).map(|(measure, count): (_, i64)| Fact {
-        subject: Subject {
-            scope: if measure == Measure::Customers {
-                Scope::Customers
+    let mut entry = StatsJournalEntry::default();
+    entry.extend(measures.into_iter().zip(-3..).map(|(measure, count): (_, i64)| CounterDelta {
+        subject: StatsSubject {
+            scope: if measure == CounterKind::Customers {
+                StatsScope::Customers
             } else {
-                Scope::Journey("cart".parse().unwrap())
+                StatsScope::Journey("cart".parse().unwrap())
             },
             version: DefinitionsVersion(300),
         },
         at: (!measure.is_gauge()).then_some(calendar.now),
-        figure: Figure { variant: (count % 2 == 0).then(variant), step: "a".parse().ok(), ..Figure::of(measure) },
-        amount: Amount { count, value: 19.9, last: "ana".parse().ok() },
+        key: CounterKey { variant: (count % 2 == 0).then(variant), step: "a".parse().ok(), ..CounterKey::new(measure) },
+        amount: CounterValue { count, value: 19.9, last_customer: "ana".parse().ok() },
     }));
     entry
 }
 
 #[test]
 fn figures_are_written_and_read_as_ever() {
-    let calendar = Calendar { zone: TimeZone::UTC, now: "2026-01-01T10:20:00Z".parse().unwrap() };
+    let calendar = StatsCalendar { zone: TimeZone::UTC, now: "2026-01-01T10:20:00Z".parse().unwrap() };
     let written = [
         records::journal_write(1, &entry(&calendar)),
         records::gauge_coverage_write(Some(GaugeCoverage::Complete)),
@@ -79,8 +82,11 @@ fn figures_are_written_and_read_as_ever() {
     // The pages of the last release have more: they count experiments by the hour, too.
     assert_eq!(written, golden("figures-2.txt", &written));
     let pages = stored(&folders[1], "figures-1.txt");
-    for (time, step) in [(None, true), (Some(Grain::Day), false), (Some(Grain::Hour), true)] {
-        let query = Query { by: By { version: true, step, variant: step, time, ..By::default() }, ..Query::default() };
+    for (time, step) in [(None, true), (Some(TimeGrain::Day), false), (Some(TimeGrain::Hour), true)] {
+        let query = StatsQuery {
+            by: StatsGrouping { version: true, step, variant: step, time, ..StatsGrouping::default() },
+            ..StatsQuery::default()
+        };
         let table = |rows: &dyn Records| StatsReader::new(rows).unwrap().table(&query, &calendar).unwrap();
         assert!(!table(pages.as_ref()).0.is_empty() && table(pages.as_ref()) == table(journal.as_ref()), "{query:?}");
     }
@@ -141,12 +147,12 @@ fn unknown_messages_are_written_and_read_as_ever() {
     let folder = tempfile::tempdir().unwrap();
     let mut written = decision_writes(&customer, &decision, DataFormat::UNKNOWN_COUNTED);
     written.retain(|row| !known_rows.contains(row));
-    let mut entry = JournalEntry::default();
-    entry.add(Fact {
-        subject: Subject { scope: Scope::Journey("cart".parse().unwrap()), version: DefinitionsVersion(300) },
+    let mut entry = StatsJournalEntry::default();
+    entry.add(CounterDelta {
+        subject: StatsSubject { scope: StatsScope::Journey("cart".parse().unwrap()), version: DefinitionsVersion(300) },
         at: Some(at),
-        figure: Figure::of(Measure::Unknown),
-        amount: Amount::of(1),
+        key: CounterKey::new(CounterKind::Unknown),
+        amount: CounterValue::from_count(1),
     });
     let written: Vec<_> = written.iter().chain([&records::journal_write(1, &entry)]).map(text).collect();
     assert_eq!(written, golden("unknown-1.txt", &written));

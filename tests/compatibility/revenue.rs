@@ -6,14 +6,17 @@ use baton_customer::{Participant, ParticipantKind};
 use baton_journey::text::SourceText;
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
-use baton_stats::{Cohort, Figure, Horizon, Measure, Scope, Statistic, Unvalued, Weighting};
+use baton_stats::{
+    AssignmentWeighting, CounterKey, CounterKind, ExperimentCohort, ObservationHorizon, ParticipantStat, StatsScope,
+    UnvaluedReason,
+};
 use jiff::Timestamp;
 
 use crate::analytics::check_figures;
 use crate::figures::{check_enrolments, with_experiments};
 
 /// The golden bytes also pin how its design is computed.
-fn cohort() -> Cohort {
+fn cohort() -> ExperimentCohort {
     let text = "{kind: Channel, id: app, type: webhook, cost: 1}\n---\n{kind: Template, id: note, text: Hi}\n---\n\
                 {kind: Revenue, id: default, event: Paid, value: '1', currency: EUR}\n---\n\
                 {kind: Journey, id: a, category: service, entry: {event: Go}, goal: {revenue: true, within: 1d}, \
@@ -22,7 +25,7 @@ fn cohort() -> Cohort {
     let documents = baton_journey::parse(&SourceText::new("a.yaml", text)).unwrap();
     let design =
         baton_journey::publish(&documents, version, "400d".parse().unwrap()).unwrap().journeys["a"].design(None);
-    Cohort { design, version, fit: Some(2), group: "vip".parse().ok(), is_returning: true }
+    ExperimentCohort { design, version, fit: Some(2), group: "vip".parse().ok(), is_returning: true }
 }
 
 #[test]
@@ -31,7 +34,7 @@ fn participants_are_written_and_read_as_ever() {
     enrolments.open_goals[0].since = Some(Timestamp::UNIX_EPOCH);
     enrolments.open_goals[0].is_reached = true;
     let side = enrolments.experiments.holdouts.values().next().unwrap().clone();
-    enrolments.experiments.absorbed.push((Scope::Journey("a".parse().unwrap()), side));
+    enrolments.experiments.absorbed.push((StatsScope::Journey("a".parse().unwrap()), side));
     let participant = |kind| Participant {
         journey: "a".parse().unwrap(),
         version: DefinitionsVersion(4),
@@ -54,15 +57,18 @@ fn participants_are_written_and_read_as_ever() {
 
 #[test]
 fn evidence_is_written_and_read_as_ever() {
-    use Statistic::{Converted, Cost, PendingCost, Reentries, Squares, Totals, Units, Valued};
-    let first =
-        [Units, Converted, Valued, Statistic::Unvalued].map(|it| Measure::Participants(Horizon::FirstWindow, it));
+    use ParticipantStat::{Converted, Cost, PendingCost, Reentries, Squares, Totals, Units, Valued};
+    let first = [Units, Converted, Valued, ParticipantStat::Unvalued]
+        .map(|it| CounterKind::Participants(ObservationHorizon::FirstWindow, it));
     let later = [Reentries, Totals(70), Squares(70), Cost, PendingCost]
-        .map(|it| Measure::Participants(Horizon::Continuous, it));
-    let unvalued = [Unvalued::MissingValue, Unvalued::UnknownCurrency].map(Measure::Unvalued);
-    let weighting = Some(Arc::new(Weighting::Arm { cohort: cohort(), name: "warm".to_owned() }));
+        .map(|it| CounterKind::Participants(ObservationHorizon::Continuous, it));
+    let unvalued = [UnvaluedReason::MissingValue, UnvaluedReason::UnknownCurrency].map(CounterKind::Unvalued);
+    let weighting = Some(Arc::new(AssignmentWeighting::Arm { cohort: cohort(), name: "warm".to_owned() }));
     let figure = |measure| {
-        (Scope::Journey("a".parse().unwrap()), Figure { weighting: weighting.clone(), ..Figure::of(measure) })
+        (
+            StatsScope::Journey("a".parse().unwrap()),
+            CounterKey { weighting: weighting.clone(), ..CounterKey::new(measure) },
+        )
     };
     check_figures(first.into_iter().chain(later).chain(unvalued).map(figure), "evidence-1.txt");
 }

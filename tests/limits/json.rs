@@ -1,11 +1,11 @@
 //! JSON with as many values as fit into its bytes.
 
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 
 use crate::pick;
 
 /// A short value that takes much memory for its size.
-pub fn value(rng: &mut Seeded) -> String {
+pub fn value(rng: &mut SimRng) -> String {
     let controls = format!("\"{}\"", "\\u0001".repeat(40));
     let mut value = pick(rng, &["0", "0", "null", "0.5", "\"\"", "\"a\"", "[]", "{}", &controls]).to_owned();
     let wrappers = pick(rng, &[&[("[", "]")][..], &[("{\"\":", "}")], &[("[", ",0]"), ("{\"b\":0,\"a\":", "}")]]);
@@ -22,7 +22,7 @@ pub fn list(item: &str, bytes: usize) -> String {
 }
 
 /// An object of about that many bytes: one long list, or many fields.
-pub fn object(rng: &mut Seeded, bytes: usize) -> String {
+pub fn object(rng: &mut SimRng, bytes: usize) -> String {
     let value = value(rng);
     if !rng.once_in(3) {
         return format!("{{\"a\":{}}}", list(&value, bytes));

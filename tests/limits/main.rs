@@ -14,7 +14,7 @@ mod units;
 use std::alloc::System;
 
 use alloc_tracker::{Allocator, Session};
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 
 #[global_allocator]
 static ALLOCATOR: Allocator<System> = Allocator::system();
@@ -22,12 +22,12 @@ static ALLOCATOR: Allocator<System> = Allocator::system();
 const MIB: usize = 1 << 20;
 
 /// Runs a property for the seeds `0..count`, or for those of `BATON_SEEDS`, as `from..to`.
-fn for_seeds(count: u64, property: impl Fn(&mut Seeded) -> Result<(), String>) {
+fn for_seeds(count: u64, property: impl Fn(&mut SimRng) -> Result<(), String>) {
     let chosen = std::env::var("BATON_SEEDS").ok();
     let chosen = chosen.as_deref().and_then(|seeds| seeds.split_once(".."));
     let seeds = chosen.map_or(0..count, |(from, to)| from.parse().expect("a seed")..to.parse().expect("a seed"));
     for seed in seeds {
-        if let Err(failure) = property(&mut Seeded::new(seed)) {
+        if let Err(failure) = property(&mut SimRng::new(seed)) {
             let next = seed + 1;
             let test = std::thread::current().name().unwrap_or_default().to_owned();
             panic!("{failure}\nreplay it: BATON_SEEDS={seed}..{next} cargo test -p tests --test limits {test}");
@@ -35,7 +35,7 @@ fn for_seeds(count: u64, property: impl Fn(&mut Seeded) -> Result<(), String>) {
     }
 }
 
-fn pick<T: Copy>(rng: &mut Seeded, choices: &[T]) -> T {
+fn pick<T: Copy>(rng: &mut SimRng, choices: &[T]) -> T {
     choices[rng.below(choices.len())]
 }
 

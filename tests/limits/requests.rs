@@ -1,6 +1,6 @@
 //! Requests as gRPC, as JSON and to the Segment API, from their bytes to valid events.
 
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 use baton_wire::event::{CustomerEvent, EventError};
 use baton_wire::json::{JsonMethod, to_struct};
 use baton_wire::pb::google::{Kind, ListValue, Struct, Value};
@@ -45,7 +45,7 @@ fn ingest_method() -> JsonMethod {
 }
 
 /// The field and the object of an event, which may be too large.
-fn field_and_object(rng: &mut Seeded) -> (&'static str, String) {
+fn field_and_object(rng: &mut SimRng) -> (&'static str, String) {
     let bytes = pick(rng, &[100, 1_000, 4_200, 20_000, 300_000]);
     (pick(rng, &["properties", "traits"]), json::object(rng, bytes))
 }

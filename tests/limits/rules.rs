@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use baton_model::value::Value;
 use baton_rules::{EvaluationBudget, Formula};
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 
 use crate::{Limit, MIB, for_seeds, json, pick};
 
@@ -12,7 +12,7 @@ use crate::{Limit, MIB, for_seeds, json, pick};
 const STEPS: u64 = 50_000;
 const LIMIT: Limit = Limit { peak_bytes: 16 * MIB, allocations: 500_000 };
 
-fn list(rng: &mut Seeded, depth: u32) -> String {
+fn list(rng: &mut SimRng, depth: u32) -> String {
     let Some(depth) = depth.checked_sub(1) else {
         return pick(rng, &["body.list", "body.objects", "[body.text, body]"]).to_owned();
     };
@@ -27,14 +27,14 @@ fn list(rng: &mut Seeded, depth: u32) -> String {
     }
 }
 
-fn text(rng: &mut Seeded, depth: u32) -> String {
+fn text(rng: &mut SimRng, depth: u32) -> String {
     match depth.checked_sub(1) {
         Some(depth) if rng.once_in(2) => format!("({} + {})", text(rng, depth), text(rng, depth)),
         _ => "body.text".to_owned(),
     }
 }
 
-fn condition(rng: &mut Seeded, depth: u32) -> String {
+fn condition(rng: &mut SimRng, depth: u32) -> String {
     match rng.below(5) {
         0 => format!("{}.matches('(a|b)+c')", text(rng, depth)),
         1 => format!("!{}.contains({})", text(rng, depth), text(rng, depth)),

@@ -6,7 +6,7 @@ use baton_journey::template::TemplateContent;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::channel::{MessageFormat, RenderRequest, TemplateVariables};
 use baton_templates::{TemplateSet, TemplateSource};
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 
 use crate::{Limit, MIB, for_seeds, pick};
 
@@ -43,7 +43,7 @@ const FILTERS: [&str; 22] = [
     "where_exp: 'x', 'x'",
 ];
 
-fn tag(rng: &mut Seeded) -> String {
+fn tag(rng: &mut SimRng) -> String {
     let value = pick(rng, &VALUES);
     match rng.below(10) {
         0 => format!("{{% render 'row' for {value} %}}"),

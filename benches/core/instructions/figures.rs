@@ -1,7 +1,7 @@
 //! What figures cost: the facts of one decision, and the row of a batch of 64.
 
 use baton_model::event::EventKind;
-use baton_stats::JournalEntry;
+use baton_stats::StatsJournalEntry;
 use baton_storage::records::journal_write;
 use benches_core::shop::{Shop, event};
 use serde_json::json;
@@ -22,9 +22,9 @@ pub fn count() {
                 "figures/batch_of_64_written",
                 || vec![facts(); BATCH],
                 |batch| {
-                    let mut entry = JournalEntry::default();
+                    let mut entry = StatsJournalEntry::default();
                     entry.extend(batch.into_iter().flatten());
-                    entry.settled().map(|entry| journal_write(1, &entry))
+                    entry.without_zeros().map(|entry| journal_write(1, &entry))
                 },
             );
         }

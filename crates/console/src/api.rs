@@ -1,4 +1,4 @@
-//! The API as one visitor calls it.
+//! Calls this node's gRPC API with the credentials of one console user.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -37,21 +37,22 @@ use jiff::Timestamp;
 use tonic::codegen::Service;
 use tonic::{IntoRequest, Request, Status};
 
-use crate::{Call, Node, Reply};
+use crate::{ConsoleApiRequest, ConsoleApiResponse, ConsoleBackend};
 
-/// How long a call may take, as gRPC writes it: longer than an election, and nobody waits longer for a page.
+/// The default timeout of a call, in the format of `grpc-timeout`. It outlasts an election, and is as long as users
+/// wait for a page.
 const TIMEOUT: &str = "8S";
 
-/// A channel to this node.
+/// An in-process gRPC channel to this node that carries the user's API key or single sign-on identity.
 #[derive(Clone)]
-pub(crate) struct Api {
-    pub(crate) node: Arc<dyn Node>,
+pub(crate) struct ConsoleApi {
+    pub(crate) node: Arc<dyn ConsoleBackend>,
     pub(crate) origin: Arc<ConnectionOrigin>,
     pub(crate) key: Option<String>,
     pub(crate) person: Option<Arc<SsoUser>>,
 }
 
-impl Api {
+impl ConsoleApi {
     pub(crate) fn customers(&self) -> CustomerServiceClient<Self> {
         CustomerServiceClient::new(self.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
@@ -124,7 +125,8 @@ impl Api {
         Ok(self.journeys().stats(request).await?.into_inner())
     }
 
-    /// The newest version. No document has it if it only deleted some.
+    /// Returns the newest version of the documents. If that publish only deleted documents, no document has this
+    /// version.
     pub(crate) async fn version(&self) -> Result<u64, Status> {
         Ok(self.journeys().list(pb::ListJourneysRequest::default()).await?.into_inner().definitions_version)
     }
@@ -136,7 +138,7 @@ impl Api {
     }
 
     /// The published documents that refer to a segment or a template.
-    pub(crate) async fn users(&self, name: &str) -> Result<Vec<pb::Definition>, Status> {
+    pub(crate) async fn dependents(&self, name: &str) -> Result<Vec<pb::Definition>, Status> {
         let request = pb::ListDefinitionsRequest { uses: name.to_owned(), page_size: 1_000, ..Default::default() };
         Ok(self.definitions().list(request).await?.into_inner().definitions)
     }
@@ -158,8 +160,8 @@ impl Api {
         Ok(self.definitions().get(request).await?.into_inner())
     }
 
-    /// The newest form of a document, as JSON.
-    pub(crate) async fn parsed(&self, kind: &str, id: &str) -> Result<serde_json::Value, Status> {
+    /// Returns the newest version of a document as JSON.
+    pub(crate) async fn document_json(&self, kind: &str, id: &str) -> Result<serde_json::Value, Status> {
         Ok(edit::get(&self.document(kind, id, 0).await?.text, &DocumentPath::root()).unwrap_or_default())
     }
 
@@ -189,7 +191,7 @@ impl Api {
     /// The proposals that wait for a decision, newest first.
     pub(crate) async fn open_proposals(&self, time: Duration) -> Result<Vec<pb::Proposal>, Status> {
         let request = pb::ListProposalsRequest { workspace: 0, state: OPEN.to_owned() };
-        Ok(self.proposals().list(within(time, request)).await?.into_inner().proposals)
+        Ok(self.proposals().list(with_timeout(time, request)).await?.into_inner().proposals)
     }
 
     pub(crate) async fn ids(&self, kind: &str) -> Result<Vec<String>, Status> {
@@ -205,23 +207,23 @@ pub(crate) fn display_name<'a>(documents: &'a [pb::Definition], kind: &str, id: 
         .map_or(id, |document| &document.name)
 }
 
-/// A request that may take another time than most.
-pub(crate) fn within<T>(time: Duration, request: T) -> Request<T> {
+/// Wraps a request with a timeout that replaces the default.
+pub(crate) fn with_timeout<T>(time: Duration, request: T) -> Request<T> {
     let mut request = Request::new(request);
     request.set_timeout(time);
     request
 }
 
-impl Service<Call> for Api {
-    type Response = Reply;
+impl Service<ConsoleApiRequest> for ConsoleApi {
+    type Response = ConsoleApiResponse;
     type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Reply, Infallible>>;
+    type Future = BoxFuture<'static, Result<ConsoleApiResponse, Infallible>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, mut call: Call) -> Self::Future {
+    fn call(&mut self, mut call: ConsoleApiRequest) -> Self::Future {
         let bearer = self.key.as_ref().and_then(|key| HeaderValue::try_from(format!("Bearer {key}")).ok());
         call.headers_mut().extend(bearer.map(|bearer| (AUTHORIZATION, bearer)));
         call.headers_mut().entry("grpc-timeout").or_insert(HeaderValue::from_static(TIMEOUT));

@@ -1,4 +1,5 @@
-//! What is served beside pages: the HTML of a mail, all that is known of a customer, insights and members as CSV, and the patch of a proposal.
+//! Responses that are not pages: the HTML of an email, a customer's data export, insights and segment members as CSV,
+//! and the patch of a proposal.
 
 use axum::body::Body;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
@@ -9,31 +10,36 @@ use baton_wire::spreadsheet::{csv, members_csv};
 use futures::{StreamExt, TryStreamExt, stream};
 use tonic::Status;
 
-use crate::address::Address;
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 use crate::pages;
-use crate::problem::Problem;
-use crate::visitor::Visitor;
+use crate::visitor::ConsoleVisitor;
 
-/// A mail has its styles, and runs and loads nothing: an image from elsewhere would tell its owner who looks.
-const MAIL_POLICY: &str =
-    "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'self'";
+/// The content security policy of a sent email: inline styles, but no scripts or remote content. A remote image would
+/// reveal the viewer to its host.
+const EMAIL_CSP: &str = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'self'";
 
-/// The most pages in an export: enough for all messages, and 10,000 timeline entries of a customer and up to 1,000 aliases. An export
-/// that lacks entries says `truncated`.
+/// The most pages in an export: enough for all messages, and 10,000 timeline entries of a customer and up to 1,000
+/// aliases. An export that lacks entries says `truncated`.
 const PAGES_MAX: usize = 200;
 
-pub(crate) async fn mail(visitor: &Visitor, address: &Address) -> Result<Response, Problem> {
+pub(crate) async fn email_html(visitor: &ConsoleVisitor, address: &PageUrl) -> Result<Response, ConsoleError> {
     let request = pb::GetMessageContentRequest {
         workspace: 0,
-        customer_id: address.owned("customer"),
-        message_id: address.owned("id"),
+        customer_id: address.get_owned("customer"),
+        message_id: address.get_owned("id"),
     };
     let content = visitor.api.messages().get_content(request).await?.into_inner();
-    Ok(([(CONTENT_SECURITY_POLICY, MAIL_POLICY)], Html(content.html)).into_response())
+    Ok(([(CONTENT_SECURITY_POLICY, EMAIL_CSP)], Html(content.html)).into_response())
 }
 
-/// As JSON, in which no spreadsheet finds a formula. With a reason, the export is recorded in the audit log.
-pub(crate) async fn export(visitor: &Visitor, id: &str, mut reason: Option<String>) -> Result<Response, Problem> {
+/// Exports a customer as JSON, which is safe from spreadsheet formula injection. With a reason, the export is recorded
+/// in the audit log.
+pub(crate) async fn export(
+    visitor: &ConsoleVisitor,
+    id: &str,
+    mut reason: Option<String>,
+) -> Result<Response, ConsoleError> {
     let mut whole = pb::ExportCustomerResponse::default();
     let mut customers = visitor.api.customers();
     for _ in 0..PAGES_MAX {
@@ -56,24 +62,25 @@ pub(crate) async fn export(visitor: &Visitor, id: &str, mut reason: Option<Strin
     Ok((headers, format!("{all:#}\n")).into_response())
 }
 
-pub(crate) async fn insights(visitor: &Visitor, address: &Address) -> Result<Response, Problem> {
+pub(crate) async fn insights(visitor: &ConsoleVisitor, address: &PageUrl) -> Result<Response, ConsoleError> {
     let insights = visitor.api.insights().get_insights(pages::insights::request(address)).await?.into_inner();
     let headers =
         [(CONTENT_TYPE, "text/csv; charset=utf-8"), (CONTENT_DISPOSITION, "attachment; filename=\"insights.csv\"")];
     Ok((headers, csv(&insights.journeys)).into_response())
 }
 
-pub(crate) async fn patch(visitor: &Visitor, address: &Address) -> Result<Response, Problem> {
+pub(crate) async fn patch(visitor: &ConsoleVisitor, address: &PageUrl) -> Result<Response, ConsoleError> {
     let pb::Proposal { number, details, .. } = visitor.api.proposal(address.number("id")).await?;
     let disposition = format!("attachment; filename=\"proposal-{number}.patch\"");
     let headers = [(CONTENT_TYPE, "text/x-diff; charset=utf-8"), (CONTENT_DISPOSITION, &disposition)];
     Ok((headers, details.unwrap_or_default().patch).into_response())
 }
 
-/// Streamed. An error after the first page breaks the download off, so that the browser does not keep a partial file.
-pub(crate) async fn members(visitor: &Visitor, address: &Address) -> Result<Response, Problem> {
+/// Streams the members as CSV. An error after the first page aborts the download, so that the browser does not keep a
+/// partial file.
+pub(crate) async fn members(visitor: &ConsoleVisitor, address: &PageUrl) -> Result<Response, ConsoleError> {
     let mut customers = visitor.api.customers();
-    let segment = address.owned("segment");
+    let segment = address.get_owned("segment");
     let sizes = customers.list_segments(pb::ListSegmentsRequest::default()).await?.into_inner().segments;
     if sizes.iter().any(|size| size.id == segment && size.building) {
         return Err(Status::unavailable("the segment is still being built after a publish").into());

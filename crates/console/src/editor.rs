@@ -4,8 +4,9 @@
 //! draft (YAML, stored by the API) ─▶ form ─▶ browser ─▶ submit ─▶ edits of the YAML ─▶ draft
 //! ```
 //!
-//! The YAML is the only state. The name of each input says which value it shows and with which [codec], so one handler saves every
-//! form. It rewrites only the values whose inputs differ from what was shown. Buttons carry [commands], which change the structure.
+//! The YAML is the only state. The name of each input says which value it shows and with which [codec], so one handler
+//! saves every form. It rewrites only the values whose inputs differ from what was shown. Buttons carry [commands],
+//! which change the structure.
 
 mod blocks;
 pub(crate) mod broadcast;
@@ -13,6 +14,7 @@ mod codec;
 mod commands;
 mod comparison;
 mod copies;
+mod diagram;
 mod draft;
 mod findings;
 mod form;
@@ -20,7 +22,6 @@ mod graph;
 mod journey;
 mod names;
 pub(crate) mod panels;
-mod picture;
 pub(crate) mod preview;
 pub(crate) mod proposed;
 mod review;
@@ -37,60 +38,60 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 
-use self::codec::Codec;
-use self::commands::Command;
-use self::draft::Draft;
-use self::findings::Check;
-use self::form::Form;
-use self::names::Names;
-use crate::acts::Act;
-use crate::address::Address;
-use crate::api::Api;
+use self::codec::FieldCodec;
+use self::commands::EditorCommand;
+use self::draft::EditorDraft;
+use self::findings::DraftValidation;
+use self::form::DocumentForm;
+use self::names::NameSuggestions;
+use crate::actions::FormAction;
+use crate::api::ConsoleApi;
+use crate::components::forms::PageContext;
+use crate::error::ConsoleError;
 use crate::frame;
-use crate::pages::{Page, Section};
-use crate::parts::forms::Forms;
-use crate::problem::Problem;
-use crate::visitor::Visitor;
+use crate::page_url::PageUrl;
+use crate::pages::{ConsolePage, NavSection};
+use crate::visitor::ConsoleVisitor;
 
-/// Everything that the forms of a page are made from.
+/// The state from which the forms of an editor page are rendered.
 struct Editor {
-    page: Address,
-    draft: Draft,
-    check: Check,
-    names: Names,
-    /// The other users of the templates that the page shows.
+    page: PageUrl,
+    draft: EditorDraft,
+    check: DraftValidation,
+    names: NameSuggestions,
+    /// For each template on the page, the other documents that use it.
     users: BTreeMap<String, Vec<String>>,
     may_edit: bool,
     may_publish: bool,
 }
 
-pub(crate) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    page(forms, &html! {}).await
+pub(crate) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    page(context, &html! {}).await
 }
 
 /// The editor with a notice at its top.
-async fn page(Forms { visitor, page }: Forms<'_>, notice: &Markup) -> Result<Page, Problem> {
+async fn page(PageContext { visitor, page }: PageContext<'_>, notice: &Markup) -> Result<ConsolePage, ConsoleError> {
     let editor = Editor::open(visitor, page).await?;
     let content = Box::pin(editor.content(&visitor.api)).await?;
     let draft = &editor.draft;
     let state = [
-        ("token", visitor.token()),
+        ("token", visitor.csrf_token()),
         ("back", editor.page.to_string()),
         ("revision", page.get("saved").parse().unwrap_or(draft.stored.revision).to_string()),
         ("version", draft.version.to_string()),
     ];
     let body = html! {
         div #notice aria-live="polite" { (notice) }
-        form #editor method="post" action=(Address::of("save")) novalidate autocomplete="off" {
+        form #editor method="post" action=(PageUrl::new("save")) novalidate autocomplete="off" {
             @for (name, value) in state { input type="hidden" name=(name) value=(value); }
             div { (editor.findings()) }
             div { (content) }
             (editor.names.suggestions())
         }
-        form #export action=(Address::of("members.csv")) {}
+        form #export action=(PageUrl::new("members.csv")) {}
     };
-    let (kind, id) = split(&draft.stored.name);
-    let name = draft.display_name(split(&draft.main).0, id);
+    let (kind, id) = split_name(&draft.stored.name);
+    let name = draft.display_name(split_name(&draft.main).0, id);
     let title = if editor.document() == draft.main {
         if id == "default" { kind.to_owned() } else { name.clone() }
     } else {
@@ -101,34 +102,34 @@ async fn page(Forms { visitor, page }: Forms<'_>, notice: &Markup) -> Result<Pag
         @if let Some(published) = draft.published(editor.document()) { span.pill.good { "Version " (published.version) " is published" } " " }
         @if editor.document() != draft.main { a href=(editor.address(&draft.main, "")) { "Back to the " (kind.to_lowercase()) " " bdi { (name) } } }
     } };
-    Ok(Page {
-        about,
+    Ok(ConsolePage {
+        subtitle: about,
         actions: editor.actions(),
         tabs: editor.tabs(),
-        ..Page::new(Section::of_kind(kind), &title, body)
+        ..ConsolePage::new(NavSection::for_kind(kind), &title, body)
     })
 }
 
 impl Editor {
-    async fn open(visitor: &Visitor, page: &Address) -> Result<Self, Problem> {
+    async fn open(visitor: &ConsoleVisitor, page: &PageUrl) -> Result<Self, ConsoleError> {
         let api = &visitor.api;
-        let mut draft = Draft::load(visitor, page.get("draft"), 0).await?;
-        let names = Names::load(api).await;
-        let check = Check::of(api, &draft, &names).await?;
+        let mut draft = EditorDraft::load(visitor, page.get("draft"), 0).await?;
+        let names = NameSuggestions::load(api).await;
+        let check = DraftValidation::run(api, &draft, &names).await?;
         let document = draft.tree(&draft.main).unwrap_or_default();
         let shown =
             graph::steps(&document).iter().filter(|step| draft.is_broadcast() || step["id"] == page.get("step"));
         let templates =
             shown.filter_map(|step| step["message"]["template"].as_str()).map(|id| format!("Template/{id}"));
         let mut users = BTreeMap::new();
-        for name in templates.chain([page.owned("doc")]).collect::<Vec<_>>() {
+        for name in templates.chain([page.get_owned("doc")]).collect::<Vec<_>>() {
             draft.open(api, &name).await?;
-            if split(&name).0 == "Template" {
+            if split_name(&name).0 == "Template" {
                 users.insert(name.clone(), copies::other_users(api, &draft, &name).await?);
             }
         }
-        let may_edit = visitor.may(Act::Create.method());
-        let may_publish = visitor.may(Act::Publish.method());
+        let may_edit = visitor.may_call(FormAction::CreateDraft.method());
+        let may_publish = visitor.may_call(FormAction::Publish.method());
         Ok(Self {
             page: page.clone().with("done", "").with("saved", ""),
             draft,
@@ -145,24 +146,24 @@ impl Editor {
         Some(self.page.get("doc")).filter(|name| self.draft.text(name).is_some()).unwrap_or(&self.draft.main)
     }
 
-    /// A sentence that names the other users of a template, if it has any.
-    fn sharing(&self, template: &str) -> Option<Markup> {
+    /// Renders a notice that names the other documents that use a template, if there are any.
+    fn shared_template_notice(&self, template: &str) -> Option<Markup> {
         let users = self.users.get(template).filter(|users| !users.is_empty())?;
         Some(html! { p.note.wait { "Changing this template changes " bdi { (users.join(", ")) } "." } })
     }
 
-    fn form(&self, file: &str) -> Option<Form<'_>> {
-        Some(Form { editor: self, file: file.to_owned(), tree: self.draft.tree(file)? })
+    fn form(&self, file: &str) -> Option<DocumentForm<'_>> {
+        Some(DocumentForm { editor: self, file: file.to_owned(), tree: self.draft.tree(file)? })
     }
 
-    /// A tab of one of the draft's documents.
-    fn address(&self, file: &str, tab: &str) -> Address {
-        let page = Address::of("edit").with("draft", &self.draft.stored.name).with("as", self.page.get("as"));
+    /// Returns the URL of a tab of one of the draft's documents.
+    fn address(&self, file: &str, tab: &str) -> PageUrl {
+        let page = PageUrl::new("edit").with("draft", &self.draft.stored.name).with("as", self.page.get("as"));
         page.with("doc", if file == self.draft.main { "" } else { file }).with("tab", tab)
     }
 
-    async fn content(&self, api: &Api) -> Result<Markup, Problem> {
-        Ok(match (self.page.get("tab"), split(self.document()).0, self.form(self.document())) {
+    async fn content(&self, api: &ConsoleApi) -> Result<Markup, ConsoleError> {
+        Ok(match (self.page.get("tab"), split_name(self.document()).0, self.form(self.document())) {
             ("review", ..) => review::show(api, self).await,
             ("yaml", ..) | (.., None) => self.yaml(),
             ("members", "Segment", Some(form)) => segment::members(api, &form).await?,
@@ -179,11 +180,11 @@ impl Editor {
     fn yaml(&self) -> Markup {
         html! {
             input type="hidden" name="view.tab" value="yaml";
-            @for file in self.draft.files.iter().filter(|file| file.name == self.document() || !self.draft.is_only_shown(file)) {
-                @let form = Form { editor: self, file: file.name.clone(), tree: file.text.as_str().into() };
+            @for file in self.draft.files.iter().filter(|file| file.name == self.document() || !self.draft.is_unmodified(file)) {
+                @let form = DocumentForm { editor: self, file: file.name.clone(), tree: file.text.as_str().into() };
                 section.sheet.fields {
-                    (form.area(Codec::Yaml, "", &file.name))
-                    @if file.name != self.draft.main { p { (form.button(&Command::Drop, "Remove from this draft")) } }
+                    (form.text_area(FieldCodec::Yaml, "", &file.name))
+                    @if file.name != self.draft.main { p { (form.button(&EditorCommand::Drop, "Remove from this draft")) } }
                 }
             }
         }
@@ -191,7 +192,7 @@ impl Editor {
 
     fn tabs(&self) -> Markup {
         let file = self.document();
-        let (kind, id) = split(self.document());
+        let (kind, id) = split_name(self.document());
         let is_published = self.draft.published(file).is_some();
         let own: &[_] = match kind {
             "Journey" if self.draft.is_broadcast() => &[("", "Setup"), ("steps", "Steps")],
@@ -208,12 +209,12 @@ impl Editor {
             all.map(|(tab, label)| (label, self.address(file, tab), self.page.get("tab") == tab)).collect();
         if kind == "Journey" && is_published {
             tabs.extend([
-                ("Statistics", Address::journey(id), false),
-                ("Versions", Address::of("versions").with("id", id), false),
+                ("Statistics", PageUrl::journey(id), false),
+                ("Versions", PageUrl::new("versions").with("id", id), false),
             ]);
         }
         if kind != "Journey" && is_published {
-            tabs.push(("Versions", Address::of("versions").with("kind", kind).with("id", id), false));
+            tabs.push(("Versions", PageUrl::new("versions").with("kind", kind).with("id", id), false));
         }
         frame::tabs(tabs)
     }
@@ -236,12 +237,12 @@ impl Editor {
 }
 
 /// The kind and the id in a name such as `Journey/welcome`.
-fn split(name: &str) -> (&str, &str) {
+fn split_name(name: &str) -> (&str, &str) {
     name.split_once('/').unwrap_or((name, ""))
 }
 
 /// `wanted`, or the first of `wanted-2`, `wanted-3` and so on that is free.
-fn unused(wanted: &str, is_taken: impl Fn(&str) -> bool) -> String {
+fn first_free_id(wanted: &str, is_taken: impl Fn(&str) -> bool) -> String {
     let numbered = (2..u32::MAX).map(|number| format!("{wanted}-{number}"));
     [wanted.to_owned()].into_iter().chain(numbered).find(|id| !is_taken(id)).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! What is around every page: its head, the sections, the search, and who is logged in.
+//! The layout around every page: the HTML head, the navigation, the search box and the logged-in user.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use baton_wire::pb::v1 as pb;
 use maud::{DOCTYPE, Markup, html};
 use sha2::{Digest, Sha256};
 
-use crate::acts::Act;
-use crate::address::Address;
-use crate::api::within;
+use crate::actions::FormAction;
+use crate::api::with_timeout;
+use crate::components::text::without_direction_controls;
 use crate::navigation;
-use crate::pages::{Page, Section};
-use crate::parts::text::without_direction_controls;
-use crate::visitor::Visitor;
+use crate::page_url::PageUrl;
+use crate::pages::{ConsolePage, NavSection};
+use crate::visitor::ConsoleVisitor;
 
 pub(crate) const STYLE: &str = concat!(
     include_str!("assets/console.css"),
@@ -30,43 +30,48 @@ pub(crate) const SCRIPT: &str = concat!(
     include_str!("assets/conversations.js")
 );
 
-/// Tells the style and the script of this release from those of another.
-static EDITION: LazyLock<String> = LazyLock::new(|| {
+/// A hash of the style sheet and the script. It is part of their URLs, so that browsers reload them when they change.
+static ASSET_VERSION: LazyLock<String> = LazyLock::new(|| {
     let digest = Sha256::digest([STYLE, SCRIPT].concat());
     u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]]).to_string()
 });
 
-/// No page waits longer for the numbers of the navigation.
-const COUNTING_MAX: Duration = Duration::from_millis(250);
+/// How long a page waits for the counts in the navigation.
+const BADGE_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// How much waits in the sections; nothing if that is not known soon.
-pub(crate) async fn waiting(visitor: &Visitor) -> Vec<(Section, u64)> {
-    let stats = visitor.api.stats(within(COUNTING_MAX, pb::StatsRequest::default()));
+/// Returns the number of pending items in each section. A count that fails or times out is 0.
+pub(crate) async fn badge_counts(visitor: &ConsoleVisitor) -> Vec<(NavSection, u64)> {
+    let stats = visitor.api.stats(with_timeout(BADGE_TIMEOUT, pb::StatsRequest::default()));
     let request = pb::ListConversationsRequest { state: "open".to_owned(), page_size: 1, ..Default::default() };
     let open = async {
-        visitor.api.conversations().list(within(COUNTING_MAX, request)).await.map_or(0, |listed| listed.get_ref().count)
+        visitor
+            .api
+            .conversations()
+            .list(with_timeout(BADGE_TIMEOUT, request))
+            .await
+            .map_or(0, |listed| listed.get_ref().count)
     };
-    let (open, stats, proposals) = futures::join!(Box::pin(open), stats, visitor.api.open_proposals(COUNTING_MAX));
+    let (open, stats, proposals) = futures::join!(Box::pin(open), stats, visitor.api.open_proposals(BADGE_TIMEOUT));
     let stats = stats.unwrap_or_default();
     let proposals = proposals.unwrap_or_default().len() as u64;
     let (asking, dead) = stats.rows.iter().fold((0, 0), |(asking, dead), row| (asking + row.asking, dead + row.dead));
     vec![
-        (Section::Conversations, open),
-        (Section::Proposals, proposals),
-        (Section::Approvals, asking),
-        (Section::Failures, dead + stats.parked),
+        (NavSection::Conversations, open),
+        (NavSection::Proposals, proposals),
+        (NavSection::Approvals, asking),
+        (NavSection::Failures, dead + stats.parked),
     ]
 }
 
-/// A page for somebody who was let in.
+/// Renders a page with the navigation, for an admitted user.
 pub(crate) fn page(
     status: StatusCode,
-    visitor: &Visitor,
-    address: &Address,
-    page: &Page,
-    waiting: &[(Section, u64)],
+    visitor: &ConsoleVisitor,
+    address: &PageUrl,
+    page: &ConsolePage,
+    waiting: &[(NavSection, u64)],
 ) -> Response {
-    let live = page.is_live.then(|| Address::of("live").with("of", &address.to_string()));
+    let live = page.is_live.then(|| PageUrl::new("live").with("of", &address.to_string()));
     let query = if address.page == "customers" { address.get("q") } else { "" };
     let body = html! {
         body.framed data-live=[live] {
@@ -74,16 +79,16 @@ pub(crate) fn page(
             div.top { a.brand href="/console" { "Baton" } button popovertarget="menu" { "Menu and search" } }
             nav #menu popover aria-label="Sections" {
                 a.brand href="/console" { img src=(asset("icon.svg")) alt="" width="22" height="22"; "Baton" }
-                form.find role="search" action=(Address::of("customers")) {
+                form.find role="search" action=(PageUrl::new("customers")) {
                     input #find type="search" name="q" value=(query) placeholder="Search" aria-label="Find a customer, order, message or document" aria-keyshortcuts="/" maxlength="200";
                     kbd aria-hidden="true" { "/" }
                 }
                 (navigation::links(page.section, waiting))
-                (who(visitor))
+                (current_user(visitor))
             }
             main #main {
                 (heading(page))
-                div { @if let Some(act) = Act::named(address.get("done")) { p.note.good role="status" { (act.done()) } } }
+                div { @if let Some(action) = FormAction::from_name(address.get("done")) { p.note.good role="status" { (action.success_message()) } } }
                 (page.body)
             }
         }
@@ -91,37 +96,37 @@ pub(crate) fn page(
     document(status, &page.title, &body)
 }
 
-pub(crate) fn heading(page: &Page) -> Markup {
+pub(crate) fn heading(page: &ConsolePage) -> Markup {
     html! { header #heading data-region {
         div.title {
             @if let Some(label) = page.section.label().filter(|label| *label != page.title) { a.crumb href=(page.section.address()) { (label) } }
             h1 { bdi { (page.title) } }
-            (page.about)
+            (page.subtitle)
         }
         div.acts { (page.actions) }
         (page.tabs)
     } }
 }
 
-/// Each tab has a label and an address, and may be the current one.
-pub(crate) fn tabs<'t>(tabs: impl IntoIterator<Item = (&'t str, Address, bool)>) -> Markup {
+/// Renders tabs from `(label, URL, is_current)`.
+pub(crate) fn tabs<'t>(tabs: impl IntoIterator<Item = (&'t str, PageUrl, bool)>) -> Markup {
     html! { nav.tabs aria-label="Views" { @for (label, address, is_current) in tabs { a href=(address) aria-current=[is_current.then_some("page")] { (label) } } } }
 }
 
-/// A page for anybody.
-pub(crate) fn alone(status: StatusCode, title: &str, content: &Markup) -> Response {
+/// Renders a page without the navigation, which needs no login.
+pub(crate) fn standalone_page(status: StatusCode, title: &str, content: &Markup) -> Response {
     document(status, title, &html! { body.alone { main.sheet { p.brand { "Baton" } h1 { (title) } (content) } } })
 }
 
-fn who(visitor: &Visitor) -> Markup {
+fn current_user(visitor: &ConsoleVisitor) -> Markup {
     html! {
         div.who {
             @if let Principal::Key(key) = &visitor.principal {
                 p { bdi { (visitor.name) } br; "API key " (key.name.as_str()) " · " (Role::join(&key.roles, ", ")) }
-                form method="post" action=(Address::of("logout")) { button.quiet { "Log out" } }
+                form method="post" action=(PageUrl::new("logout")) { button.quiet { "Log out" } }
             } @else if let Principal::Person(person) = &visitor.principal {
                 p { bdi { (visitor.name) } br; (Role::join(&person.roles, ", ")) }
-                form method="post" action=(Address::of("logout")) { button.quiet { "Log out" } }
+                form method="post" action=(PageUrl::new("logout")) { button.quiet { "Log out" } }
             } @else {
                 p { "Unsecured cluster: anyone who can reach it has full access." }
             }
@@ -147,6 +152,6 @@ fn document(status: StatusCode, title: &str, body: &Markup) -> Response {
     (status, Html(without_direction_controls(document.into_string()))).into_response()
 }
 
-fn asset(name: &str) -> Address {
-    Address::of(name).with("edition", &EDITION)
+fn asset(name: &str) -> PageUrl {
+    PageUrl::new(name).with("edition", &ASSET_VERSION)
 }

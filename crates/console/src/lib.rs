@@ -4,7 +4,7 @@
 //! browser ─▶ serve ─▶ visitor (cookie → API key) ─▶ page or action ─▶ this node's gRPC API ─▶ HTML
 //! ```
 //!
-//! [`Console`] provides the routes, and [`Node`] is what the console needs from the node that serves it.
+//! [`Console`] provides the routes, and [`ConsoleBackend`] is what the console needs from the node that serves it.
 //!
 //! * The console is a client of the public API and must not depend on a node's internals. It calls the API with the
 //!   visitor's API key or login, so roles and audit records work as they do for any other client.
@@ -13,18 +13,18 @@
 //!   continue automatically. `editor.js` saves drafts as they are typed, and `uploads.js` sends files.
 //! * `maud` escapes every string. The only foreign markup, the HTML of an email, is shown in a sandboxed frame.
 
-mod acts;
-mod address;
+mod actions;
 mod api;
+mod components;
 mod downloads;
 mod editor;
+mod error;
 mod frame;
 mod live;
 mod login;
 mod navigation;
+mod page_url;
 mod pages;
-mod parts;
-mod problem;
 mod serve;
 mod single_sign_on;
 mod upload;
@@ -37,33 +37,34 @@ use baton_ports::gatekeeper::Gatekeeper;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 pub use single_sign_on::SingleSignOn;
-pub use visitor::Session;
+pub use visitor::ConsoleSession;
 
-/// A gRPC request, with the `Arc<Origin>` of whoever caused it as an extension.
-pub type Call = axum::http::Request<tonic::body::Body>;
+/// A gRPC request, with the `Arc<Origin>` of the browser's connection as an extension.
+pub type ConsoleApiRequest = axum::http::Request<tonic::body::Body>;
 
-/// Its answer.
-pub type Reply = axum::http::Response<tonic::body::Body>;
+/// A gRPC response.
+pub type ConsoleApiResponse = axum::http::Response<tonic::body::Body>;
 
-/// What the console needs of its node.
-pub trait Node: Send + Sync {
-    /// Answers as the public port does.
-    fn call(&self, call: Call) -> BoxFuture<'static, Reply>;
+/// The services that the console needs from its node.
+pub trait ConsoleBackend: Send + Sync {
+    /// Handles a gRPC request as the public API port does.
+    fn call(&self, call: ConsoleApiRequest) -> BoxFuture<'static, ConsoleApiResponse>;
 
-    /// Who lets callers in.
+    /// Returns the component that authenticates and authorises callers.
     fn gatekeeper(&self) -> &dyn Gatekeeper;
 
-    /// A text that only nodes of this cluster can make and read, as that kind; `None` while the cluster has no key for it.
+    /// Seals `contents` into a string that only nodes of this cluster can create and read, and only with the same
+    /// `kind`. Returns `None` while the cluster has no sealing key.
     fn seal(&self, kind: &str, contents: &[u8]) -> Option<String>;
 
-    /// What was sealed.
-    fn open(&self, kind: &str, sealed: &str) -> Option<Vec<u8>>;
+    /// Returns the contents of a sealed string, or `None` if it was not sealed by this cluster as `kind`.
+    fn unseal(&self, kind: &str, sealed: &str) -> Option<Vec<u8>>;
 
     /// Whether the user has logged out of a session.
-    fn has_ended(&self, session: Session) -> bool;
+    fn has_ended(&self, session: ConsoleSession) -> bool;
 
     /// Ends a session on every node.
-    fn end_session(&self, session: Session) -> BoxFuture<'_, Result<(), ClusterError>>;
+    fn end_session(&self, session: ConsoleSession) -> BoxFuture<'_, Result<(), ClusterError>>;
 
     /// The identity provider, if one is configured.
     fn single_sign_on(&self) -> Option<&SingleSignOn>;
@@ -71,22 +72,22 @@ pub trait Node: Send + Sync {
     /// The wall clock.
     fn wall_now(&self) -> Timestamp;
 
-    /// Ends when the node stops.
+    /// Returns a future that completes when the node stops.
     fn stopped(&self) -> BoxFuture<'static, ()>;
 }
 
-/// The console of a node. Until it has the node, its pages say that the node starts.
+/// The console of a node. Until [`Console::serve`] is called, its pages report that the node is starting.
 #[derive(Clone, Default)]
-pub struct Console(Arc<OnceLock<Arc<dyn Node>>>);
+pub struct Console(Arc<OnceLock<Arc<dyn ConsoleBackend>>>);
 
 impl Console {
-    /// Its routes. Each request needs the `Arc<Origin>` of its connection as an extension.
+    /// Returns the console's routes. Each request needs the `Arc<Origin>` of its connection as an extension.
     pub fn router(&self) -> axum::Router {
         serve::router(self.clone())
     }
 
-    /// The node serves.
-    pub fn serve(&self, node: impl Node + 'static) {
+    /// Connects the console to its node, once that has started.
+    pub fn serve(&self, node: impl ConsoleBackend + 'static) {
         self.0.get_or_init(|| Arc::new(node));
     }
 }

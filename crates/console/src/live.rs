@@ -1,4 +1,5 @@
-//! Pages that follow the cluster: each is made again and again, and sent when it differs. The browser takes its regions.
+//! Live updates as server-sent events. A page is rendered periodically and sent when it has changed. The browser then
+//! replaces its `data-region` elements.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -10,38 +11,39 @@ use futures::{StreamExt, stream};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
-use crate::address::Address;
+use crate::components::text::without_direction_controls;
+use crate::error::ConsoleError;
 use crate::frame;
-use crate::pages::{self, Shown};
-use crate::parts::text::without_direction_controls;
-use crate::problem::Problem;
-use crate::visitor::Visitor;
+use crate::page_url::PageUrl;
+use crate::pages::{self, PageResponse};
+use crate::visitor::ConsoleVisitor;
 
-/// The pause between two looks.
-const EVERY: Duration = Duration::from_secs(2);
+/// The pause between two renderings.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A stream ends after this. The browser opens another one, for which it is let in anew.
-const LASTS: Duration = Duration::from_mins(5);
+/// A stream ends after this. The browser then opens another one, which is authenticated again.
+const STREAM_DURATION: Duration = Duration::from_mins(5);
 
-/// The streams of one process: a quarter of the connections of its port. Further pages stand still.
-static PLACES: Semaphore = Semaphore::const_new(64);
+/// Limits the streams of one process to a quarter of its port's connections. Further pages get no live updates.
+static STREAM_PERMITS: Semaphore = Semaphore::const_new(64);
 
-pub(crate) fn watch(visitor: Visitor, address: Address) -> Result<Response, Problem> {
-    let place = PLACES
+pub(crate) fn watch(visitor: ConsoleVisitor, address: PageUrl) -> Result<Response, ConsoleError> {
+    let permit = STREAM_PERMITS
         .try_acquire()
-        .map_err(|_| Problem::new(StatusCode::TOO_MANY_REQUESTS, "too many pages are receiving live updates"))?;
+        .map_err(|_| ConsoleError::new(StatusCode::TOO_MANY_REQUESTS, "too many pages are receiving live updates"))?;
     let stopped = visitor.api.node.stopped();
-    let end = Instant::now() + LASTS;
+    let end = Instant::now() + STREAM_DURATION;
     let changes =
-        stream::unfold((visitor, address, String::new(), place), move |(visitor, address, last, place)| async move {
+        stream::unfold((visitor, address, String::new(), permit), move |(visitor, address, last, permit)| async move {
             while Instant::now() < end {
-                sleep(EVERY).await;
-                let Shown::Page(page) = pages::show(&visitor, &address).await.ok()? else { return None };
-                let now = without_direction_controls(frame::heading(&page).into_string() + &page.body.into_string());
-                if now != last {
-                    // As JSON it is one line, whatever ends the lines of its texts.
-                    let event = Event::default().data(serde_json::Value::from(now.as_str()).to_string());
-                    return Some((Ok::<_, Infallible>(event), (visitor, address, now, place)));
+                sleep(POLL_INTERVAL).await;
+                let PageResponse::Page(page) = pages::show(&visitor, &address).await.ok()? else { return None };
+                let rendered =
+                    without_direction_controls(frame::heading(&page).into_string() + &page.body.into_string());
+                if rendered != last {
+                    // JSON encoding makes the page a single line, whichever line breaks it contains.
+                    let event = Event::default().data(serde_json::Value::from(rendered.as_str()).to_string());
+                    return Some((Ok::<_, Infallible>(event), (visitor, address, rendered, permit)));
                 }
             }
             None

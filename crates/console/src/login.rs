@@ -1,4 +1,4 @@
-//! Logging in with a key, and out.
+//! Login with an API key, and logout.
 
 use axum::http::StatusCode;
 use axum::http::header::SET_COOKIE;
@@ -9,54 +9,57 @@ use baton_ports::gatekeeper::FAILURE_DELAY;
 use jiff::SignedDuration;
 use maud::{Markup, html};
 
-use crate::address::Address;
+use crate::components::text::prose;
+use crate::error::ConsoleError;
 use crate::frame;
-use crate::parts::text::prose;
-use crate::problem::Problem;
-use crate::visitor::{Caller, KEYS, SESSION};
+use crate::page_url::PageUrl;
+use crate::visitor::{HttpCaller, KEY_SESSION_KIND, SESSION_COOKIE};
 
 /// How long a login with an API key lasts: a working day.
-const KEY_SESSION: SignedDuration = SignedDuration::from_hours(12);
+const KEY_SESSION_DURATION: SignedDuration = SignedDuration::from_hours(12);
 
-/// So much is kept of a name: records have it beside that of the key.
+/// A user's name is truncated to this length, because records store it together with the key's name.
 pub(crate) const NAME_CHARS_MAX: usize = 40;
 
-pub(crate) async fn begin(caller: &Caller, form: &Address, back: &Address) -> Response {
+pub(crate) async fn log_in(caller: &HttpCaller, form: &PageUrl, back: &PageUrl) -> Response {
     let name = one_line(form.get("name"), NAME_CHARS_MAX);
     let key = form.get("key").trim();
-    // The API takes anything else for no key at all.
+    // The API would treat a malformed key as a missing one.
     let is_key = key.starts_with(KEY_PREFIX) && key.bytes().all(|byte| byte.is_ascii_graphic());
     let admitted =
         if is_key { caller.admit_as(name.clone(), Some(key.to_owned()), None) } else { Err(AccessError::UnknownKey) };
     match admitted {
-        Ok(_) => with_cookie(caller.seal_cookie(SESSION, KEYS, &format!("{key} {name}"), KEY_SESSION), back),
-        Err(refusal) => refused(caller, &refusal, back).await,
+        Ok(_) => redirect_with_cookie(
+            caller.seal_cookie(SESSION_COOKIE, KEY_SESSION_KIND, &format!("{key} {name}"), KEY_SESSION_DURATION),
+            back,
+        ),
+        Err(refusal) => login_page(caller, &refusal, back).await,
     }
 }
 
-pub(crate) async fn end(caller: &Caller) -> Response {
+pub(crate) async fn log_out(caller: &HttpCaller) -> Response {
     if let Some(session) = caller.session()
         && let Err(error) = caller.node.end_session(session).await
     {
         let reason = format!("this browser is logged out, but a copy of its session would still work: {error}");
-        let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, &reason);
+        let problem = ConsoleError::new(StatusCode::SERVICE_UNAVAILABLE, &reason);
         return (
-            [(SET_COOKIE, caller.remove_cookie(SESSION))],
-            frame::alone(problem.status(), "Logged out", &problem.told()),
+            [(SET_COOKIE, caller.remove_cookie(SESSION_COOKIE))],
+            frame::standalone_page(problem.status(), "Logged out", &problem.alert()),
         )
             .into_response();
     }
-    with_cookie(Some(caller.remove_cookie(SESSION)), &Address::of("overview"))
+    redirect_with_cookie(Some(caller.remove_cookie(SESSION_COOKIE)), &PageUrl::new("overview"))
 }
 
-pub(crate) fn with_cookie(cookie: Option<String>, next: &Address) -> Response {
+pub(crate) fn redirect_with_cookie(cookie: Option<String>, next: &PageUrl) -> Response {
     (cookie.map(|cookie| [(SET_COOKIE, cookie)]), Redirect::to(&next.to_string())).into_response()
 }
 
-/// The login, with why it is needed. `back` is where it leads.
-pub(crate) async fn refused(caller: &Caller, refusal: &AccessError, back: &Address) -> Response {
+/// Renders the login page with the reason for the refusal. A successful login redirects to `back`.
+pub(crate) async fn login_page(caller: &HttpCaller, refusal: &AccessError, back: &PageUrl) -> Response {
     let gatekeeper = caller.node.gatekeeper();
-    // Everybody comes without a key at first.
+    // Every first visit lacks a key, so that refusal is not counted.
     if *refusal != AccessError::NoKey {
         gatekeeper.count_refusal(refusal.reason());
     }
@@ -81,34 +84,34 @@ pub(crate) async fn refused(caller: &Caller, refusal: &AccessError, back: &Addre
             },
         }
     };
-    let mut response = frame::alone(problem(refusal).status(), "Log in", &body);
-    // Else a session whose key has ended would keep its owner out of an open cluster.
-    let ended = Some(caller.remove_cookie(SESSION))
+    let mut response = frame::standalone_page(refusal_error(refusal).status(), "Log in", &body);
+    // Otherwise a session whose key was revoked or has expired would lock its user out of an unsecured cluster.
+    let ended = Some(caller.remove_cookie(SESSION_COOKIE))
         .filter(|_| matches!(refusal, AccessError::UnknownKey | AccessError::Expired(..)));
     response.headers_mut().extend(ended.and_then(|cookie| Some((SET_COOKIE, cookie.parse().ok()?))));
     response
 }
 
-/// A refusal of somebody who had been logged in.
-pub(crate) fn problem(refusal: &AccessError) -> Problem {
+/// Converts a refusal into an error for a user who had been logged in.
+pub(crate) fn refusal_error(refusal: &AccessError) -> ConsoleError {
     let status = match refusal {
         AccessError::Role { .. } | AccessError::Groups(_) | AccessError::BrowserKey(_) => StatusCode::FORBIDDEN,
         AccessError::StaleKeyring => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::UNAUTHORIZED,
     };
-    Problem::new(
+    ConsoleError::new(
         status,
         &if *refusal == AccessError::NoKey { "your login has expired".to_owned() } else { refusal.to_string() },
     )
 }
 
-fn form(caller: &Caller, back: &Address) -> Markup {
+fn form(caller: &HttpCaller, back: &PageUrl) -> Markup {
     html! {
         @if caller.node.single_sign_on().is_some() {
-            a.button.primary href=(Address::of("sso").with("back", &back.to_string())) { "Log in with single sign-on" }
+            a.button.primary href=(PageUrl::new("sso").with("back", &back.to_string())) { "Log in with single sign-on" }
             p.soft { "Or use an API key:" }
         }
-        form.stacked method="post" action=(Address::of("login")) {
+        form.stacked method="post" action=(PageUrl::new("login")) {
             input type="hidden" name="back" value=(back);
             label { "Your name" input name="name" autocomplete="username" maxlength=(NAME_CHARS_MAX) autofocus; }
             label { "API key" input name="key" type="password" autocomplete="current-password" required; }

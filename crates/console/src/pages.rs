@@ -1,4 +1,4 @@
-//! The pages, one file each. A page is a function of its address and of what the API answers.
+//! The pages, one file each. A page depends only on its URL and on the API's responses.
 
 mod approvals;
 pub(crate) mod audience;
@@ -7,6 +7,7 @@ mod cluster;
 pub(crate) mod conversations;
 pub(crate) mod customer;
 pub(crate) mod customers;
+pub(crate) mod explain;
 pub(crate) mod images;
 pub(crate) mod import;
 pub(crate) mod insights;
@@ -26,46 +27,45 @@ pub(crate) mod publish;
 pub(crate) mod retry_all;
 pub(crate) mod start;
 mod versions;
-pub(crate) mod why;
 
 use axum::http::StatusCode;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use maud::{Markup, html};
 
-use crate::address::Address;
+use crate::components::forms::PageContext;
 use crate::editor;
-pub(crate) use crate::navigation::Section;
-use crate::parts::forms::Forms;
-use crate::problem::Problem;
-use crate::visitor::Visitor;
+use crate::error::ConsoleError;
+pub(crate) use crate::navigation::NavSection;
+use crate::page_url::PageUrl;
+use crate::visitor::ConsoleVisitor;
 
-/// What is at an address.
-pub(crate) enum Shown {
-    Page(Page),
-    Elsewhere(Address),
+/// The result of requesting a page or submitting a form.
+pub(crate) enum PageResponse {
+    Page(ConsolePage),
+    Redirect(PageUrl),
     Download(axum::response::Response),
 }
 
-pub(crate) struct Page {
-    pub(crate) section: Section,
+/// The contents of a page, without the common layout.
+pub(crate) struct ConsolePage {
+    pub(crate) section: NavSection,
     pub(crate) title: String,
-    /// Stands below the title.
-    pub(crate) about: Markup,
+    pub(crate) subtitle: Markup,
     /// The buttons beside the title.
     pub(crate) actions: Markup,
     pub(crate) tabs: Markup,
     pub(crate) body: Markup,
-    /// Its elements with `data-region` follow the cluster.
+    /// Whether the page's `data-region` elements get live updates.
     pub(crate) is_live: bool,
 }
 
-impl Page {
-    pub(crate) fn new(section: Section, title: &str, body: Markup) -> Self {
+impl ConsolePage {
+    pub(crate) fn new(section: NavSection, title: &str, body: Markup) -> Self {
         Self {
             section,
             title: title.to_owned(),
-            about: html! {},
+            subtitle: html! {},
             actions: html! {},
             tabs: html! {},
             body,
@@ -77,47 +77,50 @@ impl Page {
         Self { is_live: true, ..self }
     }
 
-    pub(crate) fn about(self, text: &str) -> Self {
-        Self { about: html! { p.soft { (text) } }, ..self }
+    pub(crate) fn subtitle(self, text: &str) -> Self {
+        Self { subtitle: html! { p.soft { (text) } }, ..self }
     }
 }
 
-pub(crate) fn show<'a>(visitor: &'a Visitor, page: &'a Address) -> BoxFuture<'a, Result<Shown, Problem>> {
-    let forms = Forms { visitor, page };
+pub(crate) fn show<'a>(
+    visitor: &'a ConsoleVisitor,
+    page: &'a PageUrl,
+) -> BoxFuture<'a, Result<PageResponse, ConsoleError>> {
+    let context = PageContext { visitor, page };
     let shown = match page.page.as_str() {
-        "customers" => return customers::show(forms).boxed(),
-        "brand" => return async { Ok(Shown::Elsewhere(Address::editor("Brand", "default"))) }.boxed(),
-        "start" => start::show(forms).boxed(),
+        "customers" => return customers::show(context).boxed(),
+        "brand" => return async { Ok(PageResponse::Redirect(PageUrl::editor("Brand", "default"))) }.boxed(),
+        "start" => start::show(context).boxed(),
         "import" => async move { Ok(import::show(visitor)) }.boxed(),
-        "images" => images::show(forms).boxed(),
-        "overview" => overview::show(forms).boxed(),
-        "insights" => insights::show(forms).boxed(),
-        "learning" => learning::show(forms).boxed(),
-        "proposals" => proposals::show(forms).boxed(),
-        "proposal" => proposal::show(forms).boxed(),
-        "journeys" | "broadcasts" => journeys::show(forms).boxed(),
-        "templates" | "segments" | "policies" => library::show(forms).boxed(),
-        "new" => async move { Ok(editor::starters::show(forms)) }.boxed(),
-        "edit" => editor::show(forms).boxed(),
-        "panel" => editor::panels::show(forms).boxed(),
-        "integrations" => integrations::show(forms).boxed(),
-        "contact" => customer::contact::show(forms).boxed(),
-        "journey" => journey::show(forms).boxed(),
-        "versions" => versions::show(forms).boxed(),
-        "audience" => audience::show(forms).boxed(),
-        "publish" => publish::show(forms).boxed(),
-        "cluster" => cluster::show(forms).boxed(),
-        "plan" => plan::show(forms).boxed(),
-        "audit" => audit::show(forms).boxed(),
-        "customer" => customer::show(forms).boxed(),
-        "merge" => customer::merge::show(forms).boxed(),
-        "why" => why::show(forms).boxed(),
-        "message" => message::show(forms).boxed(),
-        "messages" | "dead" | "unrendered" => messages::show(forms).boxed(),
-        "conversations" => conversations::show(forms, None).boxed(),
-        "approvals" => approvals::show(forms).boxed(),
-        "parked" => parked::show(forms).boxed(),
-        _ => async { Err(Problem::new(StatusCode::NOT_FOUND, "this page does not exist")) }.boxed(),
+        "images" => images::show(context).boxed(),
+        "overview" => overview::show(context).boxed(),
+        "insights" => insights::show(context).boxed(),
+        "learning" => learning::show(context).boxed(),
+        "proposals" => proposals::show(context).boxed(),
+        "proposal" => proposal::show(context).boxed(),
+        "journeys" | "broadcasts" => journeys::show(context).boxed(),
+        "templates" | "segments" | "policies" => library::show(context).boxed(),
+        "new" => async move { Ok(editor::starters::show(context)) }.boxed(),
+        "edit" => editor::show(context).boxed(),
+        "panel" => editor::panels::show(context).boxed(),
+        "integrations" => integrations::show(context).boxed(),
+        "contact" => customer::contact::show(context).boxed(),
+        "journey" => journey::show(context).boxed(),
+        "versions" => versions::show(context).boxed(),
+        "audience" => audience::show(context).boxed(),
+        "publish" => publish::show(context).boxed(),
+        "cluster" => cluster::show(context).boxed(),
+        "plan" => plan::show(context).boxed(),
+        "audit" => audit::show(context).boxed(),
+        "customer" => customer::show(context).boxed(),
+        "merge" => customer::merge::show(context).boxed(),
+        "why" => explain::show(context).boxed(),
+        "message" => message::show(context).boxed(),
+        "messages" | "dead" | "unrendered" => messages::show(context).boxed(),
+        "conversations" => conversations::show(context, None).boxed(),
+        "approvals" => approvals::show(context).boxed(),
+        "parked" => parked::show(context).boxed(),
+        _ => async { Err(ConsoleError::new(StatusCode::NOT_FOUND, "this page does not exist")) }.boxed(),
     };
-    shown.map(|page| page.map(Shown::Page)).boxed()
+    shown.map(|page| page.map(PageResponse::Page)).boxed()
 }

@@ -1,10 +1,10 @@
-//! The routes, and what every answer says to the browser.
+//! The console's routes and security headers.
 //!
-//! | request | answer |
+//! | Request | Response |
 //! |---|---|
-//! | `GET /console/PAGE` | the page; 401 with the login in its place, so that the address stays |
-//! | `POST /console/ACT` | 303 back to the page that the form names; a draft of documents comes back as a page |
-//! | `GET /console/live?of=ADDRESS` | server-sent events: that page, each time it changes |
+//! | `GET /console/PAGE` | The page, or 401 with the login form at the same URL |
+//! | `POST /console/ACTION` | 303 to the page that the form names. A draft of documents is returned as a page |
+//! | `GET /console/live?of=URL` | Server-sent events with that page, each time it changes |
 
 use std::sync::Arc;
 
@@ -20,32 +20,32 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use baton_net::ConnectionOrigin;
 
-use crate::acts::Act;
-use crate::address::Address;
+use crate::actions::FormAction;
+use crate::error::ConsoleError;
 use crate::frame::{self, SCRIPT, STYLE};
-use crate::pages::{self, Shown};
-use crate::problem::Problem;
-use crate::visitor::{Caller, Visitor};
-use crate::{Console, acts, downloads, editor, live, login, single_sign_on};
+use crate::page_url::PageUrl;
+use crate::pages::{self, PageResponse};
+use crate::visitor::{ConsoleVisitor, HttpCaller};
+use crate::{Console, actions, downloads, editor, live, login, single_sign_on};
 
-/// What a page may load and do: its own style, script, frames and forms, and nothing inline.
-const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; frame-src 'self'; \
+/// The content security policy: only the console's own style, script, frames and forms, and nothing inline.
+const PAGE_CSP: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; frame-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// The most bytes of a form: ids, a reason, and the address of a page.
+/// The size limit of an ordinary form, which has ids, a reason and the URL of a page.
 const FORM_BYTES_MAX: usize = 16 * 1024;
 
-/// The same for documents, of which a form may write each byte as three.
+/// The size limit of a form with documents, which URL encoding can triple.
 const DRAFT_BYTES_MAX: usize = 3 * 4 * 1024 * 1024 + FORM_BYTES_MAX;
 
-/// The same for a reply of 8,000 characters in any script.
+/// The size limit of a form with a reply of 8,000 characters in any alphabet.
 const REPLY_BYTES_MAX: usize = 9 * 8_000 + FORM_BYTES_MAX;
 
 const ICON: &str = include_str!("assets/icon.svg");
 
 pub(crate) fn router(console: Console) -> Router {
     let home = get(home);
-    // Their addresses name their contents.
+    // Asset URLs change with the style sheet and script, so browsers may cache them indefinitely.
     let asset =
         |kind, text| get(async move || ([(CONTENT_TYPE, kind), (CACHE_CONTROL, "max-age=31536000, immutable")], text));
     Router::new()
@@ -55,8 +55,8 @@ pub(crate) fn router(console: Console) -> Router {
         .route("/console/console.css", asset("text/css; charset=utf-8", STYLE))
         .route("/console/console.js", asset("text/javascript; charset=utf-8", SCRIPT))
         .route("/console/icon.svg", asset("image/svg+xml", ICON))
-        .route("/console/{page}", get(show).post(act))
-        .route_layer(map_response(guarded))
+        .route("/console/{page}", get(get_page).post(post_action))
+        .route_layer(map_response(add_security_headers))
         .with_state(console)
 }
 
@@ -70,142 +70,152 @@ async fn home(
         Some(caller) => pages::start::is_home(&caller).await,
         None => false,
     };
-    Redirect::to(&Address::of(if is_new { "start" } else { "overview" }).to_string())
+    Redirect::to(&PageUrl::new(if is_new { "start" } else { "overview" }).to_string())
 }
 
-async fn show(
+async fn get_page(
     State(console): State<Console>,
     Extension(origin): Extension<Arc<ConnectionOrigin>>,
     Path(page): Path<String>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let Some(caller) = caller(&console, origin, headers) else { return starting() };
-    let address = Address::read(&page, query.unwrap_or_default().as_bytes());
+    let Some(caller) = caller(&console, origin, headers) else { return starting_page() };
+    let address = PageUrl::from_encoded(&page, query.unwrap_or_default().as_bytes());
     if let Some(provider) = caller.node.single_sign_on().filter(|_| matches!(page.as_str(), "sso" | "callback")) {
         return Box::pin(single_sign_on::serve(provider, &caller, &address)).await;
     }
     let visitor = match caller.admit() {
         Ok(visitor) => visitor,
-        Err(refusal) => return login::refused(&caller, &refusal, &address).await,
+        Err(refusal) => return login::login_page(&caller, &refusal, &address).await,
     };
     let answer = match page.as_str() {
-        "live" => live::watch(visitor.clone(), Address::named(address.get("of"))),
-        "mail" => downloads::mail(&visitor, &address).await,
+        "live" => live::watch(visitor.clone(), PageUrl::parse_local(address.get("of"))),
+        "mail" => downloads::email_html(&visitor, &address).await,
         "insights.csv" => downloads::insights(&visitor, &address).await,
         "members.csv" => downloads::members(&visitor, &address).await,
         "preview" => editor::preview::html(&visitor, &address).await,
         "patch" => downloads::patch(&visitor, &address).await,
         "export" => downloads::export(&visitor, address.get("id"), None).await,
-        _ => framed(&visitor, &address, pages::show(&visitor, &address)).await,
+        _ => render_in_frame(&visitor, &address, pages::show(&visitor, &address)).await,
     };
-    answer.unwrap_or_else(|problem| problem.answer(&visitor, &address, None))
+    answer.unwrap_or_else(|problem| problem.to_response(&visitor, &address, None))
 }
 
-async fn framed(
-    visitor: &Visitor,
-    address: &Address,
-    shown: impl Future<Output = Result<Shown, Problem>>,
-) -> Result<Response, Problem> {
-    let (shown, waiting) = futures::join!(shown, frame::waiting(visitor));
+async fn render_in_frame(
+    visitor: &ConsoleVisitor,
+    address: &PageUrl,
+    shown: impl Future<Output = Result<PageResponse, ConsoleError>>,
+) -> Result<Response, ConsoleError> {
+    let (shown, waiting) = futures::join!(shown, frame::badge_counts(visitor));
     Ok(match shown? {
-        Shown::Page(page) => frame::page(StatusCode::OK, visitor, address, &page, &waiting),
-        Shown::Elsewhere(there) => Redirect::to(&there.to_string()).into_response(),
-        Shown::Download(response) => response,
+        PageResponse::Page(page) => frame::page(StatusCode::OK, visitor, address, &page, &waiting),
+        PageResponse::Redirect(there) => Redirect::to(&there.to_string()).into_response(),
+        PageResponse::Download(response) => response,
     })
 }
 
-async fn act(
+async fn post_action(
     State(console): State<Console>,
     Extension(origin): Extension<Arc<ConnectionOrigin>>,
-    Path(act): Path<String>,
+    Path(action): Path<String>,
     headers: HeaderMap,
     body: Body,
 ) -> Response {
-    let Some(caller) = caller(&console, origin, headers) else { return starting() };
-    if act == "save" && !caller.is_foreign() {
+    let Some(caller) = caller(&console, origin, headers) else { return starting_page() };
+    if action == "save" && !caller.is_cross_origin() {
         return Box::pin(save(&caller, body)).await;
     }
     let admitted = caller.admit();
     if let Ok(visitor) = &admitted
-        && matches!(act.as_str(), "import" | "images")
-        && !caller.is_foreign()
+        && matches!(action.as_str(), "import" | "images")
+        && !caller.is_cross_origin()
     {
-        let answer = if act == "import" {
+        let answer = if action == "import" {
             Box::pin(pages::import::submit(&caller, visitor, body)).await
         } else {
             Box::pin(pages::images::upload(&caller, visitor, body)).await
         };
-        return answer.unwrap_or_else(|problem| problem.answer(visitor, &Address::of(&act), Some("Upload failed")));
+        return answer
+            .unwrap_or_else(|problem| problem.to_response(visitor, &PageUrl::new(&action), Some("Upload failed")));
     }
-    let is_draft = Act::named(&act) == Some(Act::Publish);
-    let is_author = admitted.as_ref().is_ok_and(|visitor| visitor.may(Act::Publish.method()));
-    let bytes_max = match Act::named(&act) {
-        Some(Act::Publish) if is_author => DRAFT_BYTES_MAX,
-        Some(Act::Converse(_)) => REPLY_BYTES_MAX,
+    let is_draft = FormAction::from_name(&action) == Some(FormAction::Publish);
+    let is_author = admitted.as_ref().is_ok_and(|visitor| visitor.may_call(FormAction::Publish.method()));
+    let bytes_max = match FormAction::from_name(&action) {
+        Some(FormAction::Publish) if is_author => DRAFT_BYTES_MAX,
+        Some(FormAction::Conversation(_)) => REPLY_BYTES_MAX,
         _ => FORM_BYTES_MAX,
     };
     let form = match to_bytes(body, bytes_max).await {
-        Ok(body) => Address::read(&act, &body),
-        // Whoever has to log in first is told that.
-        Err(_) if (is_draft || matches!(act.as_str(), "import" | "images")) && admitted.is_err() => Address::of(&act),
+        Ok(body) => PageUrl::from_encoded(&action, &body),
+        // A user who is not logged in gets the login page instead of a size error.
+        Err(_) if (is_draft || matches!(action.as_str(), "import" | "images")) && admitted.is_err() => {
+            PageUrl::new(&action)
+        }
         Err(_) => {
-            let problem = Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "the form is too large or incomplete");
-            return frame::alone(problem.status(), "Action failed", &problem.told());
+            let problem = ConsoleError::new(StatusCode::PAYLOAD_TOO_LARGE, "the form is too large or incomplete");
+            return frame::standalone_page(problem.status(), "Action failed", &problem.alert());
         }
     };
-    let back = Address::named(form.get("back"));
-    if caller.is_foreign() {
-        return frame::alone(StatusCode::FORBIDDEN, "Action failed", &Problem::forged().told());
+    let back = PageUrl::parse_local(form.get("back"));
+    if caller.is_cross_origin() {
+        return frame::standalone_page(
+            StatusCode::FORBIDDEN,
+            "Action failed",
+            &ConsoleError::invalid_form_token().alert(),
+        );
     }
-    let visitor = match (act.as_str(), admitted) {
-        ("login", _) => return login::begin(&caller, &form, &back).await,
-        ("logout", _) => return login::end(&caller).await,
+    let visitor = match (action.as_str(), admitted) {
+        ("login", _) => return login::log_in(&caller, &form, &back).await,
+        ("logout", _) => return login::log_out(&caller).await,
         ("hide", _) => return pages::start::hide(&caller),
         (_, Ok(visitor)) => visitor,
-        (_, Err(refusal)) => return login::refused(&caller, &refusal, &back).await,
+        (_, Err(refusal)) => return login::login_page(&caller, &refusal, &back).await,
     };
-    let done = if visitor.has_token(form.get("token")) {
-        match acts::carry_out(&visitor, &form, back.clone()).await {
-            Ok(Shown::Elsewhere(next)) => Ok(Redirect::to(&next.to_string()).into_response()),
-            shown => framed(&visitor, &back, async { shown }).await,
+    let done = if visitor.is_valid_csrf_token(form.get("token")) {
+        match actions::perform(&visitor, &form, back.clone()).await {
+            Ok(PageResponse::Redirect(next)) => Ok(Redirect::to(&next.to_string()).into_response()),
+            shown => render_in_frame(&visitor, &back, async { shown }).await,
         }
     } else {
-        Err(Problem::forged())
+        Err(ConsoleError::invalid_form_token())
     };
-    done.unwrap_or_else(|problem| problem.answer(&visitor, &back, Some("Action failed")))
+    done.unwrap_or_else(|problem| problem.to_response(&visitor, &back, Some("Action failed")))
 }
 
-/// The form of the editor, which is returned to its author whatever goes wrong.
-async fn save(caller: &Caller, body: Body) -> Response {
+/// Saves the editor's form. After any error, the response contains the submitted form again.
+async fn save(caller: &HttpCaller, body: Body) -> Response {
     let Ok(body) = to_bytes(body, editor::submit::BYTES_MAX).await else {
-        return editor::submit::unsaved(&Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "the draft is too large"), b"");
+        return editor::submit::save_error_page(
+            &ConsoleError::new(StatusCode::PAYLOAD_TOO_LARGE, "the draft is too large"),
+            b"",
+        );
     };
     let saved = async {
-        let visitor = caller.admit().map_err(|refusal| login::problem(&refusal))?;
-        let form = Address::read("save", &body);
-        // Another key has another token. After a new login, the browser's word that the form is ours must do.
-        if !visitor.has_token(form.get("token")) && !caller.is_own() {
-            return Err(Problem::forged());
+        let visitor = caller.admit().map_err(|refusal| login::refusal_error(&refusal))?;
+        let form = PageUrl::from_encoded("save", &body);
+        // A new login with another key invalidates the CSRF token. The browser's same-origin header must then suffice.
+        if !visitor.is_valid_csrf_token(form.get("token")) && !caller.is_same_origin() {
+            return Err(ConsoleError::invalid_form_token());
         }
-        framed(&visitor, &Address::named(form.get("back")), editor::submit::save(&visitor, &body)).await
+        render_in_frame(&visitor, &PageUrl::parse_local(form.get("back")), editor::submit::save(&visitor, &body)).await
     };
-    saved.await.unwrap_or_else(|problem| editor::submit::unsaved(&problem, &body))
+    saved.await.unwrap_or_else(|problem| editor::submit::save_error_page(&problem, &body))
 }
 
-fn caller(console: &Console, origin: Arc<ConnectionOrigin>, headers: HeaderMap) -> Option<Caller> {
-    Some(Caller { node: Arc::clone(console.0.get()?), origin, headers })
+fn caller(console: &Console, origin: Arc<ConnectionOrigin>, headers: HeaderMap) -> Option<HttpCaller> {
+    Some(HttpCaller { node: Arc::clone(console.0.get()?), origin, headers })
 }
 
-fn starting() -> Response {
+fn starting_page() -> Response {
     let text = maud::html! { p { "This node is starting. " a href="/readyz" { "See what it is waiting for" } } };
-    frame::alone(StatusCode::SERVICE_UNAVAILABLE, "One moment", &text)
+    frame::standalone_page(StatusCode::SERVICE_UNAVAILABLE, "One moment", &text)
 }
 
-/// Pages are about people: nobody keeps them, and their addresses go nowhere else.
-async fn guarded(mut response: Response) -> Response {
+/// Pages contain personal data, so they must not be cached, and their URLs must not reach other sites.
+async fn add_security_headers(mut response: Response) -> Response {
     for (name, value) in [
-        (CONTENT_SECURITY_POLICY, POLICY),
+        (CONTENT_SECURITY_POLICY, PAGE_CSP),
         (CACHE_CONTROL, "no-store"),
         (REFERRER_POLICY, "same-origin"),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),

@@ -1,7 +1,7 @@
 //! Login through an identity provider with OIDC: the authorization code flow with PKCE.
 //!
-//! The state of a login is a sealed cookie, so any node can complete it. The provider's metadata and keys are fetched for each login,
-//! so a rotation of its keys needs no care.
+//! The state of a login is a sealed cookie, so any node can complete it. The provider's metadata and keys are fetched
+//! for each login, so a rotation of its keys needs no care.
 
 mod claims;
 
@@ -16,7 +16,7 @@ use axum::http::header::SET_COOKIE;
 use axum::response::{IntoResponse, Redirect, Response};
 use baton_model::access::{Role, SsoUser};
 use baton_model::printable::one_line;
-use claims::Claims;
+use claims::OidcClaims;
 use jiff::SignedDuration;
 use maud::html;
 use openidconnect::core::{
@@ -32,21 +32,21 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tokio::sync::Semaphore;
 
-use crate::address::Address;
-use crate::visitor::{Caller, SESSION};
+use crate::page_url::PageUrl;
+use crate::visitor::{HttpCaller, SESSION_COOKIE};
 use crate::{frame, login};
 
 /// The cookie of a login in progress, what it is sealed as, and how long the user has.
-const PENDING: &str = "baton-login";
+const PENDING_COOKIE: &str = "baton-login";
 const PENDING_KIND: &str = "console logins";
 const PENDING_MAX: SignedDuration = SignedDuration::from_mins(15);
 
 /// A request to the provider fails if it takes longer, or if its response is larger.
-const REQUEST_MAX: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 /// Anyone can begin a login, so further ones wait while this many call the provider.
-static LOGINS: Semaphore = Semaphore::const_new(8);
+static LOGIN_PERMITS: Semaphore = Semaphore::const_new(8);
 
 /// A login that has waited this long for its turn is refused, so that a slow provider does not build up a queue.
 const TURN_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -65,8 +65,8 @@ pub struct SingleSignOn {
     pub roles: Vec<(Role, Vec<String>)>,
 }
 
-type Failure = Box<dyn Error + Send + Sync>;
-type Client =
+type LoginError = Box<dyn Error + Send + Sync>;
+type OidcClient =
     CoreClient<EndpointSet, EndpointNotSet, EndpointNotSet, EndpointNotSet, EndpointMaybeSet, EndpointMaybeSet>;
 
 /// The claims that the standard does not define, such as groups.
@@ -79,10 +79,10 @@ struct OtherClaims {
 impl AdditionalClaims for OtherClaims {}
 
 /// Serves `sso`, which leads to the provider, and `callback`, to which the provider leads back.
-pub(crate) async fn serve(provider: &SingleSignOn, caller: &Caller, address: &Address) -> Response {
-    let Ok(_turn) = tokio::time::timeout(TURN_WAIT_MAX, LOGINS.acquire()).await else {
+pub(crate) async fn serve(provider: &SingleSignOn, caller: &HttpCaller, address: &PageUrl) -> Response {
+    let Ok(_turn) = tokio::time::timeout(TURN_WAIT_MAX, LOGIN_PERMITS.acquire()).await else {
         let content = html! { p.note.bad role="alert" { "Too many logins are waiting for the identity provider." } a href=(address) { "Try again" } };
-        return frame::alone(StatusCode::SERVICE_UNAVAILABLE, "Login failed", &content);
+        return frame::standalone_page(StatusCode::SERVICE_UNAVAILABLE, "Login failed", &content);
     };
     let served = if address.page == "sso" {
         provider.begin(caller, address).await
@@ -93,25 +93,26 @@ pub(crate) async fn serve(provider: &SingleSignOn, caller: &Caller, address: &Ad
         let causes = std::iter::successors(Some(&*failure as &dyn Error), |error| (*error).source());
         let reason = one_line(&causes.map(ToString::to_string).collect::<Vec<_>>().join(": "), 500);
         // Anyone can call the callback, so only logins that began here are logged.
-        if address.page == "sso" || caller.open_cookie(PENDING, PENDING_KIND).is_some() {
+        if address.page == "sso" || caller.open_cookie(PENDING_COOKIE, PENDING_KIND).is_some() {
             tracing::warn!(reason, "a single sign-on was refused");
         }
         let content =
-            html! { p.note.bad role="alert" { bdi { (reason) } } a href=(Address::of("overview")) { "Try again" } };
-        frame::alone(StatusCode::UNAUTHORIZED, "Login failed", &content)
+            html! { p.note.bad role="alert" { bdi { (reason) } } a href=(PageUrl::new("overview")) { "Try again" } };
+        frame::standalone_page(StatusCode::UNAUTHORIZED, "Login failed", &content)
     })
 }
 
 impl SingleSignOn {
-    /// The name and the person of a caller's session. Groups are mapped each time, so a change of `roles` applies to existing logins.
-    pub(crate) fn session(&self, caller: &Caller) -> Option<(String, Arc<SsoUser>)> {
+    /// The name and the person of a caller's session. Groups are mapped each time, so a change of `roles` applies to
+    /// existing logins.
+    pub(crate) fn session(&self, caller: &HttpCaller) -> Option<(String, Arc<SsoUser>)> {
         let (name, id, groups): (_, _, BTreeSet<String>) =
-            serde_json::from_str(&caller.open_cookie(SESSION, &self.session_kind())?).ok()?;
+            serde_json::from_str(&caller.open_cookie(SESSION_COOKIE, &self.session_kind())?).ok()?;
         let roles = self.roles.iter().filter(|(_, having)| having.iter().any(|group| groups.contains(group)));
         Some((name, Arc::new(SsoUser { id, roles: roles.map(|(role, _)| *role).collect() })))
     }
 
-    async fn begin(&self, caller: &Caller, address: &Address) -> Result<Response, Failure> {
+    async fn begin(&self, caller: &HttpCaller, address: &PageUrl) -> Result<Response, LoginError> {
         let client = self.client().await?;
         let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
         let (url, state, nonce) = client
@@ -120,14 +121,15 @@ impl SingleSignOn {
             .set_pkce_challenge(challenge)
             .url();
         let pending = json!([state, nonce, verifier, address.get("back")]).to_string();
-        let cookie =
-            caller.seal_cookie(PENDING, PENDING_KIND, &pending, PENDING_MAX).ok_or("The cluster is not ready yet.")?;
+        let cookie = caller
+            .seal_cookie(PENDING_COOKIE, PENDING_KIND, &pending, PENDING_MAX)
+            .ok_or("The cluster is not ready yet.")?;
         Ok(([(SET_COOKIE, cookie)], Redirect::to(url.as_str())).into_response())
     }
 
-    async fn complete(&self, caller: &Caller, address: &Address) -> Result<Response, Failure> {
+    async fn complete(&self, caller: &HttpCaller, address: &PageUrl) -> Result<Response, LoginError> {
         let pending: Option<(String, Nonce, PkceCodeVerifier, String)> =
-            caller.open_cookie(PENDING, PENDING_KIND).and_then(|pending| serde_json::from_str(&pending).ok());
+            caller.open_cookie(PENDING_COOKIE, PENDING_KIND).and_then(|pending| serde_json::from_str(&pending).ok());
         let (_, nonce, verifier, back) = pending
             .filter(|(state, ..)| state == address.get("state"))
             .ok_or("This login has expired, or began in another browser or under another host name.")?;
@@ -139,7 +141,7 @@ impl SingleSignOn {
             )
             .into());
         }
-        let claims = self.claims(AuthorizationCode::new(address.owned("code")), verifier, &nonce).await?;
+        let claims = self.claims(AuthorizationCode::new(address.get_owned("code")), verifier, &nonce).await?;
         let grantees = self.roles.iter().flat_map(|(_, grantees)| grantees);
         let matched: BTreeSet<_> = grantees.filter(|grantee| claims.matches(grantee, &self.groups_claim)).collect();
         if matched.is_empty() {
@@ -147,19 +149,20 @@ impl SingleSignOn {
         }
         let session = json!([one_line(claims.name(), login::NAME_CHARS_MAX), claims.id(), matched]).to_string();
         let lasts = SignedDuration::from_hours(self.session_hours.into());
-        Ok(login::with_cookie(
-            caller.seal_cookie(SESSION, &self.session_kind(), &session, lasts),
-            &Address::named(&back),
+        Ok(login::redirect_with_cookie(
+            caller.seal_cookie(SESSION_COOKIE, &self.session_kind(), &session, lasts),
+            &PageUrl::parse_local(&back),
         ))
     }
 
-    /// The claims of the verified ID token. Some providers report groups or the address only at their user info endpoint.
+    /// The claims of the verified ID token. Some providers report groups or the address only at their user info
+    /// endpoint.
     async fn claims(
         &self,
         code: AuthorizationCode,
         verifier: PkceCodeVerifier,
         nonce: &Nonce,
-    ) -> Result<Claims, Failure> {
+    ) -> Result<OidcClaims, LoginError> {
         let client = self.client().await?;
         let tokens = client.exchange_code(code)?.set_pkce_verifier(verifier).request_async(&fetch).await?;
         let token: IdToken<OtherClaims, CoreGenderClaim, CoreJweContentEncryptionAlgorithm, CoreJwsSigningAlgorithm> =
@@ -171,7 +174,7 @@ impl SingleSignOn {
             return Err("The ID token was issued to another client.".into());
         }
         let subject = claims.subject().clone();
-        let claims = Claims(serde_json::to_value(claims)?);
+        let claims = OidcClaims(serde_json::to_value(claims)?);
         let needs_email = self
             .roles
             .iter()
@@ -187,7 +190,7 @@ impl SingleSignOn {
         Ok(claims.with(serde_json::to_value(info)?))
     }
 
-    async fn client(&self) -> Result<Client, Failure> {
+    async fn client(&self) -> Result<OidcClient, LoginError> {
         let metadata = CoreProviderMetadata::discover_async(IssuerUrl::new(self.issuer.clone())?, &fetch).await?;
         let id = ClientId::new(self.client_id.clone());
         let secret = ClientSecret::new(self.client_secret.clone());
@@ -195,27 +198,27 @@ impl SingleSignOn {
             .set_redirect_uri(RedirectUrl::new(self.redirect_url.clone())?))
     }
 
-    /// The cluster's sealing key is in every backup. With the client secret in the seal, a backup cannot forge a login, and a new secret
-    /// ends all logins.
+    /// Returns the kind under which sessions are sealed. It includes the client secret, because the cluster's sealing
+    /// key is in every backup. A backup therefore cannot forge a login, and a new secret ends all logins.
     pub(crate) fn session_kind(&self) -> String {
         format!("console users {} {}", self.issuer, self.client_secret)
     }
 }
 
-/// Follows no redirects, which could lead a request with the client secret elsewhere.
+/// Sends a request to the provider. Follows no redirects, which could send the client secret elsewhere.
 async fn fetch(request: HttpRequest) -> io::Result<HttpResponse> {
     let exchange = async {
         // This fails only if it is installed already.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let client =
-            reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).timeout(REQUEST_MAX).build()?;
+            reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).timeout(REQUEST_TIMEOUT).build()?;
         let mut response = client.execute(request.try_into()?).await?;
         let mut whole = HttpResponse::default();
         *whole.status_mut() = response.status();
         *whole.headers_mut() = response.headers().clone();
         while let Some(chunk) = response.chunk().await? {
             if whole.body().len() + chunk.len() > RESPONSE_BYTES_MAX {
-                return Err(Failure::from("the response is too large"));
+                return Err(LoginError::from("the response is too large"));
             }
             whole.body_mut().extend(chunk);
         }

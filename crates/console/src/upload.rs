@@ -1,40 +1,40 @@
-//! Forms with files. A file is held only while its request is answered.
+//! Forms with files. A file stays in memory only while its request is handled.
 
 use axum::body::{Body, Bytes};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use multer::{Constraints, Multipart, SizeLimit};
 
-use crate::address::Address;
-use crate::problem::Problem;
-use crate::visitor::{Caller, Visitor};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
+use crate::visitor::{ConsoleVisitor, HttpCaller};
 
 const FILES_MAX: usize = 10;
 
-pub(crate) struct Upload {
-    pub(crate) form: Address,
-    /// With their names.
+pub(crate) struct UploadForm {
+    pub(crate) form: PageUrl,
+    /// The name and contents of each file.
     pub(crate) files: Vec<(String, Bytes)>,
 }
 
-impl Upload {
-    /// `too_large` is the message for a form beyond `bytes_max`.
+impl UploadForm {
+    /// Reads the form. `too_large` is the error message for a form beyond `bytes_max`.
     pub(crate) async fn read(
-        caller: &Caller,
-        visitor: &Visitor,
+        caller: &HttpCaller,
+        visitor: &ConsoleVisitor,
         body: Body,
         bytes_max: u64,
         too_large: &str,
-    ) -> Result<Self, Problem> {
+    ) -> Result<Self, ConsoleError> {
         let refuse = |error| match error {
-            multer::Error::StreamSizeExceeded { .. } => Problem::new(StatusCode::PAYLOAD_TOO_LARGE, too_large),
-            _ => Problem::new(StatusCode::BAD_REQUEST, "the upload is incomplete: try again"),
+            multer::Error::StreamSizeExceeded { .. } => ConsoleError::new(StatusCode::PAYLOAD_TOO_LARGE, too_large),
+            _ => ConsoleError::new(StatusCode::BAD_REQUEST, "the upload is incomplete: try again"),
         };
         let boundary =
             multer::parse_boundary(caller.header(CONTENT_TYPE.as_str()).unwrap_or_default()).map_err(refuse)?;
         let limit = Constraints::new().size_limit(SizeLimit::new().whole_stream(bytes_max));
         let mut parts = Multipart::with_constraints(body.into_data_stream(), boundary, limit);
-        let mut form = Address::of("upload");
+        let mut form = PageUrl::new("upload");
         let mut files = Vec::new();
         while let Some(part) = parts.next_field().await.map_err(refuse)? {
             let name = part.name().unwrap_or_default().to_owned();
@@ -44,11 +44,11 @@ impl Upload {
                 Some(file_name) => files.push((file_name, part.bytes().await.map_err(refuse)?)),
             }
         }
-        if !visitor.has_token(form.get("token")) {
-            return Err(Problem::forged());
+        if !visitor.is_valid_csrf_token(form.get("token")) {
+            return Err(ConsoleError::invalid_form_token());
         }
         if !(1..=FILES_MAX).contains(&files.len()) {
-            return Err(Problem::new(StatusCode::BAD_REQUEST, &format!("choose 1 to {FILES_MAX} files")));
+            return Err(ConsoleError::new(StatusCode::BAD_REQUEST, &format!("choose 1 to {FILES_MAX} files")));
         }
         Ok(Self { form, files })
     }

@@ -57,7 +57,7 @@ pub struct Decision {
     pub requests: Vec<crate::CrossCustomerRequest>,
     /// Statistics that follow from neither the records nor the state. [`Customer::facts`](crate::Customer::facts)
     /// includes them.
-    pub counted: Vec<baton_stats::Fact>,
+    pub counted: Vec<baton_stats::CounterDelta>,
     /// Enrolments that nothing would ever wake. Any entry indicates a bug, and is counted for alerting.
     pub wake_violations: Vec<WakeViolation>,
     /// The documents with a rule that was too expensive, such as `segment buyers`.

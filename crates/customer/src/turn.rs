@@ -89,7 +89,7 @@ pub(crate) struct TurnOutput {
     pub outbox: Vec<OutboxChange>,
     pub with_attachments: Vec<SendId>,
     pub suppressed: Vec<DeliveryPermit>,
-    pub counted: Vec<baton_stats::Fact>,
+    pub counted: Vec<baton_stats::CounterDelta>,
 }
 
 /// Why a turn is aborted, leaving the customer unchanged.

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_learning::engagement::Engagement;
+use baton_learning::engagement::EngagementFit;
 use baton_model::capabilities::Capabilities;
 use baton_model::ids::{ClusterId, EnrolmentId, Epoch};
 use baton_model::profile::{Profile, SendingPause};
@@ -41,7 +41,7 @@ pub struct PolicyContext<'a> {
     pub policies: &'a Policies,
     /// The sequence number and parameters of the model of when and on which channels customers interact. `None` until
     /// one is trained.
-    pub engagement: Option<(u32, &'a Engagement)>,
+    pub engagement: Option<(u32, &'a EngagementFit)>,
     /// Looks up message steps in the versions of the documents that are in use.
     pub messages: &'a dyn MessageLookup,
     /// Returns the addresses and trust that a live enrolment inherited from its event.

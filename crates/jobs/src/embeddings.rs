@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use baton_config::EmbeddingsConfig;
 use baton_control::definitions::DefinitionStore;
-use baton_learning::classifier::embedding::{Descriptions, Embedding, ModelIdentity, normalised};
-use baton_learning::fit::Table;
+use baton_learning::classifier::embedding::{Embedding, LabelDescriptions, ModelIdentity, normalised};
+use baton_learning::fit::FitTable;
 use baton_model::printable::one_line;
 use baton_providers::embeddings::{EmbeddingsClient, EmbeddingsError};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -97,7 +97,7 @@ impl EmbeddingsEndpoint {
     pub async fn embed_within_deadline(
         &self,
         texts: &[&str],
-        descriptions: &Descriptions,
+        descriptions: &LabelDescriptions,
         since: Instant,
     ) -> Result<(Arc<DescriptionEmbeddings>, Vec<Embedding>), EmbeddingsUnavailableError> {
         let outage = lock(&self.state).outage.clone();
@@ -122,7 +122,7 @@ impl EmbeddingsEndpoint {
     pub async fn embed(
         &self,
         texts: &[&str],
-        descriptions: &Descriptions,
+        descriptions: &LabelDescriptions,
     ) -> Result<(Arc<DescriptionEmbeddings>, Vec<Embedding>), EmbeddingsUnavailableError> {
         let (model, embeddings) = self.request(texts).await?;
         Ok((self.embed_descriptions(model, descriptions.texts().map(String::as_str).collect()).await?, embeddings))
@@ -179,8 +179,8 @@ impl EmbeddingsEndpoint {
         let table = self.definitions.table_in_effect(id).await.ok().flatten();
         let state = lock(&self.state);
         let other_model = match table.as_ref().map(|(_, table)| &**table) {
-            Some(Table::Classifier(_)) => return None,
-            Some(Table::Embeddings { examples, .. }) => check_model(&examples.model, &state.described.model).err(),
+            Some(FitTable::Classifier(_)) => return None,
+            Some(FitTable::Embeddings { examples, .. }) => check_model(&examples.model, &state.described.model).err(),
             _ => None,
         };
         if let Some(cause) = state.outage.clone().or(other_model) {

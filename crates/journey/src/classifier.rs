@@ -1,6 +1,6 @@
 //! A compiled classifier, which assigns labels to the text in events.
 
-use baton_learning::classifier::Labelling;
+use baton_learning::classifier::LabellingConfig;
 use baton_model::conversation::is_automatic;
 use baton_model::email_reply::{is_reply_subject, strip_quotations};
 use baton_model::event::{Event, MESSAGE_RECEIVED};
@@ -19,7 +19,7 @@ pub struct ClassifierDefinition {
     /// The event properties that contain the text.
     pub text: Vec<PropertyPath>,
     /// Its labels.
-    pub labelling: Labelling,
+    pub labelling: LabellingConfig,
     /// Whether a fit (a trained model) that beats its baseline is published without approval.
     pub is_automatic: bool,
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use baton_governance::Policies;
 use baton_learning::Fit;
-use baton_learning::engagement::{self, Engagement};
+use baton_learning::engagement::{self, EngagementFit};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{
@@ -216,7 +216,7 @@ impl Definitions {
 
     /// Returns the number of the engagement fit, and its model of when and on which channels customers interact with
     /// messages.
-    pub fn engagement(&self) -> Option<(u32, &Engagement)> {
+    pub fn engagement(&self) -> Option<(u32, &EngagementFit)> {
         let fit = self.fits.get(engagement::ID)?;
         Some((fit.number, fit.engagement.as_ref()?))
     }

@@ -1,4 +1,4 @@
-//! Labels for a text: a linear model over TF-IDF, with one label against the rest.
+//! Text classification with a one-versus-rest linear model over TF-IDF features.
 
 #![expect(clippy::cast_precision_loss, clippy::cast_possible_truncation, reason = "counts and weights are small")]
 
@@ -13,66 +13,68 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use self::features::words;
-use self::features::{Vocabulary, occurrences};
-pub use self::training::{ABSTAIN_MAX, EXAMPLES_MIN, Example, doubt, is_clearly_better, train};
+use self::features::{FeatureVocabulary, occurrences};
+pub use self::training::{ABSTAIN_MAX, EXAMPLES_MIN, TrainingExample, is_clearly_better, review_reason, train};
 
 /// The most words that are named as the reason for a label.
 const REASONS_MAX: usize = 3;
 
-/// What was learned from examples. It has hashes of words, and no text.
+/// A model that was trained on examples. It contains hashes of words, and no text.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Classifier {
-    vocabulary: Vocabulary,
+pub struct LinearClassifier {
+    vocabulary: FeatureVocabulary,
     /// For each feature, one weight for each label.
     weights: Vec<i8>,
-    /// By name.
-    pub labels: Vec<Label>,
-    /// The least margin of the best label, by the per cent of the test examples that get no label with it.
+    /// The labels, sorted by name.
+    pub labels: Vec<LearnedLabel>,
+    /// The minimum margin of the best label, indexed by the percentage of test examples that it leaves unlabelled.
     floors: Vec<f32>,
 }
 
-/// One label of a [`Classifier`].
+/// One label of a [`LinearClassifier`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Label {
+pub struct LearnedLabel {
     /// Its name.
     pub name: String,
     /// The number of its examples.
     pub examples: u64,
-    /// What one unit of its weights is worth.
+    /// The factor that converts its quantised weights to real ones.
     scale: f32,
     bias: f32,
-    /// The least margin, if a text can have several labels.
+    /// The minimum margin for this label, if a text can have several labels.
     threshold: f32,
 }
 
-/// What the author of a classifier has decided.
+/// The settings from a classifier's document.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Labelling {
-    /// The labels, each with the phrases that give it as long as it has not been learned. Empty if the examples name the labels.
+pub struct LabellingConfig {
+    /// The labels, each with the phrases that assign it until it has been learned. Empty if the examples name the
+    /// labels.
     pub phrases: BTreeMap<String, Vec<Vec<String>>>,
     /// A text gets at most one label.
     pub is_exclusive: bool,
-    /// With one label at most: the per cent of texts like the examples that get none, because the classifier is least sure of them.
+    /// With exclusive labels: the percentage of typical texts to leave unlabelled, because the classifier is least sure
+    /// of them.
     pub abstain: usize,
     /// Present if texts are compared by their embeddings.
-    pub descriptions: Option<embedding::Descriptions>,
+    pub descriptions: Option<embedding::LabelDescriptions>,
 }
 
 /// A label that a text gets.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Given {
+pub struct AssignedLabel {
     /// The label.
     pub label: String,
     /// The words of the text that weighed most.
     pub words: Vec<String>,
     /// Present if its embedding gave the label.
-    pub similarity: Option<embedding::Similarity>,
+    pub similarity: Option<embedding::LabelSimilarity>,
 }
 
-impl Labelling {
-    /// The labels of a text. Phrases decide only about the labels that `learned` does not have, and those come first: it would
-    /// mistake their texts for one of its own labels.
-    pub fn label(&self, learned: Option<&Classifier>, text: &str) -> Vec<Given> {
+impl LabellingConfig {
+    /// Returns the labels of a text. Phrases assign only the labels that `learned` lacks. They take precedence, because
+    /// the model would mistake such texts for one of its own labels.
+    pub fn label(&self, learned: Option<&LinearClassifier>, text: &str) -> Vec<AssignedLabel> {
         let words = words(text);
         let is_learned = |name: &str| learned.is_some_and(|it| it.labels.iter().any(|label| label.name == name));
         let mut given: Vec<_> = self.by_phrases(&words).filter(|it| !is_learned(&it.label)).collect();
@@ -81,17 +83,17 @@ impl Labelling {
         given
     }
 
-    fn by_phrases(&self, words: &[String]) -> impl Iterator<Item = Given> {
+    fn by_phrases(&self, words: &[String]) -> impl Iterator<Item = AssignedLabel> {
         self.phrases.iter().filter_map(|(label, phrases)| {
             let found = phrases.iter().filter(|phrase| words.windows(phrase.len().max(1)).any(|some| some == *phrase));
             let words: Vec<_> = found.take(REASONS_MAX).map(|phrase| phrase.join(" ")).collect();
-            (!words.is_empty()).then(|| Given { label: label.clone(), words, similarity: None })
+            (!words.is_empty()).then(|| AssignedLabel { label: label.clone(), words, similarity: None })
         })
     }
 }
 
-impl Classifier {
-    fn label(&self, labelling: &Labelling, words: &[String]) -> Vec<Given> {
+impl LinearClassifier {
+    fn label(&self, labelling: &LabellingConfig, words: &[String]) -> Vec<AssignedLabel> {
         let vector = self.vocabulary.vector(words);
         let margins = self.margins(&vector);
         let is_wanted =
@@ -104,7 +106,7 @@ impl Classifier {
         } else {
             wanted.filter(|index| margins[*index] > self.labels[*index].threshold).collect()
         };
-        let given = |index: usize| Given {
+        let given = |index: usize| AssignedLabel {
             label: self.labels[index].name.clone(),
             words: self.reasons(index, words, &vector),
             similarity: None,
@@ -112,7 +114,7 @@ impl Classifier {
         chosen.into_iter().map(given).collect()
     }
 
-    /// For each label, how far a text is on its side.
+    /// Returns the text's margin for each label. A higher margin means a better match.
     fn margins(&self, vector: &[(u32, f32)]) -> Vec<f32> {
         let mut sums = vec![0.0; self.labels.len()];
         for (feature, value) in vector {
@@ -129,7 +131,7 @@ impl Classifier {
         all.sort_unstable();
         for same in all.chunk_by(|one, other| one.0 == other.0) {
             let Some(feature) = self.vocabulary.find(same[0].0) else { continue };
-            let value = vector.binary_search_by_key(&feature, |(known, _)| *known).map_or(0.0, |place| vector[place].1);
+            let value = vector.binary_search_by_key(&feature, |(known, _)| *known).map_or(0.0, |index| vector[index].1);
             let part =
                 value * f32::from(self.weights[feature as usize * self.labels.len() + label]) / same.len() as f32;
             for (_, word) in same {

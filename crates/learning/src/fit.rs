@@ -1,4 +1,5 @@
-//! The document that holds what was learned. It has counts and weights, and nothing about any one customer.
+//! A fit: the document with the learned parameters of one model. It has counts and weights, and nothing about any one
+//! customer.
 
 use std::fmt::Write;
 
@@ -7,19 +8,20 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::classifier::Classifier;
+use crate::classifier::LinearClassifier;
 use crate::classifier::embedding::ExampleSums;
-use crate::engagement::Engagement;
-use crate::recommender::Recommender;
+use crate::engagement::EngagementFit;
+use crate::recommender::ItemSimilarityModel;
 use crate::score::ScoreFit;
 use crate::split::SplitFit;
 
-/// What Baton has learned for one model. Baton writes fits itself, and `baton apply` ignores them. The latest one applies
-/// to all enrolments.
+/// What Baton has learned for one model. Baton writes fits itself, and `baton apply` ignores them. The latest one
+/// applies to all enrolments.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Fit {
-    /// The id of the model: `engagement`, the id of a score, classifier or recommender, or a journey's id and the name of its experiment, joined by `/`.
+    /// The id of the model: `engagement`, the id of a score, classifier or recommender, or a journey's id and the name
+    /// of its experiment, joined by `/`.
     pub id: FitId,
     /// The number of this fit among those of its model, counted from 1.
     pub number: u32,
@@ -29,13 +31,13 @@ pub struct Fit {
     pub observations: u64,
     /// How well it does on data that it was not learned from.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub quality: Vec<Quality>,
+    pub quality: Vec<FitQuality>,
     /// The weights of an A/B test.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub split: Option<SplitFit>,
     /// When and on which channels customers interact with messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub engagement: Option<Engagement>,
+    pub engagement: Option<EngagementFit>,
     /// The points of a score.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub score: Option<ScoreFit>,
@@ -50,28 +52,29 @@ pub struct Fit {
 /// The part of a fit that is stored beside its document.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Table {
+pub enum FitTable {
     /// The weights of a classifier.
-    Classifier(Classifier),
+    Classifier(LinearClassifier),
     /// The similar items of a recommender.
-    Recommender(Recommender),
+    Recommender(ItemSimilarityModel),
     /// A classifier that compares embeddings.
     Embeddings {
-        /// Those of its examples.
+        /// The summed embeddings of its examples.
         examples: ExampleSums,
-        /// What is used without the endpoint, if there were enough examples for it.
-        fallback: Option<Classifier>,
+        /// The classifier to use while the embedding endpoint is unavailable, if there were enough examples to train
+        /// it.
+        fallback: Option<LinearClassifier>,
     },
 }
 
-impl Table {
+impl FitTable {
     /// Its stored form, which is JSON.
     pub fn encode(&self) -> Vec<u8> {
-        // It has no maps, whose keys are all that could fail.
+        // Only map keys that are not strings could fail to serialise, and a table has none.
         serde_json::to_vec(self).unwrap_or_default()
     }
 
-    /// The inverse of [`Table::encode`].
+    /// The inverse of [`FitTable::encode`].
     pub fn decode(stored: &[u8]) -> Option<Self> {
         serde_json::from_slice(stored).ok()
     }
@@ -81,7 +84,7 @@ impl Table {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "FitQuality")]
-pub struct Quality {
+pub struct FitQuality {
     /// What was measured.
     pub metric: String,
     /// The result of the fit.
@@ -94,10 +97,15 @@ pub struct Quality {
     pub cases: u64,
 }
 
-impl Quality {
-    /// From the sums of the fit and of the baseline over the cases. `None` without cases.
-    pub(crate) fn of(metric: &str, baseline_method: &str, [fit, baseline]: [f64; 2], cases: u64) -> Option<Self> {
-        let mean = |sum: f64| crate::rounded(sum / crate::real(cases));
+impl FitQuality {
+    /// Averages the sums of the fit and of the baseline over the cases. Returns `None` without cases.
+    pub(crate) fn from_sums(
+        metric: &str,
+        baseline_method: &str,
+        [fit, baseline]: [f64; 2],
+        cases: u64,
+    ) -> Option<Self> {
+        let mean = |sum: f64| crate::rounded(sum / crate::to_f64(cases));
         let metric = metric.to_owned();
         let baseline_method = baseline_method.to_owned();
         (cases > 0).then(|| Self { metric, fit: mean(fit), baseline: mean(baseline), baseline_method, cases })
@@ -105,7 +113,7 @@ impl Quality {
 }
 
 impl Fit {
-    /// The next fit of a split, which has only the stops of this one.
+    /// Returns the next fit of a split, which keeps the stopped variants and drops the weights.
     #[must_use]
     pub fn without_weights(&self, based_on: u64) -> Self {
         let split = self.split.clone().map(|split| SplitFit { weights: Vec::new(), ..split });
@@ -113,7 +121,7 @@ impl Fit {
     }
 
     /// The document as YAML, with one line for each record, so that two fits can be compared line by line.
-    pub fn text(&self) -> String {
+    pub fn to_yaml(&self) -> String {
         let mut text = format!("kind: Fit\nid: {}\n", Value::from(self.id.as_str()));
         if let Ok(Value::Object(mut fields)) = serde_json::to_value(self) {
             fields.remove("id");

@@ -1,18 +1,19 @@
-//! Whether the messages of a variant surely have a bad outcome more often than its guardrail allows.
+//! Tests whether a variant's messages have a bad outcome significantly more often than its guardrail allows.
 //!
-//! The test is Robbins' mixture likelihood ratio for a binomial rate. Its error holds however often it is repeated on growing counts.
+//! The test is Robbins' mixture likelihood ratio for a binomial rate. Its error bound stays valid however often it is
+//! repeated on growing counts.
 
 use baton_model::send::MessageStatus;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use statrs::function::beta::ln_beta;
 
-use crate::real;
+use crate::to_f64;
 
 /// The chance that a variant whose true rate equals the limit is ever stopped.
 const ALPHA: f64 = 0.01;
 
-/// The most that one status may occur among a variant's sent messages.
+/// A limit on the share of a variant's sent messages that may have one status.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Guardrail {
     /// The bad outcome.
@@ -25,7 +26,7 @@ pub struct Guardrail {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "StoppedVariant")]
-pub struct Stop {
+pub struct StoppedVariant {
     /// The id of the variant.
     pub variant: String,
     /// The status of the guardrail.
@@ -39,22 +40,22 @@ pub struct Stop {
 }
 
 impl Guardrail {
-    /// The stop of a variant if `count` of its `sent` messages are surely too many.
-    pub fn stop(self, variant: &str, count: u64, sent: u64) -> Option<Stop> {
-        let hits = real(count.min(sent));
-        let misses = real(sent.saturating_sub(count));
+    /// Returns a record that stops the variant, if `count` of its `sent` messages is significantly above the limit.
+    pub fn stop(self, variant: &str, count: u64, sent: u64) -> Option<StoppedVariant> {
+        let hits = to_f64(count.min(sent));
+        let misses = to_f64(sent.saturating_sub(count));
         // The alternatives are centred on about twice the limit.
         let spread = (0.5 / self.limit).max(1.0);
         let mixture = ln_beta(1.0 + hits, spread + misses) - ln_beta(1.0, spread);
         let at_limit = hits * self.limit.ln() + misses * (-self.limit).ln_1p();
-        let is_exceeded = hits > self.limit * real(sent) && mixture - at_limit > -ALPHA.ln();
+        let is_exceeded = hits > self.limit * to_f64(sent) && mixture - at_limit > -ALPHA.ln();
         let variant = variant.to_owned();
         let limit = self.millionths();
-        is_exceeded.then_some(Stop { variant, status: self.status, limit, count, sent })
+        is_exceeded.then_some(StoppedVariant { variant, status: self.status, limit, count, sent })
     }
 
     /// Whether this is the guardrail that caused a stop.
-    pub fn has_caused(self, stop: &Stop) -> bool {
+    pub fn has_caused(self, stop: &StoppedVariant) -> bool {
         (stop.status, stop.limit) == (self.status, self.millionths())
     }
 
@@ -64,11 +65,12 @@ impl Guardrail {
     }
 }
 
-impl Stop {
-    /// Why the variant was stopped, such as `30 of 1000 messages (3.00%) were reported as unsubscribed, and the limit is 0.5%`.
+impl StoppedVariant {
+    /// Why the variant was stopped, such as `30 of 1000 messages (3.00%) were reported as unsubscribed, and the limit
+    /// is 0.5%`.
     pub fn reason(&self) -> String {
         let Self { status, limit, count, sent, .. } = self;
-        let rate = 100.0 * real(*count) / real(*sent);
+        let rate = 100.0 * to_f64(*count) / to_f64(*sent);
         let limit = f64::from(*limit) / 1e4;
         format!("{count} of {sent} messages ({rate:.2}%) were reported as {}, and the limit is {limit}%", status.name())
     }

@@ -1,9 +1,9 @@
 //! What Baton learns across customers, and how.
 //!
-//! Learning writes documents, and decisions only read them. Shards count, one node turns the counts into a [`Fit`], and the fit is
-//! published like any other document. A decision therefore depends only on its version of the documents, and can be replayed. Whatever
-//! a decision reads from a fit is an integer, so that all platforms decide alike. Decisions never read a [`Table`]: its
-//! labels are stored with the event, and its items with the message.
+//! Learning writes documents, and decisions only read them. Shards count, one node turns the counts into a [`Fit`], and
+//! the fit is published like any other document. A decision therefore depends only on its version of the documents, and
+//! can be replayed. Whatever a decision reads from a fit is an integer, so that all platforms decide alike. Decisions
+//! never read a [`FitTable`]: its labels are stored with the event, and its items with the message.
 //!
 //! The crate is pure: the same counts always give the same fit. Of Baton's crates, it may depend only on `baton-model`.
 
@@ -15,7 +15,7 @@ pub mod recommender;
 pub mod score;
 pub mod split;
 
-pub use fit::{Fit, Table};
+pub use fit::{Fit, FitTable};
 
 /// The integer that stands for a share of 1.
 pub const WHOLE: u32 = 10_000;
@@ -33,7 +33,7 @@ pub fn to_share(parts: u32) -> f64 {
 
 /// A count as a floating-point number.
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
-pub fn real(count: u64) -> f64 {
+pub fn to_f64(count: u64) -> f64 {
     count as f64
 }
 

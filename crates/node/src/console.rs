@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_config::OidcConfig;
-use baton_console::{Call, Node, Reply, Session, SingleSignOn};
+use baton_console::{ConsoleApiRequest, ConsoleApiResponse, ConsoleBackend, ConsoleSession, SingleSignOn};
 use baton_control::system::SystemGroup;
 use baton_delivery::links::MessageLinks;
 use baton_ports::clock::Clock;
@@ -24,8 +24,8 @@ pub(crate) struct ConsoleNode {
     pub(crate) single_sign_on: Option<SingleSignOn>,
 }
 
-impl Node for ConsoleNode {
-    fn call(&self, call: Call) -> BoxFuture<'static, Reply> {
+impl ConsoleBackend for ConsoleNode {
+    fn call(&self, call: ConsoleApiRequest) -> BoxFuture<'static, ConsoleApiResponse> {
         self.api.call(call)
     }
 
@@ -37,15 +37,15 @@ impl Node for ConsoleNode {
         Some(self.links.signer(kind)?.seal(contents))
     }
 
-    fn open(&self, kind: &str, sealed: &str) -> Option<Vec<u8>> {
+    fn unseal(&self, kind: &str, sealed: &str) -> Option<Vec<u8>> {
         self.links.signer(kind)?.open(sealed)
     }
 
-    fn has_ended(&self, session: Session) -> bool {
+    fn has_ended(&self, session: ConsoleSession) -> bool {
         self.system.topology().ended_sessions.contains(session.id, session.expires_at)
     }
 
-    fn end_session(&self, session: Session) -> BoxFuture<'_, Result<(), ClusterError>> {
+    fn end_session(&self, session: ConsoleSession) -> BoxFuture<'_, Result<(), ClusterError>> {
         Box::pin(self.system.end_session(session.id, session.expires_at))
     }
 

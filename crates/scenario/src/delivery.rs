@@ -1,4 +1,5 @@
-//! The senders and providers of a scenario: what is in the outbox is attempted at once, and ends as the script says.
+//! Simulated delivery for a scenario. Each send in the outbox is attempted at once, with the outcome that the script
+//! has set for its channel.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,35 +8,35 @@ use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::value::{EncodedFields, Fields, Value};
 
-/// What the provider of a channel does.
+/// How the provider of a channel responds. The variants are named after the keywords of the scenario format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) enum Mood {
-    /// Takes every message.
+pub(crate) enum ProviderBehaviour {
+    /// Accepts every message.
     #[default]
     Accepts,
-    /// Takes none, for good.
+    /// Rejects every message permanently.
     Refuses,
-    /// Takes none, as the address leads nowhere.
+    /// Rejects every message because its address does not exist.
     Bounces,
-    /// Takes none; the sender tries again when the mood changes.
+    /// Fails temporarily. The send is retried when the behaviour changes.
     Fails,
-    /// May have taken it; the sender tries again when the mood changes.
+    /// Leaves the outcome unknown. The send is retried when the behaviour changes.
     Doubts,
-    /// Takes none until retries are used up.
+    /// Fails until the retries are used up.
     Exhausts,
-    /// Answers a call with yes.
+    /// Responds to a service call with status 200.
     Answers,
-    /// Answers a call with no.
+    /// Responds to a service call with status 404.
     Declines,
-    /// Is not asked.
+    /// Is not called, so sends stay in the outbox.
     Sleeps,
-    /// Is asked and does not answer until the mood changes.
+    /// Is called, and does not respond until the behaviour changes.
     Hangs,
 }
 
-impl Mood {
-    /// The mood of that name.
-    pub fn named(name: &str) -> Option<Self> {
+impl ProviderBehaviour {
+    /// Parses a keyword of the scenario format.
+    pub fn from_name(name: &str) -> Option<Self> {
         Some(match name {
             "accepts" => Self::Accepts,
             "refuses" => Self::Refuses,
@@ -51,7 +52,7 @@ impl Mood {
         })
     }
 
-    /// How an attempt ends; `None`: it does not.
+    /// Returns the outcome of an attempt, or `None` if the attempt does not end.
     fn outcome(self) -> Option<AttemptOutcome> {
         let reason = Reason::new(ReasonCode::Provider, "as the scenario says");
         match self {
@@ -61,49 +62,49 @@ impl Mood {
             Self::Fails => Some(AttemptOutcome::Failed(reason)),
             Self::Doubts => Some(AttemptOutcome::Unknown(reason)),
             Self::Exhausts => Some(AttemptOutcome::Exhausted { reason, maybe_delivered: false }),
-            Self::Answers => Some(AttemptOutcome::Responded(answer(200))),
-            Self::Declines => Some(AttemptOutcome::Responded(answer(404))),
+            Self::Answers => Some(AttemptOutcome::Responded(service_response(200))),
+            Self::Declines => Some(AttemptOutcome::Responded(service_response(404))),
             Self::Sleeps | Self::Hangs => None,
         }
     }
 }
 
-/// What a service says: whether it knows the customer.
-fn answer(status: i64) -> EncodedFields {
+/// Builds a service's response, whose body reports whether the service knows the customer.
+fn service_response(status: i64) -> EncodedFields {
     let body = Fields::from_iter([("known".to_owned(), Value::from(status == 200))]);
     EncodedFields::from_iter([("status".to_owned(), Value::from(status)), ("body".to_owned(), Value::Map(body))])
 }
 
-/// The outbox and those who empty it.
+/// The outbox, and the state of the attempts at its sends.
 #[derive(Debug, Default)]
-pub(crate) struct Delivery {
-    moods: BTreeMap<String, Mood>,
+pub(crate) struct ScenarioDelivery {
+    behaviours: BTreeMap<String, ProviderBehaviour>,
     /// The rows of the outbox.
     outbox: BTreeSet<SendId>,
-    /// Sends whose attempt was made and whose sender waits before the next.
+    /// Sends that have been attempted and wait for a retry.
     tried: BTreeSet<SendId>,
     /// Sends whose attempt has begun and not ended.
-    hanging: BTreeSet<SendId>,
+    in_flight: BTreeSet<SendId>,
 }
 
 /// What a sender does next.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Act {
-    /// Asks for a permit.
-    Ask(SendId),
-    /// Tells how the attempt that hung ended.
-    Tell(SendId, AttemptOutcome),
+pub(crate) enum SenderAction {
+    /// Requests the customer's permit for an attempt.
+    RequestPermit(SendId),
+    /// Reports the outcome of an attempt in flight.
+    ReportOutcome(SendId, AttemptOutcome),
 }
 
-impl Delivery {
+impl ScenarioDelivery {
     /// Sets what the provider of a channel does from now on. Sends that were tried are tried again.
-    pub fn set(&mut self, channel: &str, mood: Mood) {
-        self.moods.insert(channel.to_owned(), mood);
+    pub fn set_behaviour(&mut self, channel: &str, behaviour: ProviderBehaviour) {
+        self.behaviours.insert(channel.to_owned(), behaviour);
         self.tried.clear();
     }
 
-    /// Follows the outbox; a row that is added twice or removed twice is a fault.
-    pub fn follow(&mut self, change: OutboxChange) -> Result<(), String> {
+    /// Applies a change to the outbox. Fails if a row is added twice or removed twice.
+    pub fn apply_change(&mut self, change: OutboxChange) -> Result<(), String> {
         let (fine, what, send) = match change {
             OutboxChange::Release(send) => (self.outbox.insert(send), "released", send),
             OutboxChange::Withdraw(send) => (self.outbox.remove(&send), "withdrawn", send),
@@ -114,26 +115,31 @@ impl Delivery {
         if fine { Ok(()) } else { Err(format!("send {send} is {what} twice")) }
     }
 
-    /// The next thing that a sender does; `channel_of` tells where a send goes.
-    pub fn next(&self, channel_of: impl Fn(SendId) -> String) -> Option<Act> {
-        let mood = |send: SendId| self.moods.get(&channel_of(send)).copied().unwrap_or_default();
-        let told = self.hanging.iter().find_map(|send| Some(Act::Tell(*send, mood(*send).outcome()?)));
-        told.or_else(|| {
+    /// Returns the sender's next action. `channel_of` returns the channel of a send.
+    pub fn next_action(&self, channel_of: impl Fn(SendId) -> String) -> Option<SenderAction> {
+        let behaviour = |send: SendId| self.behaviours.get(&channel_of(send)).copied().unwrap_or_default();
+        let report = self
+            .in_flight
+            .iter()
+            .find_map(|send| Some(SenderAction::ReportOutcome(*send, behaviour(*send).outcome()?)));
+        report.or_else(|| {
             let waits = |send: &&SendId| {
-                !self.tried.contains(*send) && !self.hanging.contains(*send) && mood(**send) != Mood::Sleeps
+                !self.tried.contains(*send)
+                    && !self.in_flight.contains(*send)
+                    && behaviour(**send) != ProviderBehaviour::Sleeps
             };
-            self.outbox.iter().find(waits).map(|send| Act::Ask(*send))
+            self.outbox.iter().find(waits).map(|send| SenderAction::RequestPermit(*send))
         })
     }
 
-    /// An attempt begins.
+    /// Records the start of an attempt.
     pub fn begin(&mut self, send: SendId) {
-        self.hanging.insert(send);
+        self.in_flight.insert(send);
     }
 
-    /// An attempt ended, or was not permitted; the sender does not ask again by itself.
+    /// Records that an attempt ended or was not permitted. The send is not retried automatically.
     pub fn end(&mut self, send: SendId) {
-        self.hanging.remove(&send);
+        self.in_flight.remove(&send);
         self.tried.insert(send);
     }
 }

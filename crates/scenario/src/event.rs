@@ -1,4 +1,4 @@
-//! Events as lines write them.
+//! Builds events from the lines of a scenario.
 
 use anyhow::{Context, Result, ensure};
 use baton_model::event::{Event, EventKind};
@@ -7,13 +7,13 @@ use baton_model::value::{Fields, Value};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::line::Line;
-use super::moment;
+use super::line::ScenarioLine;
+use super::times;
 
 const OPTIONS: [&str; 4] = ["@id", "@timestamp", "@sent_at", "@historical"];
 
-/// The event of an `event` or `identify` line. Without `@id` it is named after its line.
-pub(crate) fn read(line: &Line, kind: EventKind, now: Timestamp, zone: &TimeZone) -> Result<Event> {
+/// Parses an `event` or `identify` line. Without `@id`, the event's id is derived from the line.
+pub(crate) fn parse(line: &ScenarioLine, kind: EventKind, now: Timestamp, zone: &TimeZone) -> Result<Event> {
     let is_named = kind == EventKind::Track || line.words.is_empty();
     ensure!(is_named, "unexpected `{}`: expected `trait=value`", line.phrase());
     let name = if kind == EventKind::Track { line.phrase() } else { kind.name().to_owned() };
@@ -21,7 +21,7 @@ pub(crate) fn read(line: &Line, kind: EventKind, now: Timestamp, zone: &TimeZone
     // A time of day is on the date of the line, so that it can be in the past.
     let today = now.to_zoned(zone.clone()).start_of_day()?.timestamp();
     let from = |text: &str| if text.starts_with(['+', '-']) { now } else { today };
-    let instant = |name: &str| named(name).map(|text| moment::read(text, from(text), zone)).transpose();
+    let instant = |name: &str| named(name).map(|text| times::parse(text, from(text), zone)).transpose();
     let id = named("@id").cloned().unwrap_or_else(|| format!("line-{}", line.number));
     let mut properties = Fields::new();
     let mut context = Fields::new();
@@ -35,7 +35,7 @@ pub(crate) fn read(line: &Line, kind: EventKind, now: Timestamp, zone: &TimeZone
             (None, EventKind::Identify) => (&mut traits, name.as_str()),
             (None, _) => (&mut properties, name.as_str()),
         };
-        put(fields, path, value);
+        set_field(fields, path, value);
     }
     let event = Event {
         message_id: MessageId::new(&id)?,
@@ -59,13 +59,13 @@ pub(crate) fn read(line: &Line, kind: EventKind, now: Timestamp, zone: &TimeZone
 }
 
 /// Sets the field at a dotted path.
-fn put(fields: &mut Fields, path: &str, value: Value) {
+fn set_field(fields: &mut Fields, path: &str, value: Value) {
     let Some((first, rest)) = path.split_once('.') else {
         fields.insert(path.to_owned(), value);
         return;
     };
     let inner = fields.entry(first.to_owned()).or_insert_with(|| Value::Map(Fields::new()));
     if let Value::Map(inner) = inner {
-        put(inner, rest, value);
+        set_field(inner, rest, value);
     }
 }

@@ -6,15 +6,15 @@ use baton_journey::library::DefinitionsLibrary;
 use baton_model::taxonomy::text_or_number;
 use baton_model::value::{EncodedFields, Value};
 
-/// The items of a message whose guard has yet to see them.
+/// Returns the items of a message if its guard (the condition for sending) needs them and they are not loaded yet.
 pub(crate) fn for_guard(permitted: &DeliveryPermit, library: &DefinitionsLibrary) -> Option<EncodedFields> {
     let step = library.message_step(permitted.version, &permitted.journey, &permitted.step)?;
     step.guard.as_ref().filter(|guard| permitted.lacks_items && guard.reads().vars)?;
-    of(permitted, library)
+    for_message(permitted, library)
 }
 
 /// The items of a message.
-pub(crate) fn of(permitted: &DeliveryPermit, library: &DefinitionsLibrary) -> Option<EncodedFields> {
+pub(crate) fn for_message(permitted: &DeliveryPermit, library: &DefinitionsLibrary) -> Option<EncodedFields> {
     let set = library.version(permitted.version)?;
     let template = set.templates.get(&permitted.template)?;
     let looked_up = template.lookups().filter_map(|(name, catalog)| {

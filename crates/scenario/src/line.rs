@@ -1,11 +1,11 @@
-//! One line of a scenario, cut into words.
+//! Parses one line of a scenario into words.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A verb with its arguments.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Line {
-    /// Its place in the file, from 1.
+pub(crate) struct ScenarioLine {
+    /// The line number, from 1.
     pub number: usize,
     /// The line as written.
     pub text: String,
@@ -23,14 +23,14 @@ pub(crate) struct Line {
     pub error: Option<String>,
 }
 
-impl Line {
-    /// Cuts a line; `None` if nothing stands on it. A word that begins with a digit or `+` is a time.
-    pub fn cut(number: usize, text: &str) -> Option<Self> {
+impl ScenarioLine {
+    /// Parses a line, or returns `None` if it is empty. A first word that begins with a digit or `+` is a time.
+    pub fn parse(number: usize, text: &str) -> Option<Self> {
         let mut line = Self { number, text: text.trim().to_owned(), ..Self::default() };
         if line.text.is_empty() || line.text.starts_with('#') {
             return None;
         }
-        line.error = line.read(text.trim()).err();
+        line.error = line.parse_arguments(text.trim()).err();
         let mut words = std::mem::take(&mut line.words).into_iter().peekable();
         line.time = words.next_if(|word| word.starts_with(|c: char| c.is_ascii_digit() || c == '+'));
         if let (Some(date), Some(time)) = (&mut line.time, words.peek().filter(|word| word.contains(':'))) {
@@ -42,12 +42,12 @@ impl Line {
         Some(line)
     }
 
-    /// The words as one text, such as the name of an event.
+    /// Joins the words into one string, such as the name of an event.
     pub fn phrase(&self) -> String {
         self.words.join(" ")
     }
 
-    fn read(&mut self, mut rest: &str) -> Result<(), String> {
+    fn parse_arguments(&mut self, mut rest: &str) -> Result<(), String> {
         while !rest.is_empty() && !rest.starts_with('#') {
             let word = token(&mut rest, |c| c == '=' || c.is_whitespace())?;
             if let Some(value) = rest.strip_prefix('=') {

@@ -1,4 +1,4 @@
-//! A scenario file, read: documents above, script below.
+//! Loads a scenario file, which has documents followed by a script.
 
 use std::path::{Path, PathBuf};
 
@@ -8,7 +8,7 @@ use baton_journey::library::DefinitionsLibrary;
 use baton_journey::text::SourceText;
 use baton_model::text_id::CustomerId;
 
-use super::line::Line;
+use super::line::ScenarioLine;
 
 /// A scenario, ready to be played.
 #[derive(Debug, Clone)]
@@ -18,30 +18,30 @@ pub struct Scenario {
     /// The documents that are written in it.
     pub(crate) documents: Option<SourceText>,
     /// The script.
-    pub(crate) lines: Vec<Line>,
-    /// What it tests, unless it brings all its documents itself.
-    pub project: Option<Project>,
+    pub(crate) lines: Vec<ScenarioLine>,
+    /// The project under test. `None` if the scenario contains all its documents.
+    pub project: Option<ScenarioProject>,
 }
 
 /// The documents under test.
 #[derive(Debug, Clone)]
-pub struct Project {
+pub struct ScenarioProject {
     /// A scenario's own documents replace those of the same kind and id.
     pub documents: Vec<Document>,
     /// Validates a set of documents as a node would, templates included.
     pub check: fn(&[Document]) -> Result<(), Vec<String>>,
     /// Reads a further file of documents, in any encoding that `baton apply` accepts.
     pub read: fn(&Path) -> Result<String, String>,
-    /// Renders their messages.
-    pub render: Render,
+    /// Renders the project's messages.
+    pub render: RenderFn,
 }
 
 /// Renders a message, or returns why it cannot.
-pub(crate) type Render = fn(&CustomerId, DeliveryPermit, &DefinitionsLibrary) -> Result<Content, String>;
+pub(crate) type RenderFn = fn(&CustomerId, DeliveryPermit, &DefinitionsLibrary) -> Result<ScenarioMessage, String>;
 
 /// A rendered message.
 #[derive(Debug, Clone, Default)]
-pub struct Content {
+pub struct ScenarioMessage {
     /// The subject or title.
     pub subject: String,
     /// Its text, followed by its HTML.
@@ -51,22 +51,22 @@ pub struct Content {
 /// A scenario that cannot be read.
 #[derive(Debug, thiserror::Error)]
 #[error("{path}: {cause}")]
-pub struct LoadError {
+pub struct ScenarioLoadError {
     /// The file.
     pub path: PathBuf,
-    /// Why.
+    /// The underlying error.
     #[source]
     pub cause: std::io::Error,
 }
 
 impl Scenario {
     /// Reads a file.
-    pub fn load(path: &Path) -> Result<Self, LoadError> {
-        let text = std::fs::read_to_string(path).map_err(|cause| LoadError { path: path.to_owned(), cause })?;
+    pub fn load(path: &Path) -> Result<Self, ScenarioLoadError> {
+        let text = std::fs::read_to_string(path).map_err(|cause| ScenarioLoadError { path: path.to_owned(), cause })?;
         Ok(Self::parse(path, &text))
     }
 
-    /// Reads a text; `path` is where files that it names are looked for.
+    /// Parses a scenario. The files that it names are resolved relative to `path`.
     pub fn parse(path: &Path, text: &str) -> Self {
         let text = text.trim_start_matches('\u{feff}');
         let divider = text.lines().position(|line| line.starts_with("===="));
@@ -76,7 +76,7 @@ impl Scenario {
             SourceText::new(&path.display().to_string(), &text)
         });
         let numbered = text.lines().enumerate().skip(script_from);
-        let lines = numbered.filter_map(|(index, line)| Line::cut(index + 1, line)).collect();
+        let lines = numbered.filter_map(|(index, line)| ScenarioLine::parse(index + 1, line)).collect();
         Self { path: path.to_owned(), documents, lines, project: None }
     }
 }

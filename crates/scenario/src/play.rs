@@ -1,4 +1,4 @@
-//! A scenario, played from its first line to its last.
+//! Runs a scenario from its first line to its last.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,22 +18,22 @@ use jiff::tz::TimeZone;
 use serde::Deserialize;
 use serde::de::IntoDeserializer;
 
-use super::delivery::Mood;
-use super::line::Line;
+use super::delivery::ProviderBehaviour;
+use super::line::ScenarioLine;
 use super::load::Scenario;
-use super::shard::{Shard, sends_of};
-use super::{event, expectation, moment, support, vocabulary};
+use super::shard::{ScenarioShard, sends_of};
+use super::{event, expectation, support, times, vocabulary};
 
-/// When a scenario begins that does not say: a Monday, at midnight in its zone.
-const START: &str = "2024-01-08";
+/// The start of a scenario without a `start` line: a Monday, at midnight in its zone.
+const DEFAULT_START: &str = "2024-01-08";
 
 /// How long a rule may look back: as long as any cluster can keep events.
-const HISTORY: &str = "3660d";
+const HISTORY_RETENTION: &str = "3660d";
 
-/// A scenario that did not go as written.
+/// The failure of a scenario at one of its lines.
 #[derive(Debug, thiserror::Error)]
 #[error("{}:{line}: {text}\n    {message}", path.display())]
-pub struct Failure {
+pub struct ScenarioError {
     /// The file.
     pub path: PathBuf,
     /// The line, from 1.
@@ -45,10 +45,10 @@ pub struct Failure {
 }
 
 /// Plays a scenario.
-pub fn play(scenario: &Scenario) -> Result<(), Failure> {
-    let stage = Stage::new(scenario).map_err(|error| failure(scenario, None, &error))?;
-    let stage = play_lines(Stage { checks_names: true, ..stage })?;
-    let checked = expectation::check_complete(&stage.shard.happenings, &stage.zone).and_then(|()| {
+pub fn play(scenario: &Scenario) -> Result<(), ScenarioError> {
+    let runner = ScenarioRunner::new(scenario).map_err(|error| failure(scenario, None, &error))?;
+    let runner = play_lines(ScenarioRunner { checks_names: true, ..runner })?;
+    let checked = expectation::check_complete(&runner.shard.observed, &runner.zone).and_then(|()| {
         ensure!(
             scenario.lines.iter().any(|line| line.verb == "expect"),
             "this test checks nothing: add an `expect` line"
@@ -58,45 +58,45 @@ pub fn play(scenario: &Scenario) -> Result<(), Failure> {
     checked.map_err(|error| failure(scenario, scenario.lines.last(), &error))
 }
 
-/// Plays a scenario in which nobody has to expect what is sent; gives the messages that were taken, with their channels.
-pub fn sends(scenario: &Scenario) -> Result<Vec<(Timestamp, String)>, Failure> {
-    let stage = play_all(scenario)?;
-    stage
+/// Plays a scenario without requiring its sends to be expected. Returns the time and channel of each accepted message.
+pub fn sends(scenario: &Scenario) -> Result<Vec<(Timestamp, String)>, ScenarioError> {
+    let runner = play_all(scenario)?;
+    runner
         .shard
         .check_replay()
-        .and_then(|()| stage.shard.check_figures())
+        .and_then(|()| runner.shard.check_stats())
         .map_err(|message| failure(scenario, scenario.lines.last(), &anyhow!(message)))?;
-    let sends = stage.shard.happenings.iter().filter(|happening| happening.is_send());
+    let sends = runner.shard.observed.iter().filter(|observed| observed.is_send());
     Ok(sends.map(|send| (send.at, send.words[0][0].clone())).collect())
 }
 
-/// Plays a scenario and gives everything that was decided, as the lines that would expect it.
-pub fn decisions(scenario: &Scenario) -> Result<Vec<String>, Failure> {
-    play_all(scenario).map(|stage| stage.decisions())
+/// Plays a scenario, and returns all decisions as the lines that would expect them.
+pub fn decisions(scenario: &Scenario) -> Result<Vec<String>, ScenarioError> {
+    play_all(scenario).map(|runner| runner.decisions())
 }
 
-/// The same, where every input has every rule evaluated, whatever changed.
-pub fn decisions_asking_everybody(scenario: &Scenario) -> Result<Vec<String>, Failure> {
-    let mut stage = Stage::new(scenario).map_err(|error| failure(scenario, None, &error))?;
-    stage.shard.settings.evaluates_all_rules = true;
-    play_lines(stage).map(|stage| stage.decisions())
+/// Like [`decisions`], but evaluates every rule on every input, even if its facts have not changed.
+pub fn decisions_evaluating_all_rules(scenario: &Scenario) -> Result<Vec<String>, ScenarioError> {
+    let mut runner = ScenarioRunner::new(scenario).map_err(|error| failure(scenario, None, &error))?;
+    runner.shard.settings.evaluates_all_rules = true;
+    play_lines(runner).map(|runner| runner.decisions())
 }
 
 /// Plays every line.
-fn play_all(scenario: &Scenario) -> Result<Stage<'_>, Failure> {
-    play_lines(Stage::new(scenario).map_err(|error| failure(scenario, None, &error))?)
+fn play_all(scenario: &Scenario) -> Result<ScenarioRunner<'_>, ScenarioError> {
+    play_lines(ScenarioRunner::new(scenario).map_err(|error| failure(scenario, None, &error))?)
 }
 
-fn play_lines(mut stage: Stage<'_>) -> Result<Stage<'_>, Failure> {
-    let scenario = stage.scenario;
+fn play_lines(mut runner: ScenarioRunner<'_>) -> Result<ScenarioRunner<'_>, ScenarioError> {
+    let scenario = runner.scenario;
     for line in &scenario.lines {
-        stage.play(line).map_err(|error| failure(scenario, Some(line), &error))?;
+        runner.play(line).map_err(|error| failure(scenario, Some(line), &error))?;
     }
-    Ok(stage)
+    Ok(runner)
 }
 
-fn failure(scenario: &Scenario, line: Option<&Line>, error: &anyhow::Error) -> Failure {
-    Failure {
+fn failure(scenario: &Scenario, line: Option<&ScenarioLine>, error: &anyhow::Error) -> ScenarioError {
+    ScenarioError {
         path: scenario.path.clone(),
         line: line.map_or(1, |line| line.number),
         text: line.map(|line| line.text.clone()).unwrap_or_default(),
@@ -104,28 +104,28 @@ fn failure(scenario: &Scenario, line: Option<&Line>, error: &anyhow::Error) -> F
     }
 }
 
-/// Where a scenario is played.
-struct Stage<'s> {
+/// The state of a running scenario.
+struct ScenarioRunner<'s> {
     scenario: &'s Scenario,
     zone: TimeZone,
-    shard: Shard,
+    shard: ScenarioShard,
     documents: Vec<Document>,
     /// The time of the line before.
     at: Timestamp,
-    /// Something has happened: the documents and the start can no longer change.
+    /// Whether the script has begun. The initial documents and the start time can then no longer change.
     begun: bool,
     has_own_documents: bool,
-    /// A generated scenario may name documents that do not exist.
+    /// Whether names are checked. A generated scenario may name documents that do not exist.
     checks_names: bool,
 }
 
-impl<'s> Stage<'s> {
+impl<'s> ScenarioRunner<'s> {
     fn new(scenario: &'s Scenario) -> Result<Self> {
-        let at = moment::read(START, Timestamp::MIN, &TimeZone::UTC)?;
-        let mut stage = Self {
+        let at = times::parse(DEFAULT_START, Timestamp::MIN, &TimeZone::UTC)?;
+        let mut runner = Self {
             scenario,
             zone: TimeZone::UTC,
-            shard: Shard::new(CustomerId::new("ana")?, at),
+            shard: ScenarioShard::new(CustomerId::new("ana")?, at),
             documents: Vec::new(),
             at,
             begun: false,
@@ -133,20 +133,20 @@ impl<'s> Stage<'s> {
             checks_names: false,
         };
         if let Some(project) = &scenario.project {
-            stage.documents = project.documents.clone();
-            stage.shard.render = Some(project.render);
+            runner.documents = project.documents.clone();
+            runner.shard.render = Some(project.render);
         }
         if let Some(source) = &scenario.documents {
-            stage.lay(source)?;
+            runner.overlay_documents(source)?;
         }
-        Ok(stage)
+        Ok(runner)
     }
 
     fn decisions(&self) -> Vec<String> {
-        self.shard.happenings.iter().map(|happening| happening.show(&self.zone)).collect()
+        self.shard.observed.iter().map(|observed| observed.show(&self.zone)).collect()
     }
 
-    fn play(&mut self, line: &Line) -> Result<()> {
+    fn play(&mut self, line: &ScenarioLine) -> Result<()> {
         if let Some(error) = &line.error {
             bail!("{error}");
         }
@@ -164,7 +164,7 @@ impl<'s> Stage<'s> {
         }
         let before = self.at;
         if let Some(time) = &line.time {
-            self.at = moment::read(time, self.at, &self.zone)?;
+            self.at = times::parse(time, self.at, &self.zone)?;
         }
         if self.at < before {
             bail!("this time is before that of the previous line: write the lines in order");
@@ -172,17 +172,17 @@ impl<'s> Stage<'s> {
         if self.checks_names {
             vocabulary::check(line, self.shard.library.current())?;
         }
-        self.act(line)
+        self.execute(line)
     }
 
-    fn act(&mut self, line: &Line) -> Result<()> {
+    fn execute(&mut self, line: &ScenarioLine) -> Result<()> {
         if line.verb == "if-sent" || line.verb == "if-waits" {
-            return self.act_if(line);
+            return self.execute_if(line);
         }
         if line.verb == "expect" {
             let from = self.at;
             if let Some(within) = line.named.get("within") {
-                self.at = moment::read(&format!("+{within}"), from, &self.zone)?.max(from);
+                self.at = times::parse(&format!("+{within}"), from, &self.zone)?.max(from);
             }
             return expectation::check(line, from, self.at, &mut self.shard, &self.zone);
         }
@@ -192,9 +192,9 @@ impl<'s> Stage<'s> {
         }
         self.advance(self.at)?;
         let command = match line.verb.as_str() {
-            "event" => CustomerCommand::Ingest(Box::new(event::read(line, EventKind::Track, self.at, &self.zone)?)),
+            "event" => CustomerCommand::Ingest(Box::new(event::parse(line, EventKind::Track, self.at, &self.zone)?)),
             "identify" => {
-                CustomerCommand::Ingest(Box::new(event::read(line, EventKind::Identify, self.at, &self.zone)?))
+                CustomerCommand::Ingest(Box::new(event::parse(line, EventKind::Identify, self.at, &self.zone)?))
             }
             "pause" => self.pause(line)?,
             "resume" => CustomerCommand::Resume { by: Owner::new("operator")?, reason: line.phrase() },
@@ -213,11 +213,11 @@ impl<'s> Stage<'s> {
             ),
         };
         let answer = self.shard.command(command).map_err(|fault| anyhow!(fault))?;
-        support::check(line, &answer)
+        support::check_refusal(line, &answer)
     }
 
-    /// Does what follows if its step has sent something, or waits for somebody.
-    fn act_if(&mut self, line: &Line) -> Result<()> {
+    /// Executes the rest of an `if-sent` or `if-waits` line, if its step has sent a message or waits for an approval.
+    fn execute_if(&mut self, line: &ScenarioLine) -> Result<()> {
         let (Some(verb), Some(step)) = (line.words.first(), line.words.last()) else {
             bail!("write `if-sent report opened email`, or `if-waits approve check`: a line about a step");
         };
@@ -233,27 +233,29 @@ impl<'s> Stage<'s> {
         if !is_so {
             return Ok(());
         }
-        let line = Line { verb: verb.clone(), words: line.words[1..].to_vec(), ..line.clone() };
-        self.act(&line)
+        let line = ScenarioLine { verb: verb.clone(), words: line.words[1..].to_vec(), ..line.clone() };
+        self.execute(&line)
     }
 
-    /// Moves the clock. Whatever is sent on the way has to be expected by the line of that instant, or a later one fails.
+    /// Advances the clock. Each message that is sent meanwhile needs an `expect` line for its instant, or a later line
+    /// fails.
     fn advance(&mut self, to: Timestamp) -> Result<()> {
         self.shard.advance(to).map_err(|fault| anyhow!(fault))
     }
 
-    fn pause(&self, line: &Line) -> Result<CustomerCommand> {
-        let until = line.named.get("until").map(|until| moment::read(until, self.at, &self.zone)).transpose()?;
+    fn pause(&self, line: &ScenarioLine) -> Result<CustomerCommand> {
+        let until = line.named.get("until").map(|until| times::parse(until, self.at, &self.zone)).transpose()?;
         let by = Owner::new("operator")?;
         Ok(CustomerCommand::Pause(SendingPause { by, reason: line.phrase(), since: self.at, until }))
     }
 
-    /// Turns a kill switch on, or all of them off. Whoever is held hears of it as the shard would tell them.
-    fn kill_switch(&mut self, line: &Line) -> Result<CustomerCommand> {
+    /// Turns a kill switch on, or all of them off. Returns the command with which a real shard would notify the
+    /// customer.
+    fn kill_switch(&mut self, line: &ScenarioLine) -> Result<CustomerCommand> {
         let (what, words) = line.words.split_first().context("write `kill-switch everything`, or `off`")?;
-        let until = line.named.get("until").map(|until| moment::read(until, self.at, &self.zone)).transpose()?;
+        let until = line.named.get("until").map(|until| times::parse(until, self.at, &self.zone)).transpose()?;
         let hold = SendingPause { by: Owner::new("operator")?, reason: words.join(" "), since: self.at, until };
-        self.shard.was_held = true;
+        self.shard.used_kill_switch = true;
         let settings = &mut self.shard.settings;
         match (what.as_str(), words) {
             ("everything", _) => settings.cluster_pause = Some(hold),
@@ -271,7 +273,7 @@ impl<'s> Stage<'s> {
         Ok(CustomerCommand::Unhold)
     }
 
-    fn report(&self, line: &Line) -> Result<CustomerCommand> {
+    fn report(&self, line: &ScenarioLine) -> Result<CustomerCommand> {
         let [status, step] = line.words.as_slice() else {
             bail!("write `report opened email`: a status and a step");
         };
@@ -284,7 +286,7 @@ impl<'s> Stage<'s> {
         Ok(CustomerCommand::Report { send, status, at: self.at, detail: String::new(), attempted: false })
     }
 
-    fn operator(&self, line: &Line) -> Result<CustomerCommand> {
+    fn operator(&self, line: &ScenarioLine) -> Result<CustomerCommand> {
         let [what, step] = line.words.as_slice() else {
             bail!("write `operator retry email` or `operator drop email`: what, and a step");
         };
@@ -294,7 +296,7 @@ impl<'s> Stage<'s> {
         Ok(CustomerCommand::Redeliver { send, retry: what == "retry", by: Owner::new("operator")? })
     }
 
-    fn approve(&self, line: &Line) -> Result<CustomerCommand> {
+    fn approve(&self, line: &ScenarioLine) -> Result<CustomerCommand> {
         let (step, reason) = line.words.split_first().context("write `approve check`: a step, and why")?;
         let mut live = self.shard.customer.sections().enrolments.live.values();
         let asks = |one: &&Enrolment| {
@@ -309,17 +311,17 @@ impl<'s> Stage<'s> {
         Ok(CustomerCommand::Approve { enrolment, approved, by: Owner::new("operator")?, reason, choice })
     }
 
-    fn provider(&mut self, line: &Line) -> Result<()> {
-        let [channel, mood] = line.words.as_slice() else {
+    fn provider(&mut self, line: &ScenarioLine) -> Result<()> {
+        let [channel, behaviour] = line.words.as_slice() else {
             bail!("write `provider email fails`: a channel and what its provider does");
         };
-        let mood =
-            Mood::named(mood).with_context(|| format!("unknown behaviour `{mood}`: try accepts, refuses or fails"))?;
-        self.shard.delivery.set(channel, mood);
+        let behaviour = ProviderBehaviour::from_name(behaviour)
+            .with_context(|| format!("unknown behaviour `{behaviour}`: try accepts, refuses or fails"))?;
+        self.shard.delivery.set_behaviour(channel, behaviour);
         self.shard.deliver().map_err(|fault| anyhow!(fault))
     }
 
-    fn set_zone(&mut self, line: &Line) -> Result<()> {
+    fn set_zone(&mut self, line: &ScenarioLine) -> Result<()> {
         let name = line.phrase();
         let start = self.zone.to_datetime(self.at);
         self.zone = baton_model::time::zone(&name)
@@ -331,19 +333,19 @@ impl<'s> Stage<'s> {
         Ok(())
     }
 
-    fn set_start(&mut self, line: &Line) -> Result<()> {
-        // A time in front belongs to `start` as well: `start 2024-01-08` is cut like any other line.
-        self.at = moment::read(&line.phrase(), Timestamp::MIN, &self.zone)?;
+    fn set_start(&mut self, line: &ScenarioLine) -> Result<()> {
+        // `start 2024-01-08` is parsed like any other line, so the time is in its words.
+        self.at = times::parse(&line.phrase(), Timestamp::MIN, &self.zone)?;
         self.shard.now = self.at;
         Ok(())
     }
 
-    fn set_customer(&mut self, line: &Line) -> Result<()> {
+    fn set_customer(&mut self, line: &ScenarioLine) -> Result<()> {
         self.shard.customer = baton_customer::Customer::new(CustomerId::new(&line.phrase())?);
         Ok(())
     }
 
-    fn read_documents(&mut self, line: &Line) -> Result<()> {
+    fn read_documents(&mut self, line: &ScenarioLine) -> Result<()> {
         ensure!(!line.words.is_empty(), "expected the path of a file after `{}`", line.verb);
         for name in &line.words {
             let path = self.scenario.path.with_file_name(name);
@@ -351,13 +353,13 @@ impl<'s> Stage<'s> {
                 Some(project) => (project.read)(&path).map_err(anyhow::Error::msg)?,
                 None => std::fs::read_to_string(&path).with_context(|| path.display().to_string())?,
             };
-            self.lay(&SourceText::new(&path.display().to_string(), &text))?;
+            self.overlay_documents(&SourceText::new(&path.display().to_string(), &text))?;
         }
         Ok(())
     }
 
-    fn lay(&mut self, source: &SourceText) -> Result<()> {
-        let documents = baton_journey::parse(source).map_err(|errors| listed(&errors))?;
+    fn overlay_documents(&mut self, source: &SourceText) -> Result<()> {
+        let documents = baton_journey::parse(source).map_err(|errors| combine_errors(&errors))?;
         self.has_own_documents = true;
         self.documents = overlay(std::mem::take(&mut self.documents), documents);
         Ok(())
@@ -365,27 +367,27 @@ impl<'s> Stage<'s> {
 
     fn publish(&mut self) -> Result<()> {
         let version = DefinitionsVersion(self.shard.library.current().version.0 + 1);
-        let mut definitions =
-            baton_journey::publish(&self.documents, version, HISTORY.parse()?).map_err(|errors| listed(&errors))?;
+        let mut definitions = baton_journey::publish(&self.documents, version, HISTORY_RETENTION.parse()?)
+            .map_err(|errors| combine_errors(&errors))?;
         if let Some(project) = self.scenario.project.as_ref().filter(|_| self.has_own_documents) {
-            (project.check)(&self.documents).map_err(|errors| listed(&errors))?;
+            (project.check)(&self.documents).map_err(|errors| combine_errors(&errors))?;
         }
         let before = self.shard.library.current();
         baton_journey::publish::check_migrations(&self.documents, &definitions, before)
-            .map_err(|errors| listed(&errors))?;
+            .map_err(|errors| combine_errors(&errors))?;
         definitions.assume_published(before, self.shard.now);
         self.shard.library.insert(Arc::new(definitions));
         Ok(())
     }
 
-    fn publish_again(&mut self, line: &Line) -> Result<()> {
+    fn publish_again(&mut self, line: &ScenarioLine) -> Result<()> {
         self.read_documents(line)?;
         self.publish()?;
         self.shard.command(CustomerCommand::Adopt).map(drop).map_err(|fault| anyhow!(fault))
     }
 }
 
-fn listed(errors: &[impl std::fmt::Display]) -> anyhow::Error {
+fn combine_errors(errors: &[impl std::fmt::Display]) -> anyhow::Error {
     let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
     anyhow!("{}", lines.join("\n    "))
 }

@@ -1,7 +1,7 @@
-//! A shard with one customer: rows, a clock that is only moved, and nothing that runs by itself.
+//! A simulated shard with one customer, rows in memory, a manual clock and no background work.
 //!
-//! Every decision is checked: rows are added and removed exactly once, sections that were not said to change have not, and the
-//! customer restored from sections and rows is the customer that decided.
+//! It checks every decision: rows are added and removed exactly once, sections of the customer's state that are not
+//! marked as changed are unchanged, and restoring the customer from storage gives the same customer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,50 +23,50 @@ use baton_model::send::OutboundMessage;
 use baton_model::text_id::CustomerId;
 use jiff::Timestamp;
 
-use super::delivery::{Act, Delivery};
-use super::figures::Books;
-use super::happening::{Happening, of_record};
+use super::delivery::{ScenarioDelivery, SenderAction};
 use super::items;
-use super::load::{Content, Render};
+use super::load::{RenderFn, ScenarioMessage};
+use super::observed::{ObservedDecision, from_record};
+use super::stats_check::StatsChecker;
 
-/// The most attempts and timers at one instant; more is a circle.
-const ACTS_MAX: usize = 10_000;
+/// The most timers or delivery actions in one call. More indicate an endless loop.
+const ACTIONS_MAX: usize = 10_000;
 
-/// The most permits that are asked for again at the end: for each the whole life happens again.
-const PERMITS_MAX: usize = 5;
+/// The most permits that are checked at the end. Each check replays the whole history.
+const REPLAYED_PERMITS_MAX: usize = 5;
 
-/// One customer, their rows, and the world around.
-pub(crate) struct Shard {
+/// One customer, their rows, and the simulated clock and providers.
+pub(crate) struct ScenarioShard {
     pub customer: Customer,
     pub library: DefinitionsLibrary,
     pub settings: DecisionSettings,
     pub now: Timestamp,
-    pub delivery: Delivery,
-    pub happenings: Vec<Happening>,
-    /// A kill switch was on: what is held now says nothing of what was held then.
-    pub was_held: bool,
-    pub render: Option<Render>,
+    pub delivery: ScenarioDelivery,
+    pub observed: Vec<ObservedDecision>,
+    /// Whether a kill switch was ever on. A replay is then impossible, because it knows only the current switches.
+    pub used_kill_switch: bool,
+    pub render: Option<RenderFn>,
     /// The address and the content of each attempted message.
-    contents: BTreeMap<SendId, (String, Option<Content>)>,
+    contents: BTreeMap<SendId, (String, Option<ScenarioMessage>)>,
     timers: BTreeSet<(Timestamp, TimerKey)>,
     history: Vec<HistoryRow>,
     seen: Vec<DedupEntry>,
     records: Vec<DecisionRecord>,
-    permits: Permits,
-    books: Books,
+    permits: PermitLog,
+    stats_checker: StatsChecker,
 }
 
-/// The permits that senders were given.
+/// The permits that the customer has granted for delivery attempts.
 #[derive(Default)]
-struct Permits {
-    /// By those who have not told what came of it.
+struct PermitLog {
+    /// The permits of attempts whose outcome is not reported yet.
     in_use: BTreeMap<SendId, DeliveryPermit>,
-    /// By those who got the message through, or tried last.
+    /// For each send, the permit of its accepted attempt, or else of its last one.
     used: BTreeMap<SendId, DeliveryPermit>,
     accepted: BTreeSet<SendId>,
 }
 
-impl Permits {
+impl PermitLog {
     fn end(&mut self, send: SendId, outcome: &AttemptOutcome) {
         let Some(permitted) = self.in_use.remove(&send) else { return };
         let is_accepted = matches!(outcome, AttemptOutcome::Accepted | AttemptOutcome::Responded(_));
@@ -80,36 +80,36 @@ impl Permits {
     }
 }
 
-impl Shard {
-    /// A shard with a customer nothing is known of.
+impl ScenarioShard {
+    /// Creates a shard with a new customer.
     pub fn new(customer: CustomerId, now: Timestamp) -> Self {
         Self {
             customer: Customer::new(customer),
             library: DefinitionsLibrary::new(),
             settings: DecisionSettings::default(),
             now,
-            delivery: Delivery::default(),
-            happenings: Vec::new(),
-            was_held: false,
+            delivery: ScenarioDelivery::default(),
+            observed: Vec::new(),
+            used_kill_switch: false,
             render: None,
             contents: BTreeMap::new(),
             timers: BTreeSet::new(),
             history: Vec::new(),
             seen: Vec::new(),
             records: Vec::new(),
-            permits: Permits::default(),
-            books: Books::default(),
+            permits: PermitLog::default(),
+            stats_checker: StatsChecker::default(),
         }
     }
 
-    /// Moves the clock to `until`, firing what becomes due on the way, each timer at its instant.
+    /// Advances the clock to `until`, and fires each timer at its due time.
     pub fn advance(&mut self, until: Timestamp) -> Result<(), String> {
         self.fire_timers(until).map(|()| self.now = self.now.max(until))
     }
 
-    /// The same, but the clock stays at the last timer.
+    /// Fires the timers that are due by `until`, and leaves the clock at the last one.
     pub fn fire_timers(&mut self, until: Timestamp) -> Result<(), String> {
-        for _ in 0..ACTS_MAX {
+        for _ in 0..ACTIONS_MAX {
             let due = self.timers.first().map(|(due, _)| *due).filter(|due| *due <= until);
             let Some(due) = due else {
                 return Ok(());
@@ -121,29 +121,29 @@ impl Shard {
             }
             self.deliver()?;
         }
-        Err(format!("more than {ACTS_MAX} timers"))
+        Err(format!("more than {ACTIONS_MAX} timers"))
     }
 
-    /// Decides about a command, then lets senders work until nothing is left for them at this instant.
+    /// Applies a command, and then makes all delivery attempts that are possible at this instant.
     pub fn command(&mut self, command: CustomerCommand) -> Result<CommandResponse, String> {
         let answer = self.decide(command)?;
         self.deliver()?;
         Ok(answer)
     }
 
-    /// Lets senders work.
+    /// Makes all delivery attempts that are possible at this instant.
     pub fn deliver(&mut self) -> Result<(), String> {
-        for _ in 0..ACTS_MAX {
+        for _ in 0..ACTIONS_MAX {
             let ledger = self.customer.sections().ledger;
             let channel =
                 |send| ledger.get(send).map_or_else(String::new, |send| send.kind.channel.as_str().to_owned());
-            match self.delivery.next(channel) {
+            match self.delivery.next_action(channel) {
                 None => return Ok(()),
-                Some(Act::Ask(send)) => self.ask(send)?,
-                Some(Act::Tell(send, outcome)) => self.settle(send, outcome)?,
+                Some(SenderAction::RequestPermit(send)) => self.request_permit(send)?,
+                Some(SenderAction::ReportOutcome(send, outcome)) => self.settle(send, outcome)?,
             }
         }
-        Err(format!("more than {ACTS_MAX} attempts at one instant"))
+        Err(format!("more than {ACTIONS_MAX} attempts at one instant"))
     }
 
     fn settle(&mut self, send: SendId, outcome: AttemptOutcome) -> Result<(), String> {
@@ -152,17 +152,17 @@ impl Shard {
         self.decide(CustomerCommand::Settle { send, attempt: None, outcome, asked: ProviderReply::default() }).map(drop)
     }
 
-    fn ask(&mut self, send: SendId) -> Result<(), String> {
+    fn request_permit(&mut self, send: SendId) -> Result<(), String> {
         match self.decide(CustomerCommand::Permit { send, epoch: Epoch(1) })? {
             CommandResponse::Permit(PermitResponse::Given(permitted)) if permitted.send == send => {
                 if let Some(items) = items::for_guard(&permitted, &self.library) {
                     self.settle(send, AttemptOutcome::ItemsFetched(items))?;
-                    return self.ask(send);
+                    return self.request_permit(send);
                 }
                 self.delivery.begin(send);
                 self.permits.in_use.insert(send, *permitted.clone());
                 let mut permitted = permitted;
-                if let Some(items) = items::of(&permitted, &self.library).filter(|_| permitted.lacks_items) {
+                if let Some(items) = items::for_message(&permitted, &self.library).filter(|_| permitted.lacks_items) {
                     permitted.reveal();
                     permitted.vars.extend(items.to_fields());
                 }
@@ -183,7 +183,7 @@ impl Shard {
         Ok(())
     }
 
-    /// Decides about a command and follows what was decided.
+    /// Applies a command to the customer, and stores and checks the decision.
     pub fn decide(&mut self, command: CustomerCommand) -> Result<CommandResponse, String> {
         let before = self.stored().sections;
         let counted_from = self.customer.stats_baseline();
@@ -201,16 +201,16 @@ impl Shard {
             self.customer.load_events(events).map_err(|error| error.to_string())?;
             decision = self.customer.apply(command, &environment);
         }
-        self.books.take(&counted_from, &self.customer, &decision, &self.library);
+        self.stats_checker.record(&counted_from, &self.customer, &decision, &self.library);
         // Scenarios also expect the refusals that are not stored, as `explain` shows them.
         let ignored = decision.history.iter().flat_map(|row| self.customer.explain_ignored(row, None, &environment));
-        self.happenings.extend(ignored.map(|record| of_record(&record, |_| None)));
-        self.follow(&decision)?;
+        self.observed.extend(ignored.map(|record| from_record(&record, |_| None)));
+        self.apply_decision(&decision)?;
         self.check_sections(&before, decision.sections)?;
         Ok(decision.response)
     }
 
-    fn follow(&mut self, decision: &Decision) -> Result<(), String> {
+    fn apply_decision(&mut self, decision: &Decision) -> Result<(), String> {
         if decision.at != self.now {
             return Err(format!("decided at {} instead of {}", decision.at, self.now));
         }
@@ -227,55 +227,58 @@ impl Shard {
             }
         }
         for change in &decision.outbox {
-            self.delivery.follow(*change)?;
+            self.delivery.apply_change(*change)?;
         }
         self.history.extend(decision.history.iter().cloned());
         self.history.retain(|row| !decision.history_removed.contains(&row.number.0));
         self.seen.extend(decision.dedup_entries.iter().cloned());
         self.seen.retain(|seen| !decision.dedup_entries_removed.contains(&seen.number));
         self.records.extend(decision.records.iter().cloned());
-        self.note_happenings(decision);
+        self.record_observations(decision);
         self.check_restored()
     }
 
-    /// What the decisions have counted adds up.
-    pub fn check_figures(&self) -> Result<(), String> {
-        self.books.check(&self.customer, &self.library)
+    /// Checks that the counted statistics agree with the customer's state.
+    pub fn check_stats(&self) -> Result<(), String> {
+        self.stats_checker.check(&self.customer, &self.library)
     }
 
-    /// Whoever lives the life again comes to the same decisions. A life whose beginning is forgotten cannot be lived again.
+    /// Checks that replaying the history gives the same decisions. Does nothing if the oldest inputs have expired or a
+    /// kill switch was used.
     pub fn check_replay(&self) -> Result<(), String> {
-        if self.was_held || self.history.first().is_some_and(|oldest| oldest.number > InputNumber(1)) {
+        if self.used_kill_switch || self.history.first().is_some_and(|oldest| oldest.number > InputNumber(1)) {
             return Ok(());
         }
         let recorded = RecordedHistory { customer: self.customer.id().clone(), inputs: self.history.clone() };
         let documents = ReplayDocuments::Original(Arc::new(self.library.clone()));
         let until = self.history.last().map_or(self.now, |newest| newest.at);
-        let mut again =
+        let mut replayed =
             replay(recorded, documents, ClusterId(1), &self.settings, until).map_err(|error| error.to_string())?;
-        again.retain(|record| record.number != 0);
-        let differs = self.records.iter().zip(&again).find(|(then, now)| then != now);
+        replayed.retain(|record| record.number != 0);
+        let differs = self.records.iter().zip(&replayed).find(|(then, now)| then != now);
         match differs {
             Some((then, now)) => Err(format!("lived again, another decision is made:\n{then:?}\n{now:?}")),
-            None if self.records.len() == again.len() => self.check_permits(),
-            None => Err(format!("lived again, there are {} decisions instead of {}", again.len(), self.records.len())),
+            None if self.records.len() == replayed.len() => self.check_permits(),
+            None => {
+                Err(format!("lived again, there are {} decisions instead of {}", replayed.len(), self.records.len()))
+            }
         }
     }
 
-    /// What a message was written from.
-    pub fn carried(&self, send: &OutboundMessage) -> Result<Option<EnrolmentData>, String> {
+    /// Returns the enrolment data from which a message was rendered.
+    pub fn enrolment_data(&self, send: &OutboundMessage) -> Result<Option<EnrolmentData>, String> {
         let recorded = RecordedHistory { customer: self.customer.id().clone(), inputs: self.history.clone() };
         let library = Arc::new(self.library.clone());
         recover_enrolment_data(&self.customer, send, recorded, library, ClusterId(1), &self.settings)
             .map_err(|error| error.to_string())
     }
 
-    /// Whoever asks what a message was written from is told what its sender was told.
+    /// Checks that a replay reconstructs the permits from which the messages were rendered.
     fn check_permits(&self) -> Result<(), String> {
-        for (send, used) in self.permits.used.iter().rev().take(PERMITS_MAX) {
+        for (send, used) in self.permits.used.iter().rev().take(REPLAYED_PERMITS_MAX) {
             let recorded = RecordedHistory { customer: self.customer.id().clone(), inputs: self.history.clone() };
-            let again = replay_permit(recorded, *send, Arc::new(self.library.clone()), ClusterId(1), &self.settings);
-            match again.map_err(|error| error.to_string())? {
+            let replayed = replay_permit(recorded, *send, Arc::new(self.library.clone()), ClusterId(1), &self.settings);
+            match replayed.map_err(|error| error.to_string())? {
                 ReplayedPermit::Given { permitted, .. } if *permitted == *used => {}
                 other => {
                     return Err(format!("permitted again, {send} is written from\n{other:?}\ninstead of\n{used:?}"));
@@ -285,35 +288,37 @@ impl Shard {
         Ok(())
     }
 
-    fn note_happenings(&mut self, decision: &Decision) {
+    fn record_observations(&mut self, decision: &Decision) {
         let ledger = self.customer.sections().ledger;
         let find = |send: SendId| -> Option<OutboundMessage> { ledger.get(send) };
         for record in &decision.records {
-            let mut happening = of_record(record, find);
+            let mut observed = from_record(record, find);
             if let DecisionOutcome::Send { send, .. } = &record.verdict
-                && let Some((to, content)) = self.contents.get(send).filter(|_| happening.is_send())
+                && let Some((to, content)) = self.contents.get(send).filter(|_| observed.is_send())
             {
                 let subject = content.as_ref().map_or("", |content| &content.subject);
-                happening = Happening {
+                observed = ObservedDecision {
                     body: content.as_ref().map(|content| content.body.clone()),
-                    ..happening.with("to", to).with("subject", subject)
+                    ..observed.with("to", to).with("subject", subject)
                 };
             }
-            self.happenings.push(happening);
+            self.observed.push(observed);
         }
         match &decision.response {
             CommandResponse::Ingest(IngestVerdict::Duplicate) => {
-                self.happenings.push(Happening::new(decision.at, "duplicate", &[]));
+                self.observed.push(ObservedDecision::new(decision.at, "duplicate", &[]));
             }
             CommandResponse::Ingest(IngestVerdict::Rejected(rejection)) => {
                 let words = [rejection.reason.as_str(), rejection.field.as_str()];
-                self.happenings.push(Happening::new(decision.at, "reject", &words).with("detail", &rejection.detail));
+                self.observed
+                    .push(ObservedDecision::new(decision.at, "reject", &words).with("detail", &rejection.detail));
             }
             _ => {}
         }
     }
 
-    /// The customer must be what its sections and rows say, and goes on without its past, as whoever comes back does.
+    /// Checks that the customer can be restored from their sections and rows. The scenario then continues with a
+    /// restored customer, as after an eviction.
     fn check_restored(&mut self) -> Result<(), String> {
         let mut stored = self.stored();
         let restored = Customer::restore(self.customer.id().clone(), stored.clone());
@@ -334,7 +339,7 @@ impl Shard {
         }
     }
 
-    /// Only sections that were said to change may have changed.
+    /// Checks that only the sections in `changed` differ from `before`.
     fn check_sections(&self, before: &StoredSections, changed: SectionSet) -> Result<(), String> {
         let after = self.stored().sections;
         let parts = [

@@ -1,26 +1,27 @@
-//! What people do for one customer: they end a journey, and have a message sent again.
+//! The scenario lines for a support agent's actions: ending a journey, and sending a message again.
 
 use anyhow::{Context, Result, anyhow, bail};
 use baton_customer::{CommandResponse, CustomerCommand};
 use baton_model::send::OutboundMessage;
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
 
-use super::line::Line;
-use super::shard::{Shard, sends_of};
+use super::line::ScenarioLine;
+use super::shard::{ScenarioShard, sends_of};
 
-/// `resend bill it never came`: the newest message of a step. `request=2` tells a further wish from a repeat.
-pub(super) fn resend(shard: &Shard, line: &Line) -> Result<CustomerCommand> {
+/// Parses `resend STEP REASON`, for the step's newest message. `request=2` distinguishes a new request from a
+/// duplicate.
+pub(super) fn resend(shard: &ScenarioShard, line: &ScenarioLine) -> Result<CustomerCommand> {
     let (step, reason) = line.words.split_first().context("write `resend bill it never came`: a step, and why")?;
     let sends = sends_of(&shard.customer, step);
     let send = sends.iter().find(|send| !shard.customer.sections().ledger.is_resend(send.id));
     let send = send.with_context(|| format!("step `{step}` sent nothing"))?;
-    let carried = shard.carried(send).map_err(|error| anyhow!(error))?;
+    let carried = shard.enrolment_data(send).map_err(|error| anyhow!(error))?;
     let again = send.id.for_resend(line.named.get("request").map_or("1", String::as_str));
     Ok(CustomerCommand::Resend { send: send.id, again, carried, by: Owner::new("operator")?, reason: reason.join(" ") })
 }
 
-/// `retry bill`: the newest message of a step, or its last retry.
-pub(super) fn retry(shard: &Shard, line: &Line) -> Result<CustomerCommand> {
+/// Parses `retry STEP`, for the step's newest message or its last retry.
+pub(super) fn retry(shard: &ScenarioShard, line: &ScenarioLine) -> Result<CustomerCommand> {
     let step = line.words.first().context("write `retry bill`: a step")?;
     let sends = sends_of(&shard.customer, step);
     let ledger = shard.customer.sections().ledger;
@@ -29,13 +30,13 @@ pub(super) fn retry(shard: &Shard, line: &Line) -> Result<CustomerCommand> {
     let first = sends.iter().filter(is_meant).find(|send| !ledger.is_resend_or_retry(send.id));
     let first = first.with_context(|| format!("step `{step}` sent nothing"))?;
     let send = ledger.last_retry(first.id).unwrap_or_else(|| first.clone());
-    let carried = shard.carried(&send).map_err(|error| anyhow!(error))?;
+    let carried = shard.enrolment_data(&send).map_err(|error| anyhow!(error))?;
     let by = Owner::new("operator")?;
     Ok(CustomerCommand::Resend { send: send.id, again: send.id.retry(), carried, by, reason: String::new() })
 }
 
-/// `end receipt was a test`: a journey, and why; `key=…` for one of several.
-pub(super) fn end(line: &Line) -> Result<CustomerCommand> {
+/// Parses `end JOURNEY REASON`. `key=…` selects one of several enrolments.
+pub(super) fn end(line: &ScenarioLine) -> Result<CustomerCommand> {
     let (journey, reason) = line.words.split_first().context("write `end receipt was a test`: a journey, and why")?;
     let key = line.named.get("key").map(|key| CorrelationKey::new(key)).transpose()?;
     Ok(CustomerCommand::EndJourney {
@@ -46,8 +47,8 @@ pub(super) fn end(line: &Line) -> Result<CustomerCommand> {
     })
 }
 
-/// What is refused has to be expected: `report opened bill refused="never sent"`.
-pub(super) fn check(line: &Line, answer: &CommandResponse) -> Result<()> {
+/// Checks that the line expects any refusal of its command, as in `report opened bill refused="never sent"`.
+pub(super) fn check_refusal(line: &ScenarioLine, answer: &CommandResponse) -> Result<()> {
     let expected = line.named.get("refused").filter(|_| ["report", "resend", "retry"].contains(&line.verb.as_str()));
     match (answer, expected) {
         (CommandResponse::Refused(why), Some(expected)) if why.contains(expected) => Ok(()),

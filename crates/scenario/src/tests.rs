@@ -1,4 +1,4 @@
-//! The runner must notice what does not happen, and what nobody expected.
+//! Tests with a small welcome journey that the runner reports unmet expectations, unexpected sends and invalid lines.
 
 use std::path::Path;
 
@@ -32,7 +32,7 @@ fn check(script: &str, expected: &str) {
 }
 
 #[test]
-fn what_happens_as_written_passes() {
+fn met_expectations_pass() {
     check(
         "09:00 identify email=a@example.org
          09:00 event Signed Up
@@ -45,14 +45,14 @@ fn what_happens_as_written_passes() {
 }
 
 #[test]
-fn what_does_not_happen_fails() {
+fn unmet_expectations_fail() {
     check("09:00 event Signed Up\n09:00 expect send email", "expected  Mon 2024-01-08T09:00:00  send email");
     check("09:00 event Signed Up\n+1d expect send email", "actual    Tue 2024-01-09T09:00:00.001  none greet");
     check("09:00 event Signed Up\n+1d expect none greet reason=consent", "none greet detail=");
 }
 
 #[test]
-fn a_send_that_nobody_expected_fails() {
+fn an_unexpected_send_fails() {
     check("09:00 identify email=a@example.org\n09:00 event Signed Up\n+2d expect nothing", "no other message");
 }
 

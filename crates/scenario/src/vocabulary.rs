@@ -5,7 +5,7 @@ use baton_journey::definitions::Definitions;
 use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::reason::ReasonCode;
 
-use super::line::Line;
+use super::line::ScenarioLine;
 
 /// Decisions, their arguments, and their attributes apart from `until` and `within`.
 const DECISIONS: [(&str, &str, &str); 14] = [
@@ -26,7 +26,7 @@ const DECISIONS: [(&str, &str, &str); 14] = [
 ];
 
 /// Checks a line against the documents that are published at its time.
-pub(crate) fn check(line: &Line, documents: &Definitions) -> Result<()> {
+pub(crate) fn check(line: &ScenarioLine, documents: &Definitions) -> Result<()> {
     let words: Vec<&str> = line.words.iter().map(String::as_str).collect();
     match (line.verb.as_str(), words.as_slice()) {
         ("event" | "identify" | "if-sent" | "if-waits", _) => return Ok(()),
@@ -55,7 +55,7 @@ pub(crate) fn check(line: &Line, documents: &Definitions) -> Result<()> {
 }
 
 /// Checks the form of an expectation, and returns what its arguments are.
-fn arguments(line: &Line, verb: &str, words: &[&str]) -> Result<&'static str> {
+fn arguments(line: &ScenarioLine, verb: &str, words: &[&str]) -> Result<&'static str> {
     let all = || DECISIONS.map(|(verbs, ..)| verbs).join(" ").replace(' ', ", ");
     let found = DECISIONS.iter().find(|(verbs, ..)| verbs.split(' ').any(|known| known == verb));
     let (_, arguments, known) =
@@ -64,7 +64,7 @@ fn arguments(line: &Line, verb: &str, words: &[&str]) -> Result<&'static str> {
     attributes(line, &format!("{known} until within")).map(|()| *arguments)
 }
 
-fn attributes(line: &Line, known: &str) -> Result<()> {
+fn attributes(line: &ScenarioLine, known: &str) -> Result<()> {
     let known: Vec<_> = known.split_whitespace().collect();
     let Some(name) = line.named.keys().find(|name| !known.contains(&name.as_str())) else { return Ok(()) };
     ensure!(!known.is_empty(), "unknown attribute `{name}`: `{}` takes none", line.verb);

@@ -2,7 +2,7 @@
 
 /// The inclusive upper bound of a bucket, in thousandths of the value's unit. Durations are in seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Bound(pub i64);
+pub struct BucketBound(pub i64);
 
 const MINUTE: f64 = 60.0;
 const HOUR: f64 = 60.0 * MINUTE;
@@ -21,19 +21,19 @@ pub const NUMBER_BOUNDS: [f64; 22] = [
     0.0, 1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 1e5, 1e6,
 ];
 
-impl Bound {
-    /// That of the values above the last bound.
-    pub const NONE: Self = Self(i64::MAX);
+impl BucketBound {
+    /// The bound of the last bucket, which has the values above all other bounds.
+    pub const UNBOUNDED: Self = Self(i64::MAX);
 
     /// The first of the ascending `bounds` that `value` does not exceed.
     #[expect(clippy::cast_possible_truncation, reason = "the conversion saturates")]
-    pub fn of(value: f64, bounds: &[f64]) -> Self {
-        bounds.iter().find(|bound| value <= **bound).map_or(Self::NONE, |bound| Self((bound * 1e3).round() as i64))
+    pub fn for_value(value: f64, bounds: &[f64]) -> Self {
+        bounds.iter().find(|bound| value <= **bound).map_or(Self::UNBOUNDED, |bound| Self((bound * 1e3).round() as i64))
     }
 
     /// The bound in the value's unit; `None` for the last bucket.
     #[expect(clippy::cast_precision_loss, reason = "bounds are far below 2^53")]
     pub fn value(self) -> Option<f64> {
-        (self != Self::NONE).then(|| self.0 as f64 / 1e3)
+        (self != Self::UNBOUNDED).then(|| self.0 as f64 / 1e3)
     }
 }

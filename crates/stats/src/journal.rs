@@ -1,97 +1,99 @@
-//! The facts of one batch, and the pages that they are folded into. Writing an entry needs nothing that was counted before.
+//! The statistics journal: one entry of counter deltas per batch of decisions. Entries are later folded into pages,
+//! each with the counters of one subject and period. Writing an entry needs no earlier counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use crate::figure::Measure;
-use crate::figure::{Counts, Fact, Figure, Scope, Subject};
-use crate::period::{Calendar, Grain, Period};
+use crate::counter::CounterKind;
+use crate::counter::{CounterDelta, CounterKey, CounterMap, StatsScope, StatsSubject};
+use crate::period::{StatsCalendar, StatsPeriod, TimeGrain};
 
-/// The hours of every zone begin at a quarter of an hour.
+/// The journal's resolution. In every time zone, hours begin on a UTC quarter of an hour.
 const QUARTER_SECONDS: i64 = 15 * 60;
 
-/// The most links, or groups of a measure, that a page tells apart. Further ones are counted under [`OTHER_LABELS`].
+/// The most links, or groups of a measure, that a page distinguishes. Further ones are counted under [`OTHER_LABELS`].
 pub const LABELS_MAX: usize = 50;
 
 /// The label of the links or groups beyond [`LABELS_MAX`].
 pub const OTHER_LABELS: &str = "(other)";
 
-/// Facts, summed by subject and by quarter of an hour.
+/// Counter deltas, summed by subject and by quarter of an hour. Those without a time count only in the totals.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct JournalEntry(pub BTreeMap<(Subject, Option<Timestamp>), Counts>);
+pub struct StatsJournalEntry(pub BTreeMap<(StatsSubject, Option<Timestamp>), CounterMap>);
 
-impl Extend<Fact> for JournalEntry {
-    fn extend<T: IntoIterator<Item = Fact>>(&mut self, facts: T) {
-        for fact in facts {
-            self.add(fact);
+impl Extend<CounterDelta> for StatsJournalEntry {
+    fn extend<T: IntoIterator<Item = CounterDelta>>(&mut self, deltas: T) {
+        for delta in deltas {
+            self.add(delta);
         }
     }
 }
 
-impl JournalEntry {
-    /// Adds one.
-    pub fn add(&mut self, Fact { subject, at, figure, amount }: Fact) {
+impl StatsJournalEntry {
+    /// Adds one delta.
+    pub fn add(&mut self, CounterDelta { subject, at, key, amount }: CounterDelta) {
         let quarter =
             |at: Timestamp| Timestamp::from_second(at.as_second() - at.as_second().rem_euclid(QUARTER_SECONDS));
         let at = at.map(|at| quarter(at).unwrap_or(at));
-        self.0.entry((subject, at)).or_default().entry(figure).or_default().add(&amount);
+        self.0.entry((subject, at)).or_default().entry(key).or_default().add(&amount);
     }
 
     /// Adds a later entry.
     pub fn merge(&mut self, later: Self) {
         for (place, more) in later.0 {
             let counts = self.0.entry(place).or_default();
-            for (figure, amount) in more {
-                counts.entry(figure).or_default().add(&amount);
+            for (key, amount) in more {
+                counts.entry(key).or_default().add(&amount);
             }
         }
     }
 
-    /// Without what has summed to nothing; `None` if that is all.
-    pub fn settled(mut self) -> Option<Self> {
+    /// Removes the counters that sum to zero. Returns `None` if none remain.
+    pub fn without_zeros(mut self) -> Option<Self> {
         self.0.retain(|_, counts| {
-            counts.retain(|_, amount| !amount.is_nothing());
+            counts.retain(|_, amount| !amount.is_zero());
             !counts.is_empty()
         });
         (!self.0.is_empty()).then_some(self)
     }
 }
 
-/// How much a page tells apart.
+/// The level of detail of a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Depth {
-    /// Neither steps nor variants. Lists of journeys read these, which are a fraction of the others.
+pub enum StatsDepth {
+    /// Summed over steps and variants. Lists of journeys read these pages, which are much smaller.
     Journey,
-    /// Both.
+    /// Broken down by step and variant.
     Steps,
 }
 
-/// What names the figures that are stored together.
+/// Identifies a page: the counters that are stored together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Page {
-    /// How much they tell apart.
-    pub depth: Depth,
-    /// Of which time.
-    pub period: Period,
-    /// Whose.
-    pub subject: Subject,
+pub struct StatsPageKey {
+    /// The level of detail.
+    pub depth: StatsDepth,
+    /// The period that the counters cover.
+    pub period: StatsPeriod,
+    /// The owner of the counters.
+    pub subject: StatsSubject,
 }
 
-impl Page {
-    /// Adds to its figures. Only totals name customers, and what has summed to nothing is left out.
-    pub fn add(&self, counts: &mut Counts, more: &Counts) {
-        let is_coarse = self.depth == Depth::Journey || matches!(self.period, Period::Hour(_));
+impl StatsPageKey {
+    /// Adds `more` to this page's `counts`, and drops counters that sum to zero. Only all-time totals keep example
+    /// customers.
+    pub fn add(&self, counts: &mut CounterMap, more: &CounterMap) {
+        let is_coarse = self.depth == StatsDepth::Journey || matches!(self.period, StatsPeriod::Hour(_));
         let mut labels = None;
-        for (figure, amount) in more {
-            let mut figure = match self.depth {
-                _ if is_coarse && self.period != Period::Total && figure.measure.is_of_experiment() => continue,
-                Depth::Journey if matches!(figure.measure, Measure::Participants(..)) => continue,
-                Depth::Journey if figure.variant.is_some() || figure.measure.needs_step() => continue,
-                Depth::Journey => Figure { step: None, ..figure.clone() },
-                Depth::Steps => figure.clone(),
+        for (key, amount) in more {
+            let mut key = match self.depth {
+                _ if is_coarse && self.period != StatsPeriod::Total && key.measure.belongs_to_experiment() => continue,
+                StatsDepth::Journey if matches!(key.measure, CounterKind::Participants(..)) => continue,
+                StatsDepth::Journey if key.variant.is_some() || key.measure.needs_step() => continue,
+                StatsDepth::Journey => CounterKey { step: None, ..key.clone() },
+                StatsDepth::Steps => key.clone(),
             };
-            if let Some(label) = figure.measure.label().filter(|label| *label != OTHER_LABELS) {
+            if let Some(label) = key.measure.label().filter(|label| *label != OTHER_LABELS) {
                 let known = labels.get_or_insert_with(|| labels_of(counts));
                 if known.len() < LABELS_MAX {
                     known.insert(label.clone());
@@ -99,33 +101,39 @@ impl Page {
                     OTHER_LABELS.clone_into(label);
                 }
             }
-            let sum = counts.entry(figure).or_default();
+            let sum = counts.entry(key).or_default();
             sum.add(amount);
-            sum.last.take_if(|_| self.period != Period::Total);
+            sum.last_customer.take_if(|_| self.period != StatsPeriod::Total);
         }
-        counts.retain(|_, amount| !amount.is_nothing());
+        counts.retain(|_, amount| !amount.is_zero());
     }
 }
 
-fn labels_of(counts: &Counts) -> BTreeSet<String> {
-    let labels = counts.keys().filter_map(|figure| figure.measure.clone().label().map(std::mem::take));
+fn labels_of(counts: &CounterMap) -> BTreeSet<String> {
+    let labels = counts.keys().filter_map(|key| key.measure.clone().label().map(std::mem::take));
     labels.filter(|label| label != OTHER_LABELS).collect()
 }
 
-/// What an entry adds to each page of that depth which is still kept. Measures, segments and policies have only totals and days, in full depth.
-pub fn pages(entry: &JournalEntry, depth: Depth, calendar: &Calendar) -> BTreeMap<Page, Counts> {
+/// Returns what an entry adds to each page of `depth` that is within retention. Measures, segments and policies have
+/// only totals and days, at full depth.
+pub fn pages(
+    entry: &StatsJournalEntry,
+    depth: StatsDepth,
+    calendar: &StatsCalendar,
+) -> BTreeMap<StatsPageKey, CounterMap> {
     let mut pages = BTreeMap::new();
-    let kept = [Grain::Day, Grain::Hour].map(|grain| (grain, calendar.oldest(grain)));
+    let kept = [TimeGrain::Day, TimeGrain::Hour].map(|grain| (grain, calendar.oldest(grain)));
     for ((subject, at), counts) in &entry.0 {
-        let is_daily = matches!(subject.scope, Scope::Measure(_) | Scope::Segment(_) | Scope::Policy(_));
-        if is_daily && depth == Depth::Journey {
+        let is_daily = matches!(subject.scope, StatsScope::Measure(_) | StatsScope::Segment(_) | StatsScope::Policy(_));
+        if is_daily && depth == StatsDepth::Journey {
             continue;
         }
-        let grains = kept.into_iter().filter(|(grain, _)| !is_daily || *grain == Grain::Day);
-        let period =
-            |(grain, oldest): (Grain, Period)| Some(calendar.period(grain, (*at)?)).filter(|own| *own >= oldest);
-        for period in grains.filter_map(period).chain([Period::Total]) {
-            let page = Page { depth, period, subject: subject.clone() };
+        let grains = kept.into_iter().filter(|(grain, _)| !is_daily || *grain == TimeGrain::Day);
+        let period = |(grain, oldest): (TimeGrain, StatsPeriod)| {
+            Some(calendar.period(grain, (*at)?)).filter(|own| *own >= oldest)
+        };
+        for period in grains.filter_map(period).chain([StatsPeriod::Total]) {
+            let page = StatsPageKey { depth, period, subject: subject.clone() };
             page.add(pages.entry(page.clone()).or_default(), counts);
         }
     }

@@ -1,4 +1,4 @@
-//! Figures as somebody asks for them: narrowed, and summed over all that they do not tell apart.
+//! Queries of statistics: counters are filtered, and summed over the dimensions that the query does not group by.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -9,37 +9,37 @@ use baton_model::text_id::{ChannelId, CustomerId, JourneyId, SegmentId, StepId};
 use jiff::ToSpan;
 use jiff::civil::Date;
 
-use crate::figure::{Counts, Figure, Measure, Variant, add_values};
-use crate::journal::{Depth, Page};
-use crate::period::{Calendar, Grain, Period};
+use crate::counter::{CounterKey, CounterKind, CounterMap, VariantRef, add_values};
+use crate::journal::{StatsDepth, StatsPageKey};
+use crate::period::{StatsCalendar, StatsPeriod, TimeGrain};
 
-/// Which figures.
+/// The filters and the grouping of a query.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Query {
-    /// Only those of this journey.
+pub struct StatsQuery {
+    /// Selects one journey.
     pub journey: Option<JourneyId>,
-    /// Only those of the journey as it has been since this version.
+    /// Selects one version of the journey, by the publish that created it.
     pub version: Option<DefinitionsVersion>,
-    /// Only those of this variant.
-    pub variant: Option<Variant>,
-    /// Only those of customers who were in this segment at entry.
+    /// Selects one variant.
+    pub variant: Option<VariantRef>,
+    /// Selects the customers who were in this segment at entry.
     pub segment: Option<SegmentId>,
-    /// Only those of messages on this channel.
+    /// Selects the messages on this channel.
     pub channel: Option<ChannelId>,
-    /// Only so many days.
+    /// The number of days to include, up to `last_day`.
     pub days: Option<NonZeroU32>,
-    /// No day after this one; `None` is today.
+    /// The last day to include. `None` is today.
     pub last_day: Option<Date>,
-    /// All journeys are added up.
+    /// Whether all journeys are added up.
     pub combined: bool,
-    /// What is told apart besides journeys.
-    pub by: By,
+    /// The dimensions to group by, besides the journey.
+    pub by: StatsGrouping,
 }
 
-/// What a table tells apart.
+/// The dimensions that a table is grouped by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the dimensions are independent of each other")]
-pub struct By {
+pub struct StatsGrouping {
     /// Versions.
     pub version: bool,
     /// Steps.
@@ -51,19 +51,19 @@ pub struct By {
     /// Channels.
     pub channel: bool,
     /// Days or hours.
-    pub time: Option<Grain>,
+    pub time: Option<TimeGrain>,
 }
 
-impl Query {
-    /// The pages that tell enough apart.
-    pub fn depth(&self) -> Depth {
-        if self.by.step || self.by.variant || self.variant.is_some() { Depth::Steps } else { Depth::Journey }
+impl StatsQuery {
+    /// Returns the level of detail of the stored pages that the query needs.
+    pub fn depth(&self) -> StatsDepth {
+        if self.by.step || self.by.variant || self.variant.is_some() { StatsDepth::Steps } else { StatsDepth::Journey }
     }
 
     /// The days or hours that it needs besides the totals; `None` if it is about all time.
-    pub fn periods(&self, calendar: &Calendar) -> Option<Range<Period>> {
+    pub fn periods(&self, calendar: &StatsCalendar) -> Option<Range<StatsPeriod>> {
         let is_bounded = self.days.is_some() || self.last_day.is_some();
-        let grain = self.by.time.or(is_bounded.then_some(Grain::Day))?;
+        let grain = self.by.time.or(is_bounded.then_some(TimeGrain::Day))?;
         let end = self.last_day.unwrap_or_else(|| calendar.day(calendar.now)).saturating_add(1.day());
         let days = self.days.and_then(|days| jiff::Span::new().try_days(days.get()).ok());
         let first = calendar.first_of(grain, days.map_or(Date::MIN, |days| end.saturating_sub(days)));
@@ -71,41 +71,41 @@ impl Query {
     }
 }
 
-/// What names a row of a table. What the query does not tell apart is `None`.
+/// The key of a table row. Dimensions that the query does not group by are `None`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Group {
+pub struct StatsRowKey {
     /// The journey.
     pub journey: Option<JourneyId>,
     /// Its version.
     pub version: Option<DefinitionsVersion>,
     /// The variant; `None` is all enrolments.
-    pub variant: Option<Variant>,
+    pub variant: Option<VariantRef>,
     /// The segment; `None` is all enrolments.
     pub segment: Option<SegmentId>,
-    /// The channel; `None` is what has none.
+    /// The channel, or `None` for counts without one.
     pub channel: Option<ChannelId>,
-    /// The step; `None` is what happens at none.
+    /// The step, or `None` for counts that belong to no step.
     pub step: Option<StepId>,
     /// The day or the hour.
-    pub period: Period,
+    pub period: StatsPeriod,
 }
 
 /// A cell of a table.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Sum {
-    /// How many.
+pub struct StatsCell {
+    /// The total count.
     pub count: i64,
-    /// What they are worth.
+    /// The sum of the counted values, such as revenue.
     pub value: f64,
-    /// Some who were counted lately, in whichever period.
+    /// Examples of recently counted customers, regardless of the period.
     pub customers: Vec<CustomerId>,
 }
 
-impl Sum {
-    /// The most customers that one names.
+impl StatsCell {
+    /// The most example customers in a cell.
     pub const CUSTOMERS_MAX: usize = 5;
 
-    /// Adds some.
+    /// Adds a count, its value and example customers.
     pub fn add(&mut self, count: i64, value: f64, customers: impl IntoIterator<Item = CustomerId>) {
         (self.count, self.value) = (self.count.saturating_add(count), add_values(self.value, value));
         for customer in customers {
@@ -116,24 +116,30 @@ impl Sum {
     }
 }
 
-/// The answer to a query.
+/// The result of a query.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Table(pub BTreeMap<Group, BTreeMap<Measure, Sum>>);
+pub struct StatsTable(pub BTreeMap<StatsRowKey, BTreeMap<CounterKind, StatsCell>>);
 
-impl Table {
+impl StatsTable {
     /// Adds the table of other customers.
     pub fn merge(&mut self, other: Self) {
         for (group, sums) in other.0 {
             let row = self.0.entry(group).or_default();
-            for (measure, Sum { count, value, customers }) in sums {
+            for (measure, StatsCell { count, value, customers }) in sums {
                 row.entry(measure).or_default().add(count, value, customers);
             }
         }
     }
 
     /// Adds a page of the query's depth: a total, or one of `periods`.
-    pub fn add(&mut self, query: &Query, periods: Option<&Range<Period>>, page: &Page, counts: &Counts) {
-        let is_total = page.period == Period::Total;
+    pub fn add(
+        &mut self,
+        query: &StatsQuery,
+        periods: Option<&Range<StatsPeriod>>,
+        page: &StatsPageKey,
+        counts: &CounterMap,
+    ) {
+        let is_total = page.period == StatsPeriod::Total;
         let is_wanted = if is_total {
             query.by.time.is_none()
         } else {
@@ -145,28 +151,28 @@ impl Table {
         {
             return;
         }
-        for (Figure { variant, step, measure, segment, channel, .. }, amount) in counts {
+        for (CounterKey { variant, step, measure, segment, channel, .. }, amount) in counts {
             let has_variant = *variant == query.variant || (query.by.variant && query.variant.is_none());
             let has_segment = *segment == query.segment || (query.by.segment && query.segment.is_none());
             let has_channel = query.channel.is_none() || *channel == query.channel;
-            let is_shown = !measure.is_of_experiment() && (query.by.step || !measure.needs_step());
+            let is_shown = !measure.belongs_to_experiment() && (query.by.step || !measure.needs_step());
             if !(has_variant && has_segment && has_channel && is_shown) {
                 continue;
             }
-            let group = Group {
+            let group = StatsRowKey {
                 journey: (!query.combined).then(|| journey.clone()),
                 version: query.by.version.then_some(page.subject.version),
                 variant: variant.clone(),
                 segment: segment.clone(),
                 channel: channel.clone().filter(|_| query.by.channel),
                 step: step.clone().filter(|_| query.by.step),
-                period: if query.by.time.is_some() { page.period } else { Period::Total },
+                period: if query.by.time.is_some() { page.period } else { StatsPeriod::Total },
             };
             let sum = self.0.entry(group).or_default().entry(measure.clone()).or_default();
-            // Beside days, the totals give what holds now, and the customers.
+            // In a query for a range of periods, the all-time totals supply only gauges and example customers.
             let counts = !is_total || periods.is_none() || measure.is_gauge();
             let (count, value) = if counts { (amount.count, amount.value) } else { (0, 0.0) };
-            sum.add(count, value, amount.last.clone());
+            sum.add(count, value, amount.last_customer.clone());
         }
     }
 }

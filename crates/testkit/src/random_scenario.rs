@@ -1,7 +1,8 @@
-//! Scenarios made up from a seed: documents that validate, and whatever a customer, a provider or an operator may do.
+//! Generates scenarios from a seed: valid documents, and a script of arbitrary actions by a customer, providers and
+//! operators.
 //!
-//! They expect nothing; the simulated shard checks every decision. A scenario that fails is printed whole, so it can be kept as
-//! a file and played again.
+//! The scenarios have no expectations, because the simulated shard checks every decision. A failing scenario is printed
+//! in full, so that it can be saved as a file and run again.
 
 mod documents;
 #[cfg(test)]
@@ -9,19 +10,19 @@ mod listeners;
 mod rules;
 mod script;
 
-use crate::seeded::Seeded;
+use crate::seeded::SimRng;
 
-/// The most messages that the caps of a made-up scenario allow one channel within [`CAP_HOURS`].
+/// The most messages that the frequency caps of a generated scenario allow on one channel within [`CAP_HOURS`].
 pub const CAP_LIMIT: usize = 1;
 
-/// The window of those caps.
+/// The window of the frequency caps.
 pub const CAP_HOURS: i64 = 24;
 
-/// The scenario of a seed, as text.
+/// Generates the text of the scenario for a seed.
 pub fn random_scenario(seed: u64) -> String {
-    let mut seeded = Seeded::new(seed);
-    let documents = documents::write(&mut seeded);
-    let script = script::write(&mut seeded, &documents::EVENTS);
+    let mut rng = SimRng::new(seed);
+    let documents = documents::generate(&mut rng);
+    let script = script::generate(&mut rng, &documents::EVENTS);
     format!("{documents}====\n{script}")
 }
 

@@ -1,95 +1,95 @@
-//! Shards in a simulated world: the real gate, course and chain of `shard` and real customers, on three nodes between which
-//! everything can go wrong.
+//! A deterministic simulation of shards on three nodes with fault injection. It uses real customers, and the real epoch
+//! gate, leadership state and batch chain of `shard-protocol`.
 //!
 //! ```text
-//!  clients ──▶ server: course, chain, customers ──▶ Raft, a replica on each node ──▶ gate, rows
-//!     ▲             │ only what is applied                  │ what is committed
-//!     └── answers ──┴──▶ provider                           └──▶ judge: invariants 1 to 7
+//!  clients ──▶ server: leadership, batches, customers ──▶ Raft, a replica on each node ──▶ gate, rows
+//!     ▲              │ applied effects                      │ committed entries
+//!     └─ responses ──┴──▶ provider                          └──▶ oracle: invariants 1 to 7
 //! ```
 //!
-//! A run has a stormy part (messages are lost, repeated and reordered; nodes crash, sleep and are cut off; leadership is heard
-//! of late, twice or never; entries are refused or end unheard) and a calm one, in which all that was begun must come to its
-//! end. The world does one small thing at a time, and the invariants are checked after each. All of it follows from the
-//! seed.
+//! A run begins with a *storm*: messages are lost, repeated and reordered; nodes crash, stall and are partitioned;
+//! leadership changes are reported late, twice or never; proposals are refused or have an unknown outcome. In the
+//! *calm* phase that follows, all started work must finish. The simulation takes one small step at a time, and checks
+//! the invariants after each. The seed determines the whole run.
 //!
 //! The module `merges` simulates merges and erasures, which involve two shards.
 
-mod cases;
 mod client;
+mod cluster;
 mod documents;
-mod ending;
+mod edge_cases;
 mod fault;
-mod forgetful;
+mod final_checks;
 mod invariants;
-mod judge;
 #[cfg(test)]
 mod merges;
 mod network;
 mod node;
+mod oracle;
+mod output;
 mod raft;
 mod replica;
+mod restart_in_lease;
 mod rows;
-mod said;
 mod server;
-mod world;
 
-pub use cases::Cases;
-pub use fault::Fault;
-pub use forgetful::vote_after_restart;
+pub use edge_cases::EdgeCaseCounts;
+pub use fault::ProtocolBug;
+pub use restart_in_lease::vote_after_restart;
 
 use baton_model::text_id::CustomerId;
 
-use world::World;
+use cluster::SimCluster;
 
-/// Small things done in the stormy part of a run.
+/// The number of steps with fault injection.
 const STORM_STEPS: u64 = 4_000;
 
-/// Small things after which a healed world must have come to its end.
+/// All work must finish within this many steps after the faults stop.
 const CALM_STEPS_MAX: u64 = 60_000;
 
 /// What happened in a run.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Summary {
-    /// Small things done.
+pub struct SimulationSummary {
+    /// The number of simulation steps.
     pub steps: u64,
-    /// Epochs in which somebody decided.
+    /// Epochs that a leader opened for decisions.
     pub epochs: usize,
     /// Batches that were proposed under an older epoch or out of order, and refused.
-    pub refused: usize,
+    pub refused_batches: usize,
     /// Events that were acknowledged while the storm was on.
-    pub in_storm: usize,
-    /// Attempts at sends.
+    pub acknowledged_in_storm: usize,
+    /// Delivery attempts.
     pub attempts: usize,
-    /// Sends that came about.
+    /// Distinct sends that the provider accepted.
     pub sends: usize,
-    /// What is hard to get right, and was tried.
-    pub cases: Cases,
+    /// How often each edge case occurred.
+    pub cases: EdgeCaseCounts,
 }
 
-/// Lives through the world of a seed, with one rule broken if `fault` says so. `Err` tells what was found.
-pub fn simulate(seed: u64, fault: Option<Fault>) -> Result<Summary, String> {
+/// Runs the simulation for a seed, with a deliberate bug if `fault` is set. The error describes the first violation.
+pub fn simulate(seed: u64, fault: Option<ProtocolBug>) -> Result<SimulationSummary, String> {
     let groups = if seed % 4 == 3 { 2 } else { 1 };
-    let mut world = World::new(seed, groups, fault);
-    let found = |world: &World, found: String| format!("seed {seed}, step {}: {found}", world.steps);
+    let mut cluster = SimCluster::new(seed, groups, fault);
+    let found = |cluster: &SimCluster, found: String| format!("seed {seed}, step {}: {found}", cluster.steps);
     for _ in 0..STORM_STEPS {
-        world.stormy_step().map_err(|wrong| found(&world, wrong))?;
+        cluster.stormy_step().map_err(|violation| found(&cluster, violation))?;
     }
-    let in_storm = ending::acknowledged(&world);
-    world.heal();
+    let in_storm = final_checks::acknowledged(&cluster);
+    cluster.heal();
     let mut calm = 0;
-    while !world.is_over() {
-        world.calm_step().map_err(|wrong| found(&world, wrong))?;
+    while !cluster.is_finished() {
+        cluster.calm_step().map_err(|violation| found(&cluster, violation))?;
         calm += 1;
         if calm > CALM_STEPS_MAX {
-            return Err(found(&world, format!("a healed world does not come to its end: {}", world.describe())));
+            return Err(found(&cluster, format!("a healed world does not come to its end: {}", cluster.describe())));
         }
     }
-    ending::check(&world).map_err(|wrong| found(&world, wrong))?;
-    Ok(Summary { in_storm, ..ending::summary(&world) })
+    final_checks::check(&cluster).map_err(|violation| found(&cluster, violation))?;
+    Ok(SimulationSummary { acknowledged_in_storm: in_storm, ..final_checks::summary(&cluster) })
 }
 
-/// Stands where a command has no customer.
-fn nobody() -> CustomerId {
+/// Returns the id that is used for a command without a customer.
+fn placeholder_customer() -> CustomerId {
     CustomerId::new("nobody").expect("it is an id")
 }
 

@@ -19,7 +19,7 @@ use baton_ports::events::RetryReason;
 use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
-use baton_stats::Calendar;
+use baton_stats::StatsCalendar;
 use baton_storage::records::merged_into;
 use baton_storage::records::{ReadRowError, load_customer};
 use futures::{FutureExt, StreamExt, TryStreamExt};
@@ -101,8 +101,8 @@ impl LocalCustomers {
     }
 
     /// Returns the calendar of the cluster's time zone, which statistics and daily jobs use.
-    pub fn calendar(&self) -> Calendar {
-        Calendar { zone: self.settings().fallback_zone, now: self.clock.now() }
+    pub fn calendar(&self) -> StatsCalendar {
+        StatsCalendar { zone: self.settings().fallback_zone, now: self.clock.now() }
     }
 
     /// Returns the environment that a decision would have now.

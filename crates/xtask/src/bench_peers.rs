@@ -1,8 +1,9 @@
-//! `cargo xtask bench-peers`: Baton and what people use today, loaded in turn by the same generator in one run.
+//! `cargo xtask bench-peers`: benchmarks Baton and established systems with the same load generator in one run.
 //!
-//! A peer is a program of `benches/peers` that answers as much of Baton's API as `baton bench` calls, so all get the same
-//! events by the same clock and end with the same proof. They take turns in every round, because the machine is another one
-//! from minute to minute; the table has medians, and ratios to Baton's.
+//! A peer is a program in `benches/peers` that implements the part of Baton's API that `baton bench` calls. All systems
+//! therefore get the same events on the same schedule, and the same final check for lost data. They alternate in every
+//! round, because the machine's performance varies from minute to minute. The table has medians, and their ratios to
+//! Baton's.
 
 mod peer;
 mod subject;
@@ -15,8 +16,8 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
-use peer::Running;
-use subject::{SUBJECTS, Subject, Workload};
+use peer::PeerProcess;
+use subject::{BenchSubject, PeerWorkload, SUBJECTS};
 
 use crate::stage::build;
 
@@ -25,7 +26,7 @@ const RESULTS: &str = "target/peers/results.md";
 
 /// How much is measured.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Options {
+pub struct BenchPeersOptions {
     /// Number of times that each system is measured
     #[arg(long, default_value_t = 3)]
     rounds: u32,
@@ -46,31 +47,31 @@ pub struct Options {
     only: Vec<String>,
     /// Workloads to run (default: all)
     #[arg(long, value_name = "LOAD", value_delimiter = ',')]
-    loads: Vec<Workload>,
+    loads: Vec<PeerWorkload>,
     /// Path to a release build of Baton (default: build this checkout)
     #[arg(long, value_name = "FILE")]
     baton: Option<PathBuf>,
 }
 
-/// What a run of one workload came to: the JSON of `baton bench`, or why there is none.
-pub struct Run {
-    subject: &'static Subject,
-    workload: Workload,
+/// The result of one workload on one system: the JSON report of `baton bench`, or an error.
+pub struct WorkloadRun {
+    subject: &'static BenchSubject,
+    workload: PeerWorkload,
     report: Result<Value, String>,
 }
 
-/// Returns whether Baton was measured each time, and everybody who was measured proved that nothing was lost.
-pub fn run(root: &Path, options: &Options) -> anyhow::Result<bool> {
+/// Returns whether every run of Baton succeeded, and every measured system proved that nothing was lost.
+pub fn run(root: &Path, options: &BenchPeersOptions) -> anyhow::Result<bool> {
     let baton = match &options.baton {
         Some(baton) => baton.canonicalize().with_context(|| format!("there is no {}", baton.display()))?,
         None => build(root, "Cargo.toml", "target", &["--package", "baton"])?.join("baton"),
     };
     let peers = build(root, "benches/peers/Cargo.toml", "target/peers/build", &[])?;
-    let is_asked = |subject: &&Subject| {
+    let is_asked = |subject: &&BenchSubject| {
         let name = subject.name.to_lowercase();
         options.only.is_empty() || options.only.iter().any(|start| name.starts_with(&start.to_lowercase()))
     };
-    let is_asked_for = |workload: &&Workload| options.loads.is_empty() || options.loads.contains(workload);
+    let is_asked_for = |workload: &&PeerWorkload| options.loads.is_empty() || options.loads.contains(workload);
     ensure!(SUBJECTS.iter().any(|subject| is_asked(&subject)), "`--only` names none of {}", subject::names());
     let mut runs = Vec::new();
     for round in 1..=options.rounds {
@@ -82,7 +83,7 @@ pub fn run(root: &Path, options: &Options) -> anyhow::Result<bool> {
                 if let Err(error) = &report {
                     println!("    {error}");
                 }
-                runs.push(Run { subject, workload: *workload, report });
+                runs.push(WorkloadRun { subject, workload: *workload, report });
             }
         }
     }
@@ -90,7 +91,7 @@ pub fn run(root: &Path, options: &Options) -> anyhow::Result<bool> {
     println!("\n{text}");
     fs::write(root.join(RESULTS), text).with_context(|| format!("{RESULTS} cannot be written"))?;
     println!("written to {RESULTS}");
-    let is_proven = |run: &Run| match &run.report {
+    let is_proven = |run: &WorkloadRun| match &run.report {
         Ok(report) => report["proof_holds"] == true,
         // Peers need not be installed.
         Err(_) => run.subject.program.is_some(),
@@ -98,34 +99,34 @@ pub fn run(root: &Path, options: &Options) -> anyhow::Result<bool> {
     Ok(runs.iter().all(is_proven))
 }
 
-/// Loads one of them once.
+/// Runs one workload on one system, and returns the report.
 fn measure(
     root: &Path,
     baton: &Path,
     peers: &Path,
-    subject: &Subject,
-    workload: Workload,
-    options: &Options,
+    subject: &BenchSubject,
+    workload: PeerWorkload,
+    options: &BenchPeersOptions,
 ) -> anyhow::Result<Value> {
     let mut bench = Command::new(baton);
-    bench.args(["--output", "json", "bench", workload.verb()]).env_remove("BATON_ENDPOINT");
+    bench.args(["--output", "json", "bench", workload.subcommand()]).env_remove("BATON_ENDPOINT");
     bench.args(["--batch", &options.batch.to_string()]);
     match workload {
-        Workload::Ingest => bench.args(["--seconds", &options.seconds.to_string()]),
-        Workload::Timers | Workload::Recovery => {
+        PeerWorkload::Ingest => bench.args(["--seconds", &options.seconds.to_string()]),
+        PeerWorkload::Timers | PeerWorkload::Recovery => {
             let timers = options.timers.to_string();
             let due_rate = options.due_rate.to_string();
             bench.args(["--timers", &timers, "--due-rate", &due_rate])
         }
     };
-    // Alive as long as the load.
+    // Keeps the peer running until the workload ends.
     let _peer = match subject.program {
         None => {
             bench.args(["--nodes", &subject.nodes.to_string()]).arg("--dir").arg(root.join("target/peers/baton"));
             None
         }
         Some(program) => {
-            let peer = Running::start(root, peers, program, subject)?;
+            let peer = PeerProcess::start(root, peers, program, subject)?;
             bench.args(peer.arguments(subject.sends));
             Some(peer)
         }

@@ -1,15 +1,16 @@
-//! `cargo xtask bench-quick`: counts the instructions of single calls of the core, and compares them with what they were.
+//! `cargo xtask bench-quick`: counts the instructions of single calls of the core, and compares them with a baseline.
 //!
-//! A clock on a busy machine is off by half; a count of instructions is off by less than a per cent, so a slower decision is
-//! noticed before it is merged. Counted is by callgrind, from entering to leaving the function `counted` of the program
-//! `instructions` (`benches/core`), which calls it once per case.
+//! Timings on a busy machine vary by half, but instruction counts by less than one per cent, so a slower decision is
+//! noticed before it is merged. Callgrind counts inside the function `counted` of the program `instructions`
+//! (`benches/core`), which calls it once per case.
 //!
-//! Counts must not depend on the processor. Valgrind shows every program the same one, except for AVX2, by which the C
-//! library chooses its `memcpy` and the like: [`SAME_C_LIBRARY`] makes it choose what every processor has. What is left is
-//! what Rust's `memchr` chooses, far below the tolerance. Another compiler does change counts, so nothing is judged then.
+//! Counts must not depend on the processor. Valgrind emulates the same one everywhere, except for AVX2, by which the C
+//! library selects `memcpy` and similar functions. [`SAME_C_LIBRARY`] makes it select versions that every processor
+//! supports. Rust's `memchr` still varies, but far below the tolerance. A different compiler does change the counts, so
+//! they cannot fail the check then.
 //!
-//! Nor may counts depend on the state of the heap, which differs between runs because hash maps are dropped in a random order.
-//! [`STEADY_ALLOCATOR`] makes the counted call reuse the blocks that the call before it freed.
+//! Nor may counts depend on the state of the heap, which differs between runs because hash maps are dropped in a random
+//! order. [`STEADY_ALLOCATOR`] makes the counted call reuse the blocks that the previous call freed.
 
 mod baseline;
 #[cfg(test)]
@@ -21,36 +22,37 @@ use std::process::Command;
 
 use anyhow::{Context as _, bail, ensure};
 
-use baseline::{Baseline, Counts};
+use baseline::{InstructionBaseline, InstructionCounts};
 
 use crate::stage::cargo_in;
 
 /// The committed counts.
 const BASELINE: &str = "benches/core/instructions.txt";
 
-/// The program that calls what is counted.
+/// The program that runs the cases.
 const PROGRAM: &str = "instructions";
 
-/// The function of the program inside of which instructions count, as callgrind calls it.
-const COUNTED: &str = "instructions::counted";
+/// Callgrind's name for the function whose instructions are counted.
+const COUNTED_FUNCTION: &str = "instructions::counted";
 
-/// A case that takes so many per cent more than its baseline fails.
-const WORSE_MAX_PERCENT: u64 = 10;
+/// A case fails if it exceeds its baseline by more than this.
+const REGRESSION_PERCENT_MAX: u64 = 10;
 
-/// For glibc on x86-64: leaves out what not every processor has. Others ignore it.
+/// For glibc on x86-64: disables the features that some processors lack. Other platforms ignore it.
 const SAME_C_LIBRARY: &str = "glibc.cpu.hwcaps=-AVX2,-AVX_Fast_Unaligned_Load,-ERMS,-AVX512F,-AVX512VL";
 
 /// For glibc: keeps freed blocks in the thread cache, and turns off the fast bins. Consolidating those adds up to 2,000
 /// instructions to whichever call happens to trigger it.
 const STEADY_ALLOCATOR: &str = "glibc.malloc.tcache_count=65535:glibc.malloc.mxfast=0";
 
-/// Returns whether nothing became slower; `update` makes the new counts the baseline. Without valgrind nothing is counted.
+/// Returns whether nothing became slower; `update` makes the new counts the baseline. Without valgrind nothing is
+/// counted.
 pub fn run(root: &Path, update: bool) -> anyhow::Result<bool> {
     if Command::new("valgrind").arg("--version").output().is_err() {
         println!("bench-quick: skipped, valgrind is not installed (Debian and Ubuntu: apt-get install valgrind)");
         return Ok(true);
     }
-    let found = Baseline { compiler: compiler(root)?, counts: count(root, &build(root)?)? };
+    let found = InstructionBaseline { compiler: compiler(root)?, counts: count(root, &build(root)?)? };
     let path = root.join(BASELINE);
     if update {
         fs::write(&path, found.to_string()).with_context(|| format!("{BASELINE} cannot be written"))?;
@@ -58,8 +60,8 @@ pub fn run(root: &Path, update: bool) -> anyhow::Result<bool> {
         return Ok(true);
     }
     let text = fs::read_to_string(&path).with_context(|| format!("{BASELINE} cannot be read"))?;
-    let known: Baseline = text.parse()?;
-    let (table, worse) = baseline::compare(&known.counts, &found.counts, WORSE_MAX_PERCENT);
+    let known: InstructionBaseline = text.parse()?;
+    let (table, worse) = baseline::compare(&known.counts, &found.counts, REGRESSION_PERCENT_MAX);
     println!("{table}");
     if known.compiler != found.compiler {
         println!("bench-quick: not judged, {} made the baseline and {} this", known.compiler, found.compiler);
@@ -67,7 +69,7 @@ pub fn run(root: &Path, update: bool) -> anyhow::Result<bool> {
     }
     for name in &worse {
         println!(
-            "bench-quick: {name} takes over {WORSE_MAX_PERCENT} % more instructions, or is not in both the baseline and the program"
+            "bench-quick: {name} takes over {REGRESSION_PERCENT_MAX} % more instructions, or is not in both the baseline and the program"
         );
     }
     if !worse.is_empty() {
@@ -76,7 +78,7 @@ pub fn run(root: &Path, update: bool) -> anyhow::Result<bool> {
     Ok(worse.is_empty())
 }
 
-/// The compiler and the machine that it compiles for, as `rustc` calls them.
+/// Returns the compiler's version and target, as `rustc` reports them.
 fn compiler(root: &Path) -> anyhow::Result<String> {
     let output = Command::new("rustc").arg("-vV").current_dir(root).output().context("rustc cannot be started")?;
     let text = String::from_utf8(output.stdout)?;
@@ -85,7 +87,7 @@ fn compiler(root: &Path) -> anyhow::Result<String> {
     Ok(format!("rustc {} for {}", value("release:"), value("host:")))
 }
 
-/// Builds the program as it would be released; returns where it is.
+/// Builds the program in release mode, and returns its path.
 fn build(root: &Path) -> anyhow::Result<PathBuf> {
     let folder = root.join("target");
     let mut command = cargo_in(root);
@@ -96,7 +98,7 @@ fn build(root: &Path) -> anyhow::Result<PathBuf> {
 }
 
 /// Runs the program under callgrind, which writes one file for each time that `counted` ended.
-fn count(root: &Path, program: &Path) -> anyhow::Result<Counts> {
+fn count(root: &Path, program: &Path) -> anyhow::Result<InstructionCounts> {
     let folder = root.join("target").join("callgrind");
     if folder.exists() {
         fs::remove_dir_all(&folder)?;
@@ -105,7 +107,7 @@ fn count(root: &Path, program: &Path) -> anyhow::Result<Counts> {
     let out = folder.join("out");
     let output = Command::new("valgrind")
         .args(["--tool=callgrind", "--collect-atstart=no"])
-        .args([format!("--toggle-collect={COUNTED}"), format!("--dump-after={COUNTED}")])
+        .args([format!("--toggle-collect={COUNTED_FUNCTION}"), format!("--dump-after={COUNTED_FUNCTION}")])
         .arg(format!("--callgrind-out-file={}", out.display()))
         .arg(program)
         .env("GLIBC_TUNABLES", format!("{SAME_C_LIBRARY}:{STEADY_ALLOCATOR}"))
@@ -113,7 +115,7 @@ fn count(root: &Path, program: &Path) -> anyhow::Result<Counts> {
     if !output.status.success() {
         bail!("`{PROGRAM}` ended with {}:\n{}", output.status, String::from_utf8_lossy(&output.stderr));
     }
-    let mut counts = Counts::new();
+    let mut counts = InstructionCounts::new();
     for (number, name) in (1..).zip(String::from_utf8(output.stdout)?.lines()) {
         let file = out.with_extension(number.to_string());
         let text = fs::read_to_string(&file).with_context(|| format!("callgrind wrote no {}", file.display()))?;

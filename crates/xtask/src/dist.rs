@@ -32,7 +32,7 @@ const SHARED: [&str; 12] = [
 
 /// What to package, and where.
 #[derive(clap::Args)]
-pub struct Options {
+pub struct DistOptions {
     /// Path to the binary to package (default: build this checkout, with Kafka support)
     #[arg(long, value_name = "FILE")]
     baton: Option<PathBuf>,
@@ -41,7 +41,7 @@ pub struct Options {
     out: Option<PathBuf>,
 }
 
-pub fn run(root: &Path, options: &Options) -> anyhow::Result<()> {
+pub fn run(root: &Path, options: &DistOptions) -> anyhow::Result<()> {
     output(Command::new("dpkg-shlibdeps").arg("--version")).context("install the Debian package dpkg-dev")?;
     let baton = match &options.baton {
         Some(baton) => std::path::absolute(baton)?,

@@ -61,9 +61,9 @@ enum Task {
     /// Benchmark Baton against other systems
     ///
     /// Runs the same workloads on each system in turn, and writes a table of ratios to the `target` directory.
-    BenchPeers(bench_peers::Options),
+    BenchPeers(bench_peers::BenchPeersOptions),
     /// Build a release archive and a Debian package
-    Dist(dist::Options),
+    Dist(dist::DistOptions),
 }
 
 fn main() -> anyhow::Result<ExitCode> {
@@ -82,8 +82,8 @@ fn main() -> anyhow::Result<ExitCode> {
     Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// The checkout: two folders above this crate, wherever the command was typed. Cargo says which one it is run for: several that share a
-/// target folder also share this program.
+/// Returns the root of the checkout, two directories above this crate. Cargo supplies the path at run time, because
+/// checkouts that share a target directory also share this binary.
 fn root() -> &'static Path {
     static ROOT: std::sync::LazyLock<PathBuf> = std::sync::LazyLock::new(|| {
         let package = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());

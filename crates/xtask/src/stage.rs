@@ -9,16 +9,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 
-/// What became of a stage, for the summary.
-pub struct Outcome {
+/// The result of a stage, for the summary.
+pub struct StageOutcome {
     /// The command that repeats the stage, as one would type it.
     pub command: String,
     pub passed: bool,
-    pub took: Duration,
+    pub elapsed: Duration,
 }
 
 /// Runs `cargo <arguments>` in `root`. A command that fails is an outcome, one that cannot be started is an error.
-pub fn cargo(root: &Path, arguments: &[&str]) -> anyhow::Result<Outcome> {
+pub fn cargo(root: &Path, arguments: &[&str]) -> anyhow::Result<StageOutcome> {
     timed(command(arguments), || run(cargo_in(root).args(arguments)))
 }
 
@@ -27,7 +27,7 @@ pub fn command(arguments: &[&str]) -> String {
     format!("cargo {}", arguments.join(" "))
 }
 
-/// Whether this cargo ends well.
+/// Runs a Cargo command, and returns whether it succeeded.
 pub fn run(cargo: &mut Command) -> anyhow::Result<bool> {
     Ok(cargo.status().context("cargo cannot be started")?.success())
 }
@@ -42,13 +42,14 @@ pub fn output(command: &mut Command) -> anyhow::Result<String> {
 
 /// Whether `cargo <subcommand>` is installed.
 pub fn is_installed(root: &Path, subcommand: &str) -> bool {
-    cargo_in(root).args([subcommand, "--version"]).output().is_ok_and(|asked| asked.status.success())
+    cargo_in(root).args([subcommand, "--version"]).output().is_ok_and(|probe| probe.status.success())
 }
 
-/// Cargo in `root`, as if somebody had typed it. Cargo tells this program about its package, and build scripts of dependencies look at
-/// that: they would run again, with all that depends on them, for whoever builds next without it.
+/// Returns a Cargo command for `root`, without the environment variables that describe xtask's own package. Build
+/// scripts of dependencies watch those variables, so the next plain `cargo` call would rerun them and rebuild their
+/// dependents.
 pub fn cargo_in(root: &Path) -> Command {
-    // Cargo names itself to the programs it runs, so that they use the same toolchain.
+    // Cargo passes its own path in `CARGO`, so that child programs use the same toolchain.
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     for (name, _) in std::env::vars_os() {
         if name.to_str().is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
@@ -59,7 +60,7 @@ pub fn cargo_in(root: &Path) -> Command {
     cargo
 }
 
-/// Builds a workspace for release; returns the folder with its programs.
+/// Builds a workspace for release, and returns the directory with its programs.
 pub fn build(root: &Path, manifest: &str, target: &str, more: &[&str]) -> anyhow::Result<PathBuf> {
     println!("building {manifest}");
     let target = root.join(target);
@@ -70,21 +71,21 @@ pub fn build(root: &Path, manifest: &str, target: &str, more: &[&str]) -> anyhow
     Ok(target.join("release"))
 }
 
-/// Runs `work` as the stage that `command` repeats.
-pub fn timed(command: String, work: impl FnOnce() -> anyhow::Result<bool>) -> anyhow::Result<Outcome> {
+/// Runs and times `work` as a stage. `command` is what a user would type to repeat it.
+pub fn timed(command: String, work: impl FnOnce() -> anyhow::Result<bool>) -> anyhow::Result<StageOutcome> {
     println!("\n==> {command}");
     let started = Instant::now();
     let passed = work()?;
     let took = started.elapsed();
     println!("==> {} in {:.1} s", verdict(passed), took.as_secs_f64());
-    Ok(Outcome { command, passed, took })
+    Ok(StageOutcome { command, passed, elapsed: took })
 }
 
 /// Prints one line per stage; on failure each line is the command that repeats it. Returns whether all passed.
-pub fn summarize(outcomes: &[Outcome]) -> bool {
+pub fn summarize(outcomes: &[StageOutcome]) -> bool {
     println!("\n==> summary");
     for outcome in outcomes {
-        println!("{:>6} {:>7.1} s  {}", verdict(outcome.passed), outcome.took.as_secs_f64(), outcome.command);
+        println!("{:>6} {:>7.1} s  {}", verdict(outcome.passed), outcome.elapsed.as_secs_f64(), outcome.command);
     }
     let failed = outcomes.iter().filter(|outcome| !outcome.passed).count();
     if failed > 0 {

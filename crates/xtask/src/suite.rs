@@ -11,7 +11,7 @@ use std::path::Path;
 use anyhow::Context as _;
 use serde_json::Value;
 
-use crate::stage::{self, Outcome, cargo, cargo_in, command, is_installed, output, summarize, timed};
+use crate::stage::{self, StageOutcome, cargo, cargo_in, command, is_installed, output, summarize, timed};
 
 /// The benchmarks have no tests, and criterion enables features that would rebuild half of the workspace.
 const PACKAGES: [&str; 3] = ["--locked", "--workspace", "--exclude=benches"];
@@ -50,7 +50,7 @@ pub fn test(root: &Path, suite: Suite, filter: Option<&str>) -> anyhow::Result<b
 
 impl Suite {
     /// Builds the binary, and runs the tests whose names contain `filter`.
-    pub fn run(self, root: &Path, filter: Option<&str>) -> anyhow::Result<Vec<Outcome>> {
+    pub fn run(self, root: &Path, filter: Option<&str>) -> anyhow::Result<Vec<StageOutcome>> {
         let build = cargo(root, &[&["build", "--locked"], self.features()].concat())?;
         if !build.passed {
             return Ok(vec![build]);

@@ -1,14 +1,14 @@
-//! `cargo xtask tidy`: the house rules that the compiler cannot check.
+//! `cargo xtask tidy`: the project rules that the compiler cannot check.
 //!
-//! A check is a function from the tree (all tracked text files, parsed) to findings; it reads no files itself, so a test
-//! feeds it a small tree written as text (`cases/`). What the checks look up lies in `tables/`, one row per fact; a
-//! legitimate deviation is a row of `tables/exceptions.rs` with its reason, and a row that excuses nothing is reported.
+//! A check is a function from the tree (all tracked text files, parsed) to findings. It reads no files itself, so tests
+//! give it small trees written as text (`cases/`). The rules' data is in `tables/`. A legitimate deviation is listed
+//! with its reason in `tables/exceptions.rs`, and unused exceptions are reported.
 
 mod checks;
-mod document;
 mod exceptions;
 mod finding;
 mod imports;
+mod markdown;
 mod member;
 mod program;
 mod shell;
@@ -22,13 +22,13 @@ mod tests;
 
 use std::path::Path;
 
-use finding::Finding;
+use finding::TidyFinding;
 use tables::exceptions::EXCEPTIONS;
-use tree::Tree;
+use tree::SourceTree;
 
-/// Prints what breaks a house rule, as `path:line: what; what to write instead`. Returns whether nothing does.
+/// Prints each violation as `path:line: problem; remedy`. Returns whether there are none.
 pub fn run(root: &Path) -> anyhow::Result<bool> {
-    let tree = Tree::read(root)?;
+    let tree = SourceTree::read(root)?;
     let findings = exceptions::apply(EXCEPTIONS, inspect(&tree));
     for finding in &findings {
         println!("{finding}");
@@ -38,10 +38,10 @@ pub fn run(root: &Path) -> anyhow::Result<bool> {
 }
 
 /// The findings of all checks, in the order of files and lines.
-fn inspect(tree: &Tree) -> Vec<Finding> {
-    let mut findings: Vec<Finding> = tree.unreadable.clone();
+fn inspect(tree: &SourceTree) -> Vec<TidyFinding> {
+    let mut findings: Vec<TidyFinding> = tree.unreadable.clone();
     for (name, check) in checks::ALL {
-        findings.extend(check(tree).into_iter().map(|finding| Finding { check: name, ..finding }));
+        findings.extend(check(tree).into_iter().map(|finding| TidyFinding { check: name, ..finding }));
     }
     findings.sort();
     findings.dedup();

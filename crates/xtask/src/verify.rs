@@ -1,6 +1,6 @@
-//! `cargo xtask verify`: everything that must hold before a change is merged. Reads only.
+//! `cargo xtask verify`: all checks that must pass before a change is merged. It modifies no source file.
 //!
-//! Every stage runs even if an earlier one failed, cheapest first, so that one run shows all there is to repair.
+//! The stages run cheapest first, and continue after a failure, so that one run shows all problems.
 
 mod dependencies;
 
@@ -11,7 +11,8 @@ use crate::stage::{cargo, summarize, timed};
 use crate::suite::{Suite, is_full};
 use crate::{bench_quick, tidy};
 
-/// Fails if the lock file of `benches/peers` is stale. That workspace is not built here, but it depends on crates of this one.
+/// Fails if the lock file of `benches/peers` is stale. That workspace is not built here, but it depends on crates of
+/// this one.
 const PEERS_LOCK_FILE: [&str; 5] = ["tree", "--locked", "--depth=0", "--manifest-path", "benches/peers/Cargo.toml"];
 
 const LINTS: [&str; 8] =

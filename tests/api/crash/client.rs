@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use baton_ctl::ClusterConnection;
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
@@ -36,7 +36,7 @@ pub(super) enum Way {
 pub(super) struct Client {
     name: String,
     pub(super) way: Way,
-    pub(super) choices: Seeded,
+    pub(super) choices: SimRng,
     last: usize,
     /// By customer, the events that may be there, in the order in which they were first sent.
     pub(super) sent: BTreeMap<String, Vec<usize>>,
@@ -53,7 +53,7 @@ impl Client {
         Self {
             name,
             way,
-            choices: Seeded::new(u64::try_from(seed + number + 1).unwrap()),
+            choices: SimRng::new(u64::try_from(seed + number + 1).unwrap()),
             last: 0,
             sent: customers,
             acknowledged: BTreeSet::new(),

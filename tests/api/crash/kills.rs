@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 
 /// The seed of a run that names none.
 const SEED: usize = 20_240_229;
@@ -14,7 +14,7 @@ pub(super) struct Kills {
     pub(super) rounds: usize,
     /// How to repeat the run. A test that passes keeps it to itself; one that fails begins with it.
     pub(super) again: String,
-    choices: Seeded,
+    choices: SimRng,
 }
 
 impl Kills {
@@ -23,7 +23,7 @@ impl Kills {
         let seed = setting("BATON_CRASH_SEED", SEED);
         let rounds = setting("BATON_CRASH_ROUNDS", rounds);
         let again = format!("again: BATON_CRASH_SEED={seed} BATON_CRASH_ROUNDS={rounds} cargo xtask test {test}");
-        Self { seed, rounds, again, choices: Seeded::new(u64::try_from(seed).unwrap()) }
+        Self { seed, rounds, again, choices: SimRng::new(u64::try_from(seed).unwrap()) }
     }
 
     /// Waits for the moment of the next kill.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_client::{Answer, Client as Cluster, ClientConfig};
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::events::track;
@@ -41,7 +41,7 @@ pub(crate) enum Manner {
 pub(crate) struct Client {
     name: String,
     pub(crate) manner: Manner,
-    choices: Seeded,
+    choices: SimRng,
     last: usize,
     /// By customer, the events that may be there, in the order in which they were first sent.
     pub(crate) sent: BTreeMap<String, Vec<String>>,
@@ -60,7 +60,7 @@ impl Client {
             sent: (0..CUSTOMERS).map(|customer| (format!("{name}-customer-{customer}"), Vec::new())).collect(),
             name,
             manner,
-            choices: Seeded::new(u64::try_from(number).unwrap() + 1),
+            choices: SimRng::new(u64::try_from(number).unwrap() + 1),
             last: 0,
             acknowledged: BTreeSet::new(),
             failures: Vec::new(),

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use baton_client::{Answer, Client as Cluster};
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 use baton_wire::pb::google::Kind;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
@@ -76,7 +76,7 @@ impl Register {
 /// Each worker begins at another node, and anew after each failure: so some are at a node that believes it leads, while others
 /// have found the one that does.
 async fn work(customer: String, worker: u64, mut endpoints: Vec<String>, book: Arc<Book>, stop: watch::Receiver<bool>) {
-    let mut choices = Seeded::new(worker + 1);
+    let mut choices = SimRng::new(worker + 1);
     let mut written = 0;
     let first = usize::try_from(worker).unwrap() % endpoints.len();
     endpoints.rotate_left(first);

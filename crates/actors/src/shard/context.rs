@@ -14,7 +14,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch, SendId, ShardId};
 use baton_model::queue::{QueueId, QueueSet};
 use baton_ports::clock::MachineTime;
-use baton_stats::Calendar;
+use baton_stats::StatsCalendar;
 use jiff::Timestamp;
 
 use crate::ports::ShardPorts;
@@ -130,9 +130,9 @@ impl ShardContext {
     }
 
     /// Returns the shard time with the cluster's fallback time zone.
-    pub(crate) fn calendar(&self) -> Calendar {
+    pub(crate) fn calendar(&self) -> StatsCalendar {
         let zone = self.ports.settings.read().unwrap_or_else(PoisonError::into_inner).fallback_zone.clone();
-        Calendar { zone, now: self.now() }
+        StatsCalendar { zone, now: self.now() }
     }
 
     /// Returns the monotonic time that deadlines and retries use.

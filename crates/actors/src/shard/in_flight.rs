@@ -16,7 +16,7 @@ use baton_model::queue::QueueId;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::{DecisionPosition, RetryReason};
 use baton_shard_protocol::entry::RowWrite;
-use baton_stats::Fact;
+use baton_stats::CounterDelta;
 use baton_storage::records;
 use baton_storage::records::feed::customers::CustomerFeedEntry;
 use baton_telemetry::trace::Span;
@@ -39,7 +39,7 @@ pub(crate) struct PendingDecision {
     /// Changes to segment sizes and enrolment tallies.
     pub(crate) changes: Vec<CountChange>,
     /// Additions to the journey statistics.
-    pub(crate) facts: Vec<Fact>,
+    pub(crate) facts: Vec<CounterDelta>,
     /// The entries for the change feed.
     pub(crate) feed: Vec<CustomerFeedEntry>,
     /// Timers to arm and disarm.
@@ -100,7 +100,7 @@ pub(crate) struct DecisionRows {
     /// The changes that the rows make to the outbox.
     pub(crate) outbox: Vec<QueueChange>,
     /// Additions to the journey statistics.
-    pub(crate) facts: Vec<Fact>,
+    pub(crate) facts: Vec<CounterDelta>,
     /// The entries for the change feed.
     pub(crate) feed: Vec<CustomerFeedEntry>,
 }

@@ -15,7 +15,7 @@ use baton_model::format::DataFormat;
 use baton_ports::record_store::Records;
 use baton_ports::replica::{ReplicaReadError, read_rows, scan_rows};
 use baton_shard_protocol::entry::RowWrite;
-use baton_stats::{Calendar, Fact, JournalEntry};
+use baton_stats::{CounterDelta, StatsCalendar, StatsJournalEntry};
 use baton_storage::records::{self, GaugeCoverage, GaugeRecount, JournalBounds, JournalFold, ReadRowError};
 use jiff::civil::Date;
 use tokio::sync::oneshot;
@@ -45,17 +45,17 @@ pub(super) struct StatsJournal {
     /// The entry number at which the next fold starts; `None` while one is in progress.
     next_fold_at: Option<u64>,
     /// Counts that the scan found missing. They go into the next entry.
-    correction: Option<JournalEntry>,
+    correction: Option<StatsJournalEntry>,
     /// The day on which a fold found no expired page left.
     pruned_on: Option<Date>,
 }
 
 impl StatsJournal {
     /// Returns the journal row for the next batch, or `None` if the batch changes no count.
-    pub(super) fn next_entry(&mut self, facts: impl Iterator<Item = Fact>) -> Option<RowWrite> {
+    pub(super) fn next_entry(&mut self, facts: impl Iterator<Item = CounterDelta>) -> Option<RowWrite> {
         let mut entry = self.correction.take().unwrap_or_default();
         entry.extend(facts);
-        let entry = entry.settled()?;
+        let entry = entry.without_zeros()?;
         self.written += 1;
         Some(records::journal_write(self.written, &entry))
     }
@@ -226,7 +226,7 @@ impl Handler<ForgetExamples> for ShardActor {
 /// expired page was found.
 fn fold_and_prune(
     rows: &dyn Records,
-    calendar: &Calendar,
+    calendar: &StatsCalendar,
     is_pruned: bool,
 ) -> Result<(JournalFold, bool), ReadRowError> {
     let mut fold = records::fold_journal(rows, calendar)?;

@@ -19,7 +19,7 @@ use baton_shard_protocol::chain::{BatchChain, BatchLimits, BatchStamp, ChainActi
 use baton_shard_protocol::ended_chain::EndedChain;
 use baton_shard_protocol::entry::{ApplyOutcome, GroupEntry, RowBatch, RowWrite};
 use baton_shard_protocol::outcome::{CommitStatus, ProposalOutcome};
-use baton_stats::Fact;
+use baton_stats::CounterDelta;
 use baton_storage::records::feed::customers::{self as feed, CustomerFeedEntry};
 
 use super::counts::CountChange;
@@ -68,7 +68,7 @@ enum BatchItem {
 }
 
 impl BatchItem {
-    fn take_facts(&mut self) -> Vec<Fact> {
+    fn take_facts(&mut self) -> Vec<CounterDelta> {
         match self {
             Self::Decision(decided) => std::mem::take(&mut decided.facts),
             Self::ShardWrite(_) => Vec::new(),

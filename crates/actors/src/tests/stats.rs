@@ -6,15 +6,16 @@
 //! given as (customer, event id).
 
 use baton_model::format::DataFormat;
-use baton_stats::{Depth, Measure};
+use baton_stats::{CounterKind, StatsDepth};
 use baton_storage::records::{self, GaugeCoverage, StatsReader, SubjectFilter};
 
 use super::fixture::Fixture;
 use super::replica::BatchFault;
 
 /// Returns the stored total of one statistic over all journeys.
-fn total(fixture: &Fixture, wanted: &Measure) -> i64 {
-    let totals = StatsReader::new(&fixture.replica.rows()).unwrap().totals(Depth::Journey, SubjectFilter::All).unwrap();
+fn total(fixture: &Fixture, wanted: &CounterKind) -> i64 {
+    let totals =
+        StatsReader::new(&fixture.replica.rows()).unwrap().totals(StatsDepth::Journey, SubjectFilter::All).unwrap();
     totals.values().flatten().filter(|(figure, _)| figure.measure == *wanted).map(|(_, amount)| amount.count).sum()
 }
 
@@ -41,7 +42,7 @@ fn only_applied_decisions_are_counted_across_leader_changes() {
     }
     fixture.change_leader();
     sign_up_customers(&fixture, 60..140);
-    assert_eq!([Measure::Entered, Measure::Customers].map(|measure| total(&fixture, &measure)), [140, 140]);
+    assert_eq!([CounterKind::Entered, CounterKind::Customers].map(|measure| total(&fixture, &measure)), [140, 140]);
 }
 
 #[test]
@@ -53,7 +54,7 @@ fn existing_customers_are_backfilled_while_new_ones_arrive() {
     sign_up_customers(&fixture, 0..20);
     fixture.until_settled();
     assert_eq!(
-        (total(&fixture, &Measure::Customers), records::gauge_coverage(&fixture.replica.rows()).unwrap()),
+        (total(&fixture, &CounterKind::Customers), records::gauge_coverage(&fixture.replica.rows()).unwrap()),
         (0, None)
     );
 
@@ -68,5 +69,5 @@ fn existing_customers_are_backfilled_while_new_ones_arrive() {
         records::recount(&fixture.replica.rows(), |customer| customer.gauges(&library)).unwrap().correction,
         None
     );
-    assert_eq!(usize::try_from(total(&fixture, &Measure::Customers)), Ok(signed_up));
+    assert_eq!(usize::try_from(total(&fixture, &CounterKind::Customers)), Ok(signed_up));
 }

@@ -18,7 +18,7 @@ use baton_ports::record_store::Records;
 use baton_rpc::deadline::SCAN_TIMEOUT_MAX;
 use baton_rpc::method;
 use baton_rpc::status::RpcError;
-use baton_stats::{Amount, Figure, JournalEntry, Subject};
+use baton_stats::{CounterKey, CounterValue, StatsJournalEntry, StatsSubject};
 use baton_storage::records::{
     CustomerScan, GaugeCoverage, ReadRowError, ScanDetail, gauge_correction, gauge_coverage, has_timer, is_released,
     load_customer, released_sends, timers as all_timers,
@@ -106,7 +106,7 @@ struct ShardChecker<'a> {
     timers: u64,
     sends: u64,
     /// The gauges of the statistics, as computed from the customers.
-    gauges: JournalEntry,
+    gauges: StatsJournalEntry,
 }
 
 /// The result of checking one shard.
@@ -125,7 +125,7 @@ impl ShardChecker<'_> {
             findings: CheckFindings::default(),
             timers: 0,
             sends: 0,
-            gauges: JournalEntry::default(),
+            gauges: StatsJournalEntry::default(),
         };
         for customer in CustomerScan::new(records, None, ScanDetail::History).with_aliases() {
             checker.check_customer(customer?, world)?;
@@ -208,10 +208,10 @@ impl ShardChecker<'_> {
         if gauge_coverage(self.records)? != Some(GaugeCoverage::Complete) {
             return Ok(());
         }
-        for ((Subject { scope, version }, _), counts) in
+        for ((StatsSubject { scope, version }, _), counts) in
             gauge_correction(self.records, std::mem::take(&mut self.gauges))?.unwrap_or_default().0
         {
-            let violation = |(figure, amount): (Figure, Amount)| {
+            let violation = |(figure, amount): (CounterKey, CounterValue)| {
                 let what = format!(
                     "the statistics of {scope:?} at version {version} are off by {} for {figure:?}",
                     amount.count

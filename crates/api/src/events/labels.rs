@@ -7,9 +7,9 @@ use std::sync::Arc;
 use baton_control::definitions::DefinitionStore;
 use baton_jobs::embeddings::{EmbeddingsEndpoint, EmbeddingsUnavailableError, check_model};
 use baton_journey::classifier::ClassifierDefinition;
-use baton_learning::Table;
-use baton_learning::classifier::embedding::{Centroids, Descriptions, ExampleSums, Similarity};
-use baton_learning::classifier::{Given, Labelling};
+use baton_learning::FitTable;
+use baton_learning::classifier::embedding::{Centroids, ExampleSums, LabelDescriptions, LabelSimilarity};
+use baton_learning::classifier::{AssignedLabel, LabellingConfig};
 use baton_model::event::{CLASSIFIERS, Event, MESSAGE_RECEIVED};
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
@@ -21,16 +21,16 @@ use super::LocalEvents;
 
 /// A classifier with what it has learned.
 pub(crate) struct Labeller<'c> {
-    labelling: &'c Labelling,
+    labelling: &'c LabellingConfig,
     /// The number of the fit, or 0.
     fit: u32,
-    table: Option<Arc<Table>>,
+    table: Option<Arc<FitTable>>,
 }
 
 /// The labels of one text, and how they were found.
 #[derive(Default)]
 pub(crate) struct LabelResult {
-    pub(crate) labels: Vec<Given>,
+    pub(crate) labels: Vec<AssignedLabel>,
     pub(crate) fit: u32,
     /// The name of the model that embedded it.
     pub(crate) model: Option<String>,
@@ -41,7 +41,7 @@ impl<'c> Labeller<'c> {
     pub(crate) async fn load(
         store: &DefinitionStore,
         id: &str,
-        labelling: &'c Labelling,
+        labelling: &'c LabellingConfig,
     ) -> Result<Self, DefinitionsError> {
         let (fit, table) = store.table_in_effect(id).await?.unzip();
         Ok(Self { labelling, fit: fit.unwrap_or(0), table })
@@ -54,7 +54,7 @@ impl<'c> Labeller<'c> {
         endpoint: Option<&EmbeddingsEndpoint>,
         since: Instant,
     ) -> Vec<LabelResult> {
-        let has_fit_of_words = matches!(self.table.as_deref(), Some(Table::Classifier(_)));
+        let has_fit_of_words = matches!(self.table.as_deref(), Some(FitTable::Classifier(_)));
         let mut fallback = None;
         if let Some((endpoint, descriptions)) = endpoint.zip(self.labelling.descriptions.as_ref())
             && !has_fit_of_words
@@ -66,7 +66,7 @@ impl<'c> Labeller<'c> {
             }
         }
         let learned = match self.table.as_deref() {
-            Some(Table::Classifier(learned) | Table::Embeddings { fallback: Some(learned), .. }) => Some(learned),
+            Some(FitTable::Classifier(learned) | FitTable::Embeddings { fallback: Some(learned), .. }) => Some(learned),
             _ => None,
         };
         let mut all = Vec::new();
@@ -86,13 +86,13 @@ impl<'c> Labeller<'c> {
         &self,
         texts: &[String],
         endpoint: &EmbeddingsEndpoint,
-        descriptions: &Descriptions,
+        descriptions: &LabelDescriptions,
         since: Instant,
     ) -> Result<Vec<LabelResult>, EmbeddingsUnavailableError> {
         let written: Vec<_> = texts.iter().map(String::as_str).filter(|text| !text.is_empty()).collect();
         let (described, embeddings) = endpoint.embed_within_deadline(&written, descriptions, since).await?;
         let examples = match self.table.as_deref() {
-            Some(Table::Embeddings { examples, .. }) => {
+            Some(FitTable::Embeddings { examples, .. }) => {
                 check_model(&examples.model, &described.model).map(|()| examples)?
             }
             _ => &ExampleSums::default(),
@@ -189,8 +189,8 @@ fn store_in(event: &mut Event, classifier: &str, LabelResult { labels: given, fi
     let map = |fields: Vec<(&str, Value)>| {
         Value::Map(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
     };
-    let similarity = |label: &Given| {
-        let Similarity { value, runner_up, runner_up_value } = label.similarity.clone()?;
+    let similarity = |label: &AssignedLabel| {
+        let LabelSimilarity { value, runner_up, runner_up_value } = label.similarity.clone()?;
         Some((
             label.label.clone(),
             map(vec![

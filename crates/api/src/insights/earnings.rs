@@ -6,7 +6,7 @@ use baton_jobs::results::earnings::{credit, holdout, incremental_effect, journey
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
-use baton_stats::Calendar;
+use baton_stats::StatsCalendar;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 
@@ -143,7 +143,7 @@ fn for_whole_cost(measured: pb::JourneyInsight, cost: f64) -> pb::JourneyInsight
     }
 }
 
-fn months(days: &[pb::CreditedDay], calendar: &Calendar) -> Vec<pb::CreditedMonth> {
+fn months(days: &[pb::CreditedDay], calendar: &StatsCalendar) -> Vec<pb::CreditedMonth> {
     let mut months = BTreeMap::new();
     for day in days {
         let start = Timestamp::from_second(day.start_time.unwrap_or_default().seconds).unwrap_or_default();

@@ -10,8 +10,11 @@ use baton_ports::record_store::Records;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::request::{invalid_field, parse_optional_id};
 use baton_rpc::status::RpcError;
-use baton_stats::Subject;
-use baton_stats::{Calendar, Counts, Depth, Grain, LABELS_MAX, Measure, OTHER_LABELS, Period, Query, Scope};
+use baton_stats::StatsSubject;
+use baton_stats::{
+    CounterKind, CounterMap, LABELS_MAX, OTHER_LABELS, StatsCalendar, StatsDepth, StatsPeriod, StatsQuery, StatsScope,
+    TimeGrain,
+};
 use baton_storage::records::{ReadRowError, StatsReader, SubjectFilter};
 use baton_wire::instant;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
@@ -33,7 +36,7 @@ impl InsightService {
         if request.by_day && only.is_none() {
             return Err(invalid_field("measure", "is required for results by day").into());
         }
-        query.by.time = request.by_day.then_some(Grain::Day);
+        query.by.time = request.by_day.then_some(TimeGrain::Day);
         let there = |channel, request| async move {
             InsightServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX).get_measures(request).await
         };
@@ -46,7 +49,11 @@ impl InsightService {
         self.0.forwarder.query_all_leaders(deadline, request, self.measures_here(only, query), there, merge).await
     }
 
-    async fn measures_here(&self, only: Option<MeasureId>, query: Query) -> Result<pb::GetMeasuresResponse, RpcError> {
+    async fn measures_here(
+        &self,
+        only: Option<MeasureId>,
+        query: StatsQuery,
+    ) -> Result<pb::GetMeasuresResponse, RpcError> {
         let library = self.0.definitions.newest();
         let calendar = self.0.customers.calendar();
         let all = &library.current().measures;
@@ -76,28 +83,30 @@ impl InsightService {
 fn read(
     records: &dyn Records,
     measures: &[Arc<EventMeasure>],
-    query: &Query,
-    calendar: &Calendar,
+    query: &StatsQuery,
+    calendar: &StatsCalendar,
     has_groups: bool,
 ) -> Result<Vec<pb::MeasureResult>, ReadRowError> {
     let figures = StatsReader::new(records)?;
     let mut rows = Vec::new();
     for measure in measures {
-        let scope = Scope::Measure(measure.id.clone());
-        let totals = figures.totals(Depth::Steps, SubjectFilter::Only(&scope))?;
+        let scope = StatsScope::Measure(measure.id.clone());
+        let totals = figures.totals(StatsDepth::Steps, SubjectFilter::Only(&scope))?;
         // Results without an edition count until the measure is edited.
         let is_unedited = totals.keys().all(|it| it.version.0 == 0 || it.version == measure.edition);
-        let counts = |it: &Subject| it.version == measure.edition || is_unedited;
-        let pages: Vec<(Period, Counts)> = match query.periods(calendar) {
+        let counts = |it: &StatsSubject| it.version == measure.edition || is_unedited;
+        let pages: Vec<(StatsPeriod, CounterMap)> = match query.periods(calendar) {
             Some(days) => figures
                 .days(&scope, &days, calendar)?
                 .into_iter()
                 .filter(|(page, _)| counts(&page.subject))
                 .map(|(page, it)| (page.period, it))
                 .collect(),
-            None => {
-                totals.into_iter().filter(|(subject, _)| counts(subject)).map(|(_, it)| (Period::Total, it)).collect()
-            }
+            None => totals
+                .into_iter()
+                .filter(|(subject, _)| counts(subject))
+                .map(|(_, it)| (StatsPeriod::Total, it))
+                .collect(),
         };
         for (period, counts) in pages {
             let start_time = calendar.start(period).filter(|_| query.by.time.is_some()).map(instant::to_pb);
@@ -107,9 +116,9 @@ fn read(
             for (figure, amount) in counts {
                 let count = amount.count.try_into().unwrap_or(0);
                 match figure.measure {
-                    Measure::Started => all.started = count,
-                    Measure::Completed => completed = count,
-                    Measure::Observed { group, up_to } => {
+                    CounterKind::Started => all.started = count,
+                    CounterKind::Completed => completed = count,
+                    CounterKind::Observed { group, up_to } => {
                         let buckets = vec![bucket(up_to, count, amount.value)];
                         all.buckets.extend(&buckets);
                         if has_groups && measure.by.is_some() {

@@ -8,7 +8,7 @@ use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
 use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
-use baton_stats::{Calendar, Figure, Grain, Measure, Period, Scope};
+use baton_stats::{CounterKey, CounterKind, StatsCalendar, StatsPeriod, StatsScope, TimeGrain};
 use baton_storage::records::{ReadRowError, StatsReader, segment_sizes};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
@@ -55,19 +55,19 @@ fn read(
     records: &dyn Records,
     segment: SegmentId,
     count: usize,
-    calendar: &Calendar,
+    calendar: &StatsCalendar,
 ) -> Result<Vec<pb::SegmentDay>, ReadRowError> {
     let mut members = segment_sizes(records)?.into_iter().find(|(id, _)| *id == segment).map_or(0, |(_, size)| size);
     let today = calendar.day(calendar.now);
-    let oldest = calendar.oldest(Grain::Day);
+    let oldest = calendar.oldest(TimeGrain::Day);
     let days = std::iter::successors(Some(today), |day| day.yesterday().ok());
-    let days: Vec<_> = days.take(count).take_while(|day| Period::Day(*day) >= oldest).collect();
-    let since = Calendar::from_day(days.last().copied().unwrap_or(today));
-    let pages = StatsReader::new(records)?.days(&Scope::Segment(segment), &since, calendar)?;
+    let days: Vec<_> = days.take(count).take_while(|day| StatsPeriod::Day(*day) >= oldest).collect();
+    let since = StatsCalendar::from_day(days.last().copied().unwrap_or(today));
+    let pages = StatsReader::new(records)?.days(&StatsScope::Segment(segment), &since, calendar)?;
     let pages: BTreeMap<_, _> = pages.into_iter().map(|(page, counts)| (page.period, counts)).collect();
     let of_day = |day| {
-        let [entered, left] = [Measure::Joined, Measure::Departed].map(|measure| {
-            let amount = pages.get(&Period::Day(day)).and_then(|counts| counts.get(&Figure::of(measure)));
+        let [entered, left] = [CounterKind::Joined, CounterKind::Departed].map(|measure| {
+            let amount = pages.get(&StatsPeriod::Day(day)).and_then(|counts| counts.get(&CounterKey::new(measure)));
             amount.map_or(0, |amount| amount.count.unsigned_abs())
         });
         let at_its_end = members;

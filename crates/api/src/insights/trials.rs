@@ -7,7 +7,7 @@ use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
 use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
-use baton_stats::Scope;
+use baton_stats::StatsScope;
 use baton_storage::records::StatsReader;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
@@ -44,7 +44,7 @@ impl InsightService {
                 };
                 let mut participants = ParticipantCounts::default();
                 for served in self.0.customers.led() {
-                    let scope = Scope::Policy(policy.id.clone());
+                    let scope = StatsScope::Policy(policy.id.clone());
                     let calendar = self.0.customers.calendar();
                     let read = served.read(move |records| {
                         ParticipantCounts::read(

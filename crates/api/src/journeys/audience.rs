@@ -20,7 +20,7 @@ use baton_ports::record_store::Records;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_id};
 use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
-use baton_stats::Sum;
+use baton_stats::StatsCell;
 use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
@@ -72,7 +72,7 @@ struct AudienceRequest {
 }
 
 /// Customers by reason.
-type CountsByReason = BTreeMap<String, Sum>;
+type CountsByReason = BTreeMap<String, StatsCell>;
 
 /// The counts for one part of a shard.
 #[derive(Default)]

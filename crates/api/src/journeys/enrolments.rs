@@ -13,7 +13,7 @@ use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
 use baton_rpc::request::parse_optional_id;
 use baton_rpc::status::RpcError;
-use baton_stats::{Depth, Measure, Scope, Subject};
+use baton_stats::{CounterKind, StatsDepth, StatsScope, StatsSubject};
 use baton_storage::records::{
     CustomerScan, GaugeCoverage, ReadRowError, ScanDetail, StatsReader, SubjectFilter, gauge_coverage, tallies,
 };
@@ -143,16 +143,16 @@ fn from_gauges(records: &dyn Records, journey: Option<&JourneyId>) -> Result<Opt
         return Ok(None);
     }
     let mut gauges = ShardGauges::default();
-    let only = journey.cloned().map(Scope::Journey);
+    let only = journey.cloned().map(StatsScope::Journey);
     let totals = StatsReader::new(records)?
-        .totals(Depth::Steps, only.as_ref().map_or(SubjectFilter::All, SubjectFilter::Only))?;
-    for (Subject { scope, version }, counts) in totals {
+        .totals(StatsDepth::Steps, only.as_ref().map_or(SubjectFilter::All, SubjectFilter::Only))?;
+    for (StatsSubject { scope, version }, counts) in totals {
         for (figure, amount) in counts.into_iter().filter(|(figure, _)| figure.variant.is_none()) {
             let (Some(journey), Some(step)) = (scope.journey().cloned(), figure.step) else { continue };
             let count = amount.count.try_into().unwrap_or(0);
             match figure.measure {
-                Measure::Waiting => *gauges.enrolments.entry((journey, version, step)).or_default() += count,
-                Measure::Underway | Measure::HeldNow(_) if count > 0 => {
+                CounterKind::Waiting => *gauges.enrolments.entry((journey, version, step)).or_default() += count,
+                CounterKind::Underway | CounterKind::HeldNow(_) if count > 0 => {
                     *gauges.messages.entry((journey, version)).or_default() += count;
                 }
                 _ => {}

@@ -4,14 +4,18 @@ use std::collections::BTreeMap;
 
 use baton_model::money::Money;
 use baton_model::send::MessageStatus;
-use baton_stats::Unvalued;
-use baton_stats::{Attribution, Bound, Calendar, Group, Measure, Sum};
+use baton_stats::UnvaluedReason;
+use baton_stats::{AttributionModel, BucketBound, CounterKind, StatsCalendar, StatsCell, StatsRowKey};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 
 use crate::string_or_empty;
 
-pub(super) fn to_pb(group: Group, sums: BTreeMap<Measure, Sum>, calendar: &Calendar) -> pb::Figures {
+pub(super) fn to_pb(
+    group: StatsRowKey,
+    sums: BTreeMap<CounterKind, StatsCell>,
+    calendar: &StatsCalendar,
+) -> pb::Figures {
     let (split, variant) = group.variant.map(|variant| (variant.split.to_string(), variant.id)).unwrap_or_default();
     let mut row = pb::Figures {
         journey: string_or_empty(group.journey),
@@ -27,62 +31,66 @@ pub(super) fn to_pb(group: Group, sums: BTreeMap<Measure, Sum>, calendar: &Calen
     for (measure, sum) in sums.into_iter().filter(|(_, sum)| sum.count > 0 || (sum.count == 0 && sum.value != 0.0)) {
         let all = count(String::new(), &sum);
         let named = |name| pb::Count { name, ..all.clone() };
-        let credit = || Some(pb::Credit { goals: Attribution::conversions(sum.count), value: sum.value });
+        let credit = || Some(pb::Credit { goals: AttributionModel::conversions(sum.count), value: sum.value });
         match measure {
-            Measure::Entered | Measure::Arrived => (row.entered, row.customer_ids) = (all.count, all.customer_ids),
-            Measure::Refused(reason) => row.refused.push(named(reason)),
-            Measure::Left { by, to } => row.left.push(pb::Count { to: string_or_empty(to), ..named(by) }),
-            Measure::Exited(reason) => row.exited.push(named(reason)),
-            Measure::Goal => (row.goals, row.goal_value) = (all.count, sum.value),
-            Measure::Message(MessageStatus::Decided) => row.decided = all.count,
-            Measure::Message(MessageStatus::Accepted) => (row.sent, row.recipient_ids) = (all.count, all.customer_ids),
-            Measure::Message(MessageStatus::Delivered) => row.delivered = all.count,
-            Measure::Message(MessageStatus::Opened) => row.opened = all.count,
-            Measure::Message(MessageStatus::Clicked) => row.clicked = all.count,
-            Measure::Message(MessageStatus::Replied) => row.replied = all.count,
-            Measure::Message(MessageStatus::Bounced) => row.bounced = all.count,
-            Measure::Message(MessageStatus::Complained) => row.complained = all.count,
-            Measure::Message(MessageStatus::Undelivered) => row.undelivered = all.count,
-            Measure::Message(MessageStatus::Unsubscribed) => row.unsubscribed = all.count,
-            Measure::Unvalued(Unvalued::MissingValue) => row.missing_values = all.count,
-            Measure::Unvalued(Unvalued::UnknownCurrency) => row.unknown_currencies = all.count,
-            Measure::Unknown => row.unknown = all.count,
-            Measure::Held(reason) => row.held.push(named(reason)),
-            Measure::NotSent(reason) => row.not_sent.push(named(reason)),
-            Measure::Waiting => row.waiting = all.count,
-            Measure::Stuck => row.stuck = all.count,
-            Measure::Asking => row.asking = all.count,
-            Measure::HeldNow(reason) => row.held_now.push(named(reason)),
-            Measure::Underway => row.underway = all.count,
-            Measure::Dead => row.dead = all.count,
-            Measure::Stayed(up_to) => row.time_spent.push(bucket(up_to, all.count, sum.value)),
-            Measure::Clicked(link) => row.links.push(named(link)),
-            Measure::HeldBy(journey) => row.held_by.push(named(journey.to_string())),
-            Measure::SendingCost => row.sending_cost = Money(all.count).amount(),
-            Measure::StepCost => row.step_cost = Money(all.count).amount(),
-            Measure::Credited(Attribution::FirstTouch) => row.first_touch = credit(),
-            Measure::Credited(Attribution::LastTouch) => row.last_touch = credit(),
-            Measure::Credited(Attribution::EqualShares) => row.equal_shares = credit(),
+            CounterKind::Entered | CounterKind::Arrived => {
+                (row.entered, row.customer_ids) = (all.count, all.customer_ids)
+            }
+            CounterKind::Refused(reason) => row.refused.push(named(reason)),
+            CounterKind::Left { by, to } => row.left.push(pb::Count { to: string_or_empty(to), ..named(by) }),
+            CounterKind::Exited(reason) => row.exited.push(named(reason)),
+            CounterKind::Goal => (row.goals, row.goal_value) = (all.count, sum.value),
+            CounterKind::Message(MessageStatus::Decided) => row.decided = all.count,
+            CounterKind::Message(MessageStatus::Accepted) => {
+                (row.sent, row.recipient_ids) = (all.count, all.customer_ids)
+            }
+            CounterKind::Message(MessageStatus::Delivered) => row.delivered = all.count,
+            CounterKind::Message(MessageStatus::Opened) => row.opened = all.count,
+            CounterKind::Message(MessageStatus::Clicked) => row.clicked = all.count,
+            CounterKind::Message(MessageStatus::Replied) => row.replied = all.count,
+            CounterKind::Message(MessageStatus::Bounced) => row.bounced = all.count,
+            CounterKind::Message(MessageStatus::Complained) => row.complained = all.count,
+            CounterKind::Message(MessageStatus::Undelivered) => row.undelivered = all.count,
+            CounterKind::Message(MessageStatus::Unsubscribed) => row.unsubscribed = all.count,
+            CounterKind::Unvalued(UnvaluedReason::MissingValue) => row.missing_values = all.count,
+            CounterKind::Unvalued(UnvaluedReason::UnknownCurrency) => row.unknown_currencies = all.count,
+            CounterKind::Unknown => row.unknown = all.count,
+            CounterKind::Held(reason) => row.held.push(named(reason)),
+            CounterKind::NotSent(reason) => row.not_sent.push(named(reason)),
+            CounterKind::Waiting => row.waiting = all.count,
+            CounterKind::Stuck => row.stuck = all.count,
+            CounterKind::Asking => row.asking = all.count,
+            CounterKind::HeldNow(reason) => row.held_now.push(named(reason)),
+            CounterKind::Underway => row.underway = all.count,
+            CounterKind::Dead => row.dead = all.count,
+            CounterKind::Stayed(up_to) => row.time_spent.push(bucket(up_to, all.count, sum.value)),
+            CounterKind::Clicked(link) => row.links.push(named(link)),
+            CounterKind::HeldBy(journey) => row.held_by.push(named(journey.to_string())),
+            CounterKind::SendingCost => row.sending_cost = Money(all.count).amount(),
+            CounterKind::StepCost => row.step_cost = Money(all.count).amount(),
+            CounterKind::Credited(AttributionModel::FirstTouch) => row.first_touch = credit(),
+            CounterKind::Credited(AttributionModel::LastTouch) => row.last_touch = credit(),
+            CounterKind::Credited(AttributionModel::EqualShares) => row.equal_shares = credit(),
             // No row has these.
-            Measure::Message(MessageStatus::Failed | MessageStatus::NotSent)
-            | Measure::Units { .. }
-            | Measure::Converted { .. }
-            | Measure::Squares { .. }
-            | Measure::Observed { .. }
-            | Measure::Spent
-            | Measure::Participants(..)
-            | Measure::Started
-            | Measure::Completed
-            | Measure::Joined
-            | Measure::Departed
-            | Measure::Parked
-            | Measure::Customers => {}
+            CounterKind::Message(MessageStatus::Failed | MessageStatus::NotSent)
+            | CounterKind::Units { .. }
+            | CounterKind::Converted { .. }
+            | CounterKind::Squares { .. }
+            | CounterKind::Observed { .. }
+            | CounterKind::Spent
+            | CounterKind::Participants(..)
+            | CounterKind::Started
+            | CounterKind::Completed
+            | CounterKind::Joined
+            | CounterKind::Departed
+            | CounterKind::Parked
+            | CounterKind::Customers => {}
         }
     }
     row
 }
 
-pub(super) fn count(name: String, sum: &Sum) -> pb::Count {
+pub(super) fn count(name: String, sum: &StatsCell) -> pb::Count {
     let customer_ids = sum.customers.iter().map(ToString::to_string).collect();
     pb::Count { name, to: String::new(), count: sum.count.try_into().unwrap_or(0), customer_ids }
 }
@@ -141,7 +149,7 @@ pub(crate) fn add_credit(credit: &mut Option<pb::Credit>, more: Option<pb::Credi
     }
 }
 
-pub(crate) fn bucket(up_to: Bound, count: u64, sum: f64) -> pb::Bucket {
+pub(crate) fn bucket(up_to: BucketBound, count: u64, sum: f64) -> pb::Bucket {
     pb::Bucket { up_to: up_to.value(), count, sum, cumulative_count: 0 }
 }
 
@@ -179,7 +187,7 @@ pub(super) fn add_counts(counts: &mut Vec<pb::Count>, more: impl IntoIterator<It
 fn add_customers(ids: &mut Vec<String>, more: Vec<String>) {
     ids.extend(more);
     ids.sort();
-    ids.truncate(Sum::CUSTOMERS_MAX);
+    ids.truncate(StatsCell::CUSTOMERS_MAX);
 }
 
 /// Removes the ids of customers.

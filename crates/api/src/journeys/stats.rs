@@ -16,8 +16,11 @@ use baton_ports::record_store::Records;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_id};
 use baton_rpc::status::RpcError;
-use baton_stats::Selection;
-use baton_stats::{By, Calendar, Counts, Depth, Grain, Measure, Query, Scope, Subject, Table, Variant};
+use baton_stats::DaySelection;
+use baton_stats::{
+    CounterKind, CounterMap, StatsCalendar, StatsDepth, StatsGrouping, StatsQuery, StatsScope, StatsSubject,
+    StatsTable, TimeGrain, VariantRef,
+};
 use baton_storage::records::{GaugeCoverage, ReadRowError, StatsReader, SubjectFilter, gauge_coverage, has_customer};
 use baton_wire::instant;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
@@ -35,9 +38,9 @@ const ROWS_MAX: usize = 10_000;
 
 /// The statistics of one shard.
 struct ShardStatsPart {
-    table: Table,
+    table: StatsTable,
     /// The totals of customers.
-    totals: BTreeMap<Subject, Counts>,
+    totals: BTreeMap<StatsSubject, CounterMap>,
     /// The experiment participants of the journey that the query names.
     participants: ParticipantCounts,
     is_complete: bool,
@@ -82,7 +85,7 @@ impl JourneyService {
         Ok(sum)
     }
 
-    async fn stats_here(&self, mut query: Query, limit_experiments: bool) -> Result<pb::StatsResponse, RpcError> {
+    async fn stats_here(&self, mut query: StatsQuery, limit_experiments: bool) -> Result<pb::StatsResponse, RpcError> {
         let is_sliced = query.segment.is_some() || query.channel.is_some() || query.by.segment || query.by.channel;
         let is_newer = is_sliced || query.combined || limit_experiments;
         self.system.check_format(if is_newer { DataFormat::ANALYTICS } else { DataFormat::STATISTICS })?;
@@ -102,7 +105,7 @@ impl JourneyService {
             let asked = Arc::clone(&asked);
             served.read(move |records| read(records, &asked.0, &asked.1, &asked.2))
         });
-        let mut table = Table::default();
+        let mut table = StatsTable::default();
         let mut totals = Vec::new();
         let mut is_partial = false;
         let mut participants = ParticipantCounts::default();
@@ -113,15 +116,15 @@ impl JourneyService {
             is_partial |= !part.is_complete;
         }
         check_size(table.0.len())?;
-        let sum = |wanted: &dyn Fn(&Subject, &Measure) -> bool| {
+        let sum = |wanted: &dyn Fn(&StatsSubject, &CounterKind) -> bool| {
             let all = totals.iter().flat_map(|(subject, counts)| counts.iter().map(move |counted| (subject, counted)));
             all.filter(|(subject, (figure, _))| wanted(subject, &figure.measure))
                 .map(|(_, (_, amount))| amount.count)
                 .sum::<i64>()
         };
-        let customers = sum(&|_, measure| *measure == Measure::Customers);
+        let customers = sum(&|_, measure| *measure == CounterKind::Customers);
         let parked =
-            sum(&|subject, measure| *measure == Measure::Parked && subject.version == library.current().version);
+            sum(&|subject, measure| *measure == CounterKind::Parked && subject.version == library.current().version);
         let experiments = self.definitions.run_blocking(move |library, _| {
             let Some((since, journey)) = journey else { return Ok(Vec::new()) };
             let mut all = experiments::experiments(library, (since, &journey), &query, &participants);
@@ -142,14 +145,14 @@ impl JourneyService {
 
 fn read(
     records: &dyn Records,
-    query: &Query,
-    calendar: &Calendar,
-    selection: &Selection,
+    query: &StatsQuery,
+    calendar: &StatsCalendar,
+    selection: &DaySelection,
 ) -> Result<ShardStatsPart, ReadRowError> {
     let figures = StatsReader::new(records)?;
-    let totals = figures.totals(Depth::Journey, SubjectFilter::Only(&Scope::Customers))?;
+    let totals = figures.totals(StatsDepth::Journey, SubjectFilter::Only(&StatsScope::Customers))?;
 
-    let of_journey = |id| ParticipantCounts::read(&figures, &Scope::Journey(id), selection, calendar);
+    let of_journey = |id| ParticipantCounts::read(&figures, &StatsScope::Journey(id), selection, calendar);
     let participants = query.journey.clone().map(of_journey).transpose()?.unwrap_or_default();
     let mut table = figures.table(query, calendar)?;
     omit_erased(records, &mut table)?;
@@ -162,13 +165,13 @@ fn read(
 }
 
 /// The days of a query, unless it is about all time.
-fn days_of(query: &Query, calendar: &Calendar) -> Option<Range<Date>> {
+fn days_of(query: &StatsQuery, calendar: &StatsCalendar) -> Option<Range<Date>> {
     let Range { start, end } = query.periods(calendar)?;
     Some(calendar.day(calendar.start(start)?)..calendar.day(calendar.start(end)?))
 }
 
 /// Removes the examples that the shard has no customer for.
-fn omit_erased(records: &dyn Records, table: &mut Table) -> Result<(), ReadRowError> {
+fn omit_erased(records: &dyn Records, table: &mut StatsTable) -> Result<(), ReadRowError> {
     let named = table.0.values().flat_map(BTreeMap::values).flat_map(|sum| &sum.customers);
     let mut erased = BTreeSet::new();
     for customer in named.collect::<BTreeSet<_>>() {
@@ -193,13 +196,13 @@ pub(crate) fn check_size(rows: usize) -> Result<(), RequestError> {
     }
 }
 
-fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
+fn parse(request: &pb::StatsRequest) -> Result<StatsQuery, RequestError> {
     check_workspace(request.workspace)?;
     let journey = parse_optional_id("journey", &request.journey, JourneyId::new)?;
     let version = (request.version != 0).then_some(DefinitionsVersion(request.version));
     let variant = match (parse_optional_id("split", &request.split, StepId::new)?, request.variant.clone()) {
         (None, id) if id.is_empty() => None,
-        (Some(split), id) if !id.is_empty() => Some(Variant { split, id }),
+        (Some(split), id) if !id.is_empty() => Some(VariantRef { split, id }),
         _ => {
             return Err(invalid_field(
                 "variant",
@@ -210,7 +213,7 @@ fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
     if journey.is_none() && (version.is_some() || variant.is_some()) {
         return Err(invalid_field("journey", "is required when a version or a variant is specified"));
     }
-    let mut by = By::default();
+    let mut by = StatsGrouping::default();
     for dimension in &request.by {
         match pb::Dimension::try_from(*dimension) {
             Ok(pb::Dimension::Version) => by.version = true,
@@ -218,8 +221,8 @@ fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
             Ok(pb::Dimension::Variant) => by.variant = true,
             Ok(pb::Dimension::Channel) => by.channel = true,
             Ok(pb::Dimension::Segment) => by.segment = true,
-            Ok(pb::Dimension::Day) if by.time != Some(Grain::Hour) => by.time = Some(Grain::Day),
-            Ok(pb::Dimension::Hour) if by.time != Some(Grain::Day) => by.time = Some(Grain::Hour),
+            Ok(pb::Dimension::Day) if by.time != Some(TimeGrain::Hour) => by.time = Some(TimeGrain::Day),
+            Ok(pb::Dimension::Hour) if by.time != Some(TimeGrain::Day) => by.time = Some(TimeGrain::Hour),
             _ => {
                 return Err(invalid_field(
                     "by",
@@ -236,15 +239,15 @@ fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
         return Err(invalid_field("segment", message));
     }
     let period = parse_period(request.days, &request.last_day)?;
-    Ok(Query { journey, version, variant, segment, channel, combined: request.combine_journeys, by, ..period })
+    Ok(StatsQuery { journey, version, variant, segment, channel, combined: request.combine_journeys, by, ..period })
 }
 
 /// Builds a query that has only a period.
-pub(crate) fn parse_period(days: u32, last_day: &str) -> Result<Query, RequestError> {
+pub(crate) fn parse_period(days: u32, last_day: &str) -> Result<StatsQuery, RequestError> {
     let no_day =
         |_| invalid_field("last_day", format!("`{last_day}` is not a valid date: expected a date such as 2024-03-31"));
     let last_day = Some(last_day).filter(|day| !day.is_empty()).map(|day| day.parse().map_err(no_day)).transpose()?;
-    Ok(Query { days: NonZeroU32::new(days), last_day, ..Query::default() })
+    Ok(StatsQuery { days: NonZeroU32::new(days), last_day, ..StatsQuery::default() })
 }
 
 fn sum(parts: Vec<pb::StatsResponse>) -> pb::StatsResponse {

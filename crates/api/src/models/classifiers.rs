@@ -6,10 +6,10 @@ use std::sync::Arc;
 use baton_jobs::models::{FitOutcome, LearnedModel};
 use baton_jobs::unknown_id_error;
 use baton_journey::classifier::{ClassifierDefinition, LABELS_MAX, check_label};
-use baton_learning::classifier::embedding::{self, ExampleSums, Similarity};
-use baton_learning::classifier::{Example, Labelling, is_clearly_better, train};
-use baton_learning::fit::Quality;
-use baton_learning::{Fit, Table};
+use baton_learning::classifier::embedding::{self, ExampleSums, LabelSimilarity};
+use baton_learning::classifier::{LabellingConfig, TrainingExample, is_clearly_better, train};
+use baton_learning::fit::FitQuality;
+use baton_learning::{Fit, FitTable};
 use baton_model::email_reply::strip_quotations;
 use baton_ports::errors::QueryError;
 use baton_rpc::request::{RequestError, invalid_field};
@@ -42,11 +42,11 @@ impl ModelService {
                         .as_ref()
                         .is_none_or(|(_, other)| !is_required && is_clearly_better(&quality[0], other[0].fit)) =>
                 {
-                    (Table::Classifier(words), quality)
+                    (FitTable::Classifier(words), quality)
                 }
                 (words, Some((examples, quality))) => {
                     fit.embedding_model = Some(examples.model.name.clone());
-                    (Table::Embeddings { examples, fallback: words.ok().map(|(words, _)| words) }, quality)
+                    (FitTable::Embeddings { examples, fallback: words.ok().map(|(words, _)| words) }, quality)
                 }
                 (words, None) => return FitOutcome::TooLittleData(words.err().unwrap_or_default()),
             };
@@ -58,9 +58,9 @@ impl ModelService {
 
     async fn fit_embeddings(
         &self,
-        examples: &[Example],
+        examples: &[TrainingExample],
         classifier: &Arc<ClassifierDefinition>,
-    ) -> Result<Option<(ExampleSums, Vec<Quality>)>, RpcError> {
+    ) -> Result<Option<(ExampleSums, Vec<FitQuality>)>, RpcError> {
         let descriptions = classifier
             .labelling
             .descriptions
@@ -95,14 +95,13 @@ impl ModelService {
             .await
             .pop()
             .unwrap_or_default();
-        let labels =
-            result.labels.into_iter().map(|given| pb::GivenLabel {
-                name: given.label,
-                words: given.words,
-                similarity: given.similarity.map(|Similarity { value, runner_up, runner_up_value }| {
-                    pb::LabelSimilarity { value, runner_up, runner_up_value }
-                }),
-            });
+        let labels = result.labels.into_iter().map(|given| pb::GivenLabel {
+            name: given.label,
+            words: given.words,
+            similarity: given.similarity.map(|LabelSimilarity { value, runner_up, runner_up_value }| {
+                pb::LabelSimilarity { value, runner_up, runner_up_value }
+            }),
+        });
         Ok(pb::ClassifyResponse {
             fit: result.fit,
             labels: labels.collect(),
@@ -120,7 +119,10 @@ impl ModelService {
 }
 
 /// The examples, or what is wrong with the first bad one.
-fn parse_examples(uploaded: Vec<pb::Example>, labelling: &Labelling) -> Result<Vec<Example>, RequestError> {
+fn parse_examples(
+    uploaded: Vec<pb::Example>,
+    labelling: &LabellingConfig,
+) -> Result<Vec<TrainingExample>, RequestError> {
     let mut examples = Vec::new();
     let mut names = BTreeSet::new();
     for (pb::Example { text, labels, line }, position) in uploaded.into_iter().zip(1..) {
@@ -146,7 +148,7 @@ fn parse_examples(uploaded: Vec<pb::Example>, labelling: &Labelling) -> Result<V
         if names.len() > LABELS_MAX {
             return Err(bad(format!("there are more than {LABELS_MAX} labels: combine some")));
         }
-        examples.push(Example {
+        examples.push(TrainingExample {
             labels,
             text: Some(strip_quotations(&text)).filter(|own| !own.is_empty()).unwrap_or(text),
         });

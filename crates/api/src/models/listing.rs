@@ -4,8 +4,8 @@ use baton_control::definitions::requests::DocumentView;
 use baton_jobs::models::publishing::{FITS_MAX, proposals_of};
 use baton_jobs::models::{AdaptiveSplit, LearnedModel, ModelKind};
 use baton_journey::score::ScorePrediction;
-use baton_learning::fit::Quality;
-use baton_learning::{Fit, Table, to_share};
+use baton_learning::fit::FitQuality;
+use baton_learning::{Fit, FitTable, to_share};
 use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -54,23 +54,23 @@ impl ModelService {
     async fn with_table(&self, model: &LearnedModel<'_>, fallback: &str) -> Result<pb::Model, RpcError> {
         let table = self.store().table_in_effect(model.id.as_str()).await?;
         Ok(match (table.as_ref().map(|(_, table)| &**table), model.learner) {
-            (Some(Table::Classifier(learned)), ModelKind::Classifier(_)) => pb::Model {
+            (Some(FitTable::Classifier(learned)), ModelKind::Classifier(_)) => pb::Model {
                 labels: learned.labels.iter().map(|it| (it.name.clone(), it.examples)).collect(),
                 ..Default::default()
             },
-            (Some(Table::Embeddings { examples, .. }), ModelKind::Classifier(_)) => pb::Model {
+            (Some(FitTable::Embeddings { examples, .. }), ModelKind::Classifier(_)) => pb::Model {
                 labels: examples.labels.iter().map(|(name, (count, _))| (name.clone(), *count)).collect(),
                 embedding_model: examples.model.name.clone(),
                 ..Default::default()
             },
-            (Some(Table::Recommender(_)), ModelKind::Recommender(_)) => pb::Model::default(),
+            (Some(FitTable::Recommender(_)), ModelKind::Recommender(_)) => pb::Model::default(),
             _ => pb::Model { fallback: fallback.to_owned(), ..Default::default() },
         })
     }
 }
 
 fn summary(view: &DocumentView, fit: &Fit) -> pb::FitSummary {
-    let quality = |Quality { metric, fit, baseline, baseline_method, cases }| pb::FitQuality {
+    let quality = |FitQuality { metric, fit, baseline, baseline_method, cases }| pb::FitQuality {
         metric,
         fit,
         baseline,

@@ -16,7 +16,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::channel::{RenderRequest, RenderedMessage};
 use baton_ports::errors::DocumentDiagnostic;
 use baton_ports::public_paths::for_form;
-use baton_scenario::{Content, Project, Scenario, play};
+use baton_scenario::{Scenario, ScenarioMessage, ScenarioProject, play};
 use baton_templates::TemplateSet;
 use serde_json::json;
 
@@ -96,7 +96,7 @@ fn run_all(paths: Vec<PathBuf>) -> Result<Vec<TestOutcome>, CliError> {
     }
     let outcomes = tests.into_iter().map(|test| {
         let mut scenario = Scenario::parse(Path::new(&test.name), &test.text);
-        scenario.project = Some(Project {
+        scenario.project = Some(ScenarioProject {
             documents: documents.clone(),
             check: |all| check_set(all).map(drop).map_err(lines),
             read: |path| read_file(path).map(|file| file.text).map_err(|failure| failure.message),
@@ -123,7 +123,7 @@ fn render(
     customer: &CustomerId,
     mut permitted: DeliveryPermit,
     library: &DefinitionsLibrary,
-) -> Result<Content, String> {
+) -> Result<ScenarioMessage, String> {
     permitted.reveal();
     let documents = library.version(permitted.version).unwrap_or(library.current());
     let templates = TemplateSet::for_template(&permitted.template, &|id| template_source(documents, id));
@@ -145,14 +145,14 @@ fn render(
             ));
         }
         let body = preview.text.into_iter().chain(preview.html).collect::<Vec<_>>().join("\n");
-        return Ok(Content { subject: preview.subject.unwrap_or_default(), body });
+        return Ok(ScenarioMessage { subject: preview.subject.unwrap_or_default(), body });
     }
     Ok(match templates.render(&request).map_err(|error| error.to_string())? {
-        RenderedMessage::Email(email) => Content {
+        RenderedMessage::Email(email) => ScenarioMessage {
             subject: email.subject,
             body: email.text.into_iter().chain(email.html).collect::<Vec<_>>().join("\n"),
         },
-        RenderedMessage::Note(note) => Content { subject: note.title.unwrap_or_default(), body: note.body },
-        RenderedMessage::Request(_) | RenderedMessage::List(_) | RenderedMessage::Feed(_) => Content::default(),
+        RenderedMessage::Note(note) => ScenarioMessage { subject: note.title.unwrap_or_default(), body: note.body },
+        RenderedMessage::Request(_) | RenderedMessage::List(_) | RenderedMessage::Feed(_) => ScenarioMessage::default(),
     })
 }

@@ -1,4 +1,4 @@
-//! The blocks of an email. One is open at a time, which the page's `block` names.
+//! Edits the blocks of an email. One block is open at a time, selected by the query parameter `block`.
 
 use baton_journey::document::block::{EmailBlock, products_variable};
 use baton_journey::text::edit::{self, NotEditableError};
@@ -6,13 +6,13 @@ use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
-use super::codec::Codec;
-use super::commands::Command;
+use super::codec::FieldCodec;
+use super::commands::EditorCommand;
 use super::draft::path;
-use super::form::Form;
+use super::form::DocumentForm;
 use super::{template, translations};
-use crate::address::Address;
-use crate::parts::text::{object, prose};
+use crate::components::text::{object, prose};
+use crate::page_url::PageUrl;
 
 /// The last paragraph of the plain starters, which the footer replaces.
 const UNSUBSCRIBE: &str = "{% if unsubscribe_url %}Unsubscribe: {{ unsubscribe_url }}{% endif %}";
@@ -25,30 +25,30 @@ const FORMATS: [(&str, &str, &str); 4] =
     [("Bold", "**", "**"), ("Italic", "*", "*"), ("Link", "[", "](https://)"), ("List", "\n- ", "")];
 
 /// The index of the open block.
-pub(super) fn open(form: &Form<'_>) -> usize {
+pub(super) fn open_index(form: &DocumentForm<'_>) -> usize {
     form.editor.page.number::<usize>("block").min(form.count("blocks").saturating_sub(1))
 }
 
-/// `language` is empty for the default content.
-pub(super) fn list(form: &Form<'_>, language: &str) -> Markup {
+/// Renders the blocks. `language` is empty for the default content.
+pub(super) fn list(form: &DocumentForm<'_>, language: &str) -> Markup {
     let of_brand = |name: &str, content: &str| {
         html! {
-            div.block.fixed { p { b { (name) } span.excerpt { (content) } a href=(Address::of("brand")) { "Brand" } } }
+            div.block.fixed { p { b { (name) } span.excerpt { (content) } a href=(PageUrl::new("brand")) { "Brand" } } }
         }
     };
-    let next = (open(form) + 1).min(form.count("blocks"));
+    let next = (open_index(form) + 1).min(form.count("blocks"));
     html! {
         div.blocks {
             (of_brand("Header", "Your logo and name"))
             div.blocks { @for (index, block) in form.tree["blocks"].as_array().into_iter().flatten().enumerate() {
                 @let at = format!("blocks[{index}]");
                 div.block id={ "block-" (index) } {
-                    a href={ (form.editor.page.clone().with("block", &index.to_string())) "#block-" (index) } aria-current=[(index == open(form)).then_some("true")] {
+                    a href={ (form.editor.page.clone().with("block", &index.to_string())) "#block-" (index) } aria-current=[(index == open_index(form)).then_some("true")] {
                         b { (kind(block)) } " " bdi.excerpt { (excerpt(&block["languages"][language]).or(excerpt(block)).unwrap_or_default()) }
                         @if form.editor.check.at(&form.file, &at).any(|finding| finding.is_problem) { span.pill.bad { "Problem" } }
                         @if !language.is_empty() && translations::needs_check(block, language) { span.pill.wait { "To check" } }
                     }
-                    @if index == open(form) {
+                    @if index == open_index(form) {
                         div.fields {
                             @if language.is_empty() { (content(form, &at, block)) (tools(form, index)) } @else { (translation(form, &at, block, language)) }
                             @for finding in form.editor.check.at(&form.file, &at).filter(|finding| finding.path == at) {
@@ -58,7 +58,7 @@ pub(super) fn list(form: &Form<'_>, language: &str) -> Markup {
                     }
                 }
             } }
-            @if language.is_empty() { (form.menu("Add a block", kinds().map(|(label, block)| (label, Command::InsertBlock(next, block))))) }
+            @if language.is_empty() { (form.menu("Add a block", kinds().map(|(label, block)| (label, EditorCommand::InsertBlock(next, block))))) }
             (of_brand("Footer", "Postal address and unsubscribe link"))
         }
     }
@@ -144,34 +144,34 @@ fn excerpt(block: &Value) -> Option<&str> {
         .or(block["products"]["catalog"].as_str())
 }
 
-fn content(form: &Form<'_>, whole: &str, block: &Value) -> Markup {
-    let at = |field: &str| format!("{whole}.{field}");
+fn content(form: &DocumentForm<'_>, block_path: &str, block: &Value) -> Markup {
+    let at = |field: &str| format!("{block_path}.{field}");
     let has = |field: &str| block.get(field).is_some();
     html! {
-        @if has("image") { (form.image(Codec::Required, &at("image"), "URL of the image")) }
-        (words(form, whole, block, Codec::Required))
-        @if has("button") { (form.text(Codec::Optional, &at("link"), "Link")) }
-        @if has("image") { (form.text(Codec::Optional, &at("link"), "Link (optional)")) }
+        @if has("image") { (form.image(FieldCodec::Required, &at("image"), "URL of the image")) }
+        (text_inputs(form, block_path, block, FieldCodec::Required))
+        @if has("button") { (form.text(FieldCodec::Optional, &at("link"), "Link")) }
+        @if has("image") { (form.text(FieldCodec::Optional, &at("link"), "Link (optional)")) }
         @if has("products") { (products(form, &at("products"))) }
-        @if has("mjml") { (form.area(Codec::Required, &at("mjml"), "MJML")) }
+        @if has("mjml") { (form.text_area(FieldCodec::Required, &at("mjml"), "MJML")) }
         details.more {
             summary { (if has("if") { "Shown to some customers" } else { "Shown to everyone" }) }
-            (form.field(Codec::Condition, &at("if"), "Show only if this trait", |inputs| html! {
+            (form.field(FieldCodec::Condition, &at("if"), "Show only if this trait", |inputs| html! {
                 (inputs.text(0, "Trait", Some("traits"))) (inputs.select(1, "Comparison", &OPERATORS)) (inputs.text(2, "Value", None))
             }))
         }
     }
 }
 
-/// The inputs for the words of a block, below the path `whole`.
-fn words(form: &Form<'_>, whole: &str, block: &Value, codec: Codec) -> Markup {
-    let at = |field: &str| format!("{whole}.{field}");
+/// Renders the inputs for the text fields of the block at the given document path.
+fn text_inputs(form: &DocumentForm<'_>, block_path: &str, block: &Value, codec: FieldCodec) -> Markup {
+    let at = |field: &str| format!("{block_path}.{field}");
     let has = |field: &str| block.get(field).is_some();
     html! {
         @if has("heading") { (form.text(codec, &at("heading"), "Heading")) }
-        @if has("image") { (form.text(Codec::Optional, &at("description"), "Description")) }
+        @if has("image") { (form.text(FieldCodec::Optional, &at("description"), "Description")) }
         @if has("button") { (form.text(codec, &at("button"), "Label")) }
-        @if has("text") { (form.area(codec, &at("text"), "Text")) }
+        @if has("text") { (form.text_area(codec, &at("text"), "Text")) }
         div.acts {
             @if has("text") && form.editor.may_edit {
                 span.switch.scripted { @for (label, before, after) in FORMATS { button type="button" data-insert=(before) data-after=(after) { (label) } } }
@@ -181,41 +181,41 @@ fn words(form: &Form<'_>, whole: &str, block: &Value, codec: Codec) -> Markup {
     }
 }
 
-fn translation(form: &Form<'_>, whole: &str, block: &Value, language: &str) -> Markup {
-    let at = format!("{whole}.languages.{language}");
+fn translation(form: &DocumentForm<'_>, block_path: &str, block: &Value, language: &str) -> Markup {
+    let at = format!("{block_path}.languages.{language}");
     html! {
         @for original in EmailBlock::TRANSLATABLE_FIELDS.iter().filter_map(|field| block[field].as_str()) { p.hint.typed { "Original: " bdi { (original) } } }
-        (words(form, &at, block, Codec::Optional))
-        @if block["languages"][language]["to_check"] == true { p { (form.button(&Command::Remove(format!("{at}.to_check")), "It is still right")) } }
+        (text_inputs(form, &at, block, FieldCodec::Optional))
+        @if block["languages"][language]["to_check"] == true { p { (form.button(&EditorCommand::Remove(format!("{at}.to_check")), "It is still right")) } }
     }
 }
 
-fn products(form: &Form<'_>, whole: &str) -> Markup {
-    let at = |field: &str| format!("{whole}.{field}");
+fn products(form: &DocumentForm<'_>, block_path: &str) -> Markup {
+    let at = |field: &str| format!("{block_path}.{field}");
     let has = |field: &str| form.get(&at(field)).is_some();
     let sources = [("Products that I choose", "catalog"), ("Recommended", "recommender")];
     html! {
-        p { (form.switch(sources.map(|(label, field)| (label, has(field), Command::Set(whole.to_owned(), json!({field: ""})))))) }
+        p { (form.switch(sources.map(|(label, field)| (label, has(field), EditorCommand::Set(block_path.to_owned(), json!({field: ""})))))) }
         div.row {
             @if has("recommender") {
-                (form.reference(Codec::Required, &at("recommender"), "Recommender", "Recommender"))
-                (form.text(Codec::Number, &at("count"), "How many"))
+                (form.reference(FieldCodec::Required, &at("recommender"), "Recommender", "Recommender"))
+                (form.text(FieldCodec::Number, &at("count"), "How many"))
             } @else {
-                (form.reference(Codec::Required, &at("catalog"), "Catalog", "Catalog"))
-                (form.text(Codec::List, &at("items"), "Ids, with commas"))
+                (form.reference(FieldCodec::Required, &at("catalog"), "Catalog", "Catalog"))
+                (form.text(FieldCodec::List, &at("items"), "Ids, with commas"))
             }
-            (form.text(Codec::Optional, &at("currency"), "Currency"))
+            (form.text(FieldCodec::Optional, &at("currency"), "Currency"))
         }
     }
 }
 
-fn tools(form: &Form<'_>, index: usize) -> Markup {
+fn tools(form: &DocumentForm<'_>, index: usize) -> Markup {
     html! {
         div.acts {
-            @if index > 0 { (form.button(&Command::MoveBlock(index, index - 1), "Move up")) }
-            @if index + 1 < form.count("blocks") { (form.button(&Command::MoveBlock(index, index + 1), "Move down")) }
-            (form.button(&Command::CopyBlock(index), "Duplicate"))
-            @if form.count("blocks") > 1 { (form.button(&Command::Remove(format!("blocks[{index}]")), "Remove")) }
+            @if index > 0 { (form.button(&EditorCommand::MoveBlock(index, index - 1), "Move up")) }
+            @if index + 1 < form.count("blocks") { (form.button(&EditorCommand::MoveBlock(index, index + 1), "Move down")) }
+            (form.button(&EditorCommand::CopyBlock(index), "Duplicate"))
+            @if form.count("blocks") > 1 { (form.button(&EditorCommand::Remove(format!("blocks[{index}]")), "Remove")) }
         }
     }
 }

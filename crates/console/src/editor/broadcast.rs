@@ -10,20 +10,20 @@ use maud::{Markup, html};
 use serde_json::{Value, json};
 use tonic::Status;
 
-use super::codec::{Codec, EVERYONE};
-use super::commands::{Command, append};
-use super::draft::{Draft, path};
-use super::form::{Form, Inputs};
-use super::rules::{self, About};
-use super::{graph, journey, preview, split, step};
-use crate::api::Api;
+use super::codec::{EVERYONE, FieldCodec};
+use super::commands::{EditorCommand, append};
+use super::draft::{EditorDraft, path};
+use super::form::{DocumentForm, FieldInputs};
+use super::rules::{self, RuleSubject};
+use super::{graph, journey, preview, split_name, step};
+use crate::api::ConsoleApi;
 use crate::pages::journey::sending;
 
-pub(super) const AT: &str = "entry.schedule.at";
-const AUDIENCE: &str = "entry.schedule.audience";
+pub(super) const SCHEDULE_PATH: &str = "entry.schedule.at";
+const AUDIENCE_PATH: &str = "entry.schedule.audience";
 
 /// The kinds of the steps of a broadcast with an A/B test.
-const TEST: [&str; 4] = ["split", "message", "exit", "message"];
+const AB_TEST_STEPS: [&str; 4] = ["split", "message", "exit", "message"];
 
 const SPREADS: [(&str, &str); 5] =
     [("", "All at once"), ("10m", "10 minutes"), ("30m", "30 minutes"), ("2h", "2 hours"), ("8h", "8 hours")];
@@ -34,7 +34,7 @@ const MODES: [(&str, &str, &str); 3] = [
     ("now", "Now", "As soon as it is published"),
 ];
 
-pub(super) async fn show(api: &Api, form: &Form<'_>) -> Markup {
+pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Markup {
     let preview = preview(api, form).await;
     html! { div.with-side {
         div.numbered { (fields(form, &preview)) (form.editor.panel("conflicts", &form.file)) }
@@ -42,11 +42,11 @@ pub(super) async fn show(api: &Api, form: &Form<'_>) -> Markup {
     } }
 }
 
-pub(super) async fn preview(api: &Api, form: &Form<'_>) -> Markup {
-    preview::of_step(api, form, shown(form).unwrap_or(0)).await
+pub(super) async fn preview(api: &ConsoleApi, form: &DocumentForm<'_>) -> Markup {
+    preview::for_step(api, form, selected_step(form).unwrap_or(0)).await
 }
 
-pub(super) fn fields(form: &Form<'_>, preview: &Markup) -> Markup {
+pub(super) fn fields(form: &DocumentForm<'_>, preview: &Markup) -> Markup {
     let steps = graph::steps(&form.tree);
     let mut segments = form.options("Segment", "Choose…");
     let kinds: Vec<_> = steps.iter().map(graph::kind).collect();
@@ -54,51 +54,56 @@ pub(super) fn fields(form: &Form<'_>, preview: &Markup) -> Markup {
     html! {
         section.sheet.fields {
             h2 { "Audience" }
-            (form.text(Codec::Optional, "name", "Name of the campaign"))
-            @if let Some(chosen) = Codec::Audience.show(form.get(AUDIENCE)) {
-                (form.field(Codec::Audience, AUDIENCE, "Send to", |inputs| html! {
+            (form.text(FieldCodec::Optional, "name", "Name of the campaign"))
+            @if let Some(chosen) = FieldCodec::Audience.to_inputs(form.get(AUDIENCE_PATH)) {
+                (form.field(FieldCodec::Audience, AUDIENCE_PATH, "Send to", |inputs| html! {
                     (inputs.select(0, "Send to", &segments)) "leave out" (inputs.select(1, "Leave out", &form.options("Segment", "Nobody")))
                 }))
-                @let blank = Codec::Audience.read(&[String::new(), chosen[1].clone()], &form.editor.names).unwrap_or_default();
-                div.acts { (form.button(&Command::Create(AUDIENCE.to_owned(), "Segment".to_owned(), blank), "New segment")) (form.link("Segment", &chosen[0], "Edit segment")) }
-            } @else { (rules::builder(form, AUDIENCE, About::Customer)) }
+                @let blank = FieldCodec::Audience.parse_inputs(&[String::new(), chosen[1].clone()], &form.editor.names).unwrap_or_default();
+                div.acts { (form.button(&EditorCommand::Create(AUDIENCE_PATH.to_owned(), "Segment".to_owned(), blank), "New segment")) (form.link("Segment", &chosen[0], "Edit segment")) }
+            } @else { (rules::builder(form, AUDIENCE_PATH, RuleSubject::Customer)) }
             (journey::permission(form))
-            (form.others("", "kind id name category topic purpose goal holdout entry steps"))
+            (form.unshown_fields("", "kind id name category topic purpose goal holdout entry steps"))
         }
         section #message.sheet {
             div.apart {
                 h2 { "Message" }
                 div.acts {
-                    @if kinds == ["message"] { (form.button(&Command::SplitTest(true), "Add an A/B test")) } @else {
+                    @if kinds == ["message"] { (form.button(&EditorCommand::SplitTest(true), "Add an A/B test")) } @else {
                         span.switch { @for (index, letter) in messages(&form.tree).zip('A'..='Z') {
                             a href={ (form.editor.page.clone().with("step", graph::id(&steps[index]))) "#message" }
-                                aria-current=[(shown(form) == Some(index)).then_some("true")] { "Message " (letter) }
+                                aria-current=[(selected_step(form) == Some(index)).then_some("true")] { "Message " (letter) }
                         } }
                     }
-                    @if kinds == TEST { (form.button(&Command::SplitTest(false), "Remove B")) }
+                    @if kinds == AB_TEST_STEPS { (form.button(&EditorCommand::SplitTest(false), "Remove B")) }
                 }
             }
-            @if let Some(index) = shown(form) { div.pair { div.fields { (step::message(form, &format!("steps[{index}].message"))) } (preview) } }
+            @if let Some(index) = selected_step(form) { div.pair { div.fields { (step::message(form, &format!("steps[{index}].message"))) } (preview) } }
         }
         section.sheet.fields {
             h2 { "Schedule" }
-            (form.field(Codec::Schedule, AT, "Send", schedule))
-            div.row { (form.select(Codec::Optional, "entry.schedule.spread", "Spread over", &SPREADS)) p.hint { (in_words(form)) } }
-            (form.others("entry.schedule", "at audience spread"))
+            (form.field(FieldCodec::Schedule, SCHEDULE_PATH, "Send", schedule))
+            div.row { (form.select(FieldCodec::Optional, "entry.schedule.spread", "Spread over", &SPREADS)) p.hint { (schedule_sentence(form)) } }
+            (form.unshown_fields("entry.schedule", "at audience spread"))
         }
         section.sheet.fields { h2 { "Goal" } (journey::goal(form)) }
     }
 }
 
-fn in_words(form: &Form<'_>) -> String {
+fn schedule_sentence(form: &DocumentForm<'_>) -> String {
     form.editor.draft.text(&form.file).and_then(time).map(|time| format!("It goes out {time}.")).unwrap_or_default()
 }
 
-/// What becomes of the broadcast `name`, whose new time is `new_time`, if the changes are published.
-pub(super) async fn outlook(api: &Api, name: &str, new_time: &str, changes: &[pb::DocumentChange]) -> String {
+/// Describes what happens to the broadcast `name`, whose new time is `new_time`, if the changes are published.
+pub(super) async fn describe_publish_effect(
+    api: &ConsoleApi,
+    name: &str,
+    new_time: &str,
+    changes: &[pb::DocumentChange],
+) -> String {
     let replaced = changes.iter().find(|change| change.name == name).and_then(|change| change.published.as_ref());
     let keeps_time = replaced.is_none_or(|old| time(&old.text).as_deref() == Some(new_time));
-    let published = sending::list(api, "").await.into_iter().find(|broadcast| broadcast.id == split(name).1);
+    let published = sending::list(api, "").await.into_iter().find(|broadcast| broadcast.id == split_name(name).1);
     match published.unwrap_or_default().state.as_str() {
         state @ ("paused" | "cancelled") if keeps_time => {
             format!("It is {state}, and sends nothing until it is resumed.")
@@ -134,7 +139,7 @@ pub(crate) fn time(text: &str) -> Option<String> {
 /// Who gets a broadcast, in words.
 pub(crate) fn audience(text: &str) -> String {
     let is_narrowed = ["audience", "entry.where"].iter().any(|at| edit::get(text, &path(at)).is_some());
-    let parts = Codec::Audience.show(edit::get(text, &path(AUDIENCE)).as_ref()).filter(|_| !is_narrowed);
+    let parts = FieldCodec::Audience.to_inputs(edit::get(text, &path(AUDIENCE_PATH)).as_ref()).filter(|_| !is_narrowed);
     let Some([to, without]) = parts.as_deref() else { return "customers who match its conditions".to_owned() };
     let to = if to == EVERYONE { "all customers" } else { to };
     if without.is_empty() { to.to_owned() } else { format!("{to}, except {without}") }
@@ -146,11 +151,11 @@ pub(super) fn messages(journey: &Value) -> impl Iterator<Item = usize> {
 }
 
 pub(super) fn is_broadcast(text: &str) -> bool {
-    Codec::Schedule.show(edit::get(text, &path(AT)).as_ref()).is_some()
+    FieldCodec::Schedule.to_inputs(edit::get(text, &path(SCHEDULE_PATH)).as_ref()).is_some()
 }
 
-/// When a fixed date has come in every time zone.
-pub(super) fn latest(text: &str) -> Option<Timestamp> {
+/// Returns the instant at which a broadcast's fixed date has arrived in every time zone.
+pub(super) fn latest_send_time(text: &str) -> Option<Timestamp> {
     let schedule = edit::get(text, &path("entry.schedule"))?;
     let at = schedule["at"]
         .as_str()
@@ -158,9 +163,9 @@ pub(super) fn latest(text: &str) -> Option<Timestamp> {
     at.parse().ok().or_else(|| jiff::tz::offset(-12).to_timestamp(at.parse::<DateTime>().ok()?).ok())
 }
 
-pub(super) async fn is_moved_to_the_past(api: &Api, change: &pb::DocumentChange) -> Result<bool, Status> {
-    let before = change.published.as_ref().and_then(|published| latest(&published.text));
-    let Some(at) = latest(&change.text).filter(|at| Some(*at) != before) else { return Ok(false) };
+pub(super) async fn is_moved_to_the_past(api: &ConsoleApi, change: &pb::DocumentChange) -> Result<bool, Status> {
+    let before = change.published.as_ref().and_then(|published| latest_send_time(&published.text));
+    let Some(at) = latest_send_time(&change.text).filter(|at| Some(*at) != before) else { return Ok(false) };
     Ok(at < api.now().await?)
 }
 
@@ -169,8 +174,8 @@ pub(super) fn template(journey: &Value, index: usize) -> String {
     format!("Template/{}", journey["steps"][index]["message"]["template"].as_str().unwrap_or_default())
 }
 
-/// Variant B begins as a copy of the message.
-pub(super) fn set_test(draft: &mut Draft, file: &str, is_on: bool) -> Result<(), NotEditableError> {
+/// Turns the A/B test on or off. Variant B begins as a copy of the message.
+pub(super) fn set_ab_test(draft: &mut EditorDraft, file: &str, is_on: bool) -> Result<(), NotEditableError> {
     let journey = draft.tree(file).unwrap_or_default();
     let template = |index| template(&journey, index);
     if !is_on {
@@ -181,13 +186,13 @@ pub(super) fn set_test(draft: &mut Draft, file: &str, is_on: bool) -> Result<(),
     }
     let [test, sent, other] = ["test", "sent", "send-b"].map(|wanted| graph::unused_id(&journey, wanted));
     let copy = draft.text(&template(0)).ok_or(NotEditableError { path: path("steps[0].message.template") })?.to_owned();
-    let copy = draft.add("Template", &format!("{}-b", split(file).1), &copy)?;
+    let copy = draft.add("Template", &format!("{}-b", split_name(file).1), &copy)?;
     let variants = json!([{"id": "a", "weight": 0.5, "then": journey["steps"][0]["id"]}, {"id": "b", "weight": 0.5, "then": other}]);
     draft.edit(file, |text| {
         let text = edit::insert(
             text,
             &path("steps[0]"),
-            &json!({"id": test, "split": {"experiment": split(file).1, "variants": variants}}),
+            &json!({"id": test, "split": {"experiment": split_name(file).1, "variants": variants}}),
         )?;
         let text = append(&text, "steps", &json!({"id": sent, "exit": "completed"}))?;
         let text = append(&text, "steps", &json!({"id": other, "message": journey["steps"][0]["message"]}))?;
@@ -197,12 +202,12 @@ pub(super) fn set_test(draft: &mut Draft, file: &str, is_on: bool) -> Result<(),
 }
 
 /// The message step that the page shows.
-fn shown(form: &Form<'_>) -> Option<usize> {
+fn selected_step(form: &DocumentForm<'_>) -> Option<usize> {
     messages(&form.tree).min_by_key(|index| form.tree["steps"][index]["id"] != form.editor.page.get("step"))
 }
 
-fn schedule(inputs: &Inputs) -> Markup {
-    let Inputs { name, parts, is_disabled, .. } = inputs;
+fn schedule(inputs: &FieldInputs) -> Markup {
+    let FieldInputs { name, parts, is_disabled, .. } = inputs;
     let mut zones: Vec<_> = jiff::tz::TimeZoneDatabase::bundled()
         .available()
         .map(|zone| zone.to_string())

@@ -5,17 +5,18 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::comparison::{PROPERTIES, TRAITS};
-use super::names::Names;
+use super::names::NameSuggestions;
 
 pub(super) const UNITS: [(&str, &str); 6] =
     [("s", "seconds"), ("m", "minutes"), ("h", "hours"), ("d", "days"), ("w", "weeks"), ("mo", "months")];
 
-/// The choice of an audience that stands for all customers.
+/// The audience option that means all customers.
 pub(super) const EVERYONE: &str = "*";
 
-/// Input that makes no sense is kept as a string, so that it is saved and validation reports it.
+/// How a document value maps to form inputs. Invalid input is kept as a string, so that it is saved and validation
+/// reports it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Codec {
+pub(super) enum FieldCodec {
     /// A string. An empty input removes the field.
     Optional,
     /// A string that stays when it is empty.
@@ -29,7 +30,7 @@ pub(super) enum Codec {
     PropertyName,
     /// The trait, operator and value of a Liquid condition.
     Condition,
-    /// A fraction.
+    /// A fraction, shown as a percentage.
     Percent,
     /// Strings, separated by commas.
     List,
@@ -39,7 +40,7 @@ pub(super) enum Codec {
     Bound,
     /// The name, operator and value of a comparison with a trait.
     Trait,
-    /// The same with a property of the event.
+    /// The name, operator and value of a comparison with an event property.
     Property,
     /// The source and the text of a template variable's value.
     Binding,
@@ -51,9 +52,9 @@ pub(super) enum Codec {
     Schedule,
 }
 
-impl Codec {
-    /// What the inputs contain. `None` if they cannot express the value.
-    pub(super) fn show(self, value: Option<&Value>) -> Option<Vec<String>> {
+impl FieldCodec {
+    /// Returns the contents of each input, or `None` if the inputs cannot express the value.
+    pub(super) fn to_inputs(self, value: Option<&Value>) -> Option<Vec<String>> {
         Some(self.split(value)?.iter().map(|part| unix_lines(part)).collect())
     }
 
@@ -114,8 +115,8 @@ impl Codec {
         }
     }
 
-    /// The value that the inputs stand for. `None` removes the field.
-    pub(super) fn read(self, inputs: &[String], names: &Names) -> Option<Value> {
+    /// Converts submitted inputs to a value. `None` removes the field.
+    pub(super) fn parse_inputs(self, inputs: &[String], names: &NameSuggestions) -> Option<Value> {
         let [first, second, third, fourth] = [0, 1, 2, 3].map(|index| inputs.get(index).map_or("", String::as_str));
         Some(match self {
             Self::Required | Self::Yaml => first.into(),
@@ -128,7 +129,7 @@ impl Codec {
             Self::Flag => true.into(),
             Self::PropertyName => PROPERTIES.field(first.trim()).into(),
             Self::Condition
-                if is_literal(third) && (matches!(second, "<" | ">") || !names.is_text("traits", first)) =>
+                if is_literal(third) && (matches!(second, "<" | ">") || !names.is_string("traits", first)) =>
             {
                 format!("customer.{} {second} {third}", first.trim()).into()
             }
@@ -154,7 +155,7 @@ impl Codec {
     }
 }
 
-/// Browsers send every line break as CR LF.
+/// Normalises line breaks to LF. Browsers send every line break as CR LF.
 pub(super) fn unix_lines(text: &str) -> String {
     text.replace("\r\n", "\n").replace('\r', "\n")
 }

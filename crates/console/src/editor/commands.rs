@@ -4,13 +4,13 @@ use baton_journey::text::edit::{self, NotEditableError};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::draft::{Draft, path};
-use super::{blocks, broadcast, copies, graph, split, starters, step, translations};
-use crate::address::Address;
+use super::draft::{EditorDraft, path};
+use super::{blocks, broadcast, copies, graph, split_name, starters, step, translations};
+use crate::page_url::PageUrl;
 
-/// The first string of a command is a path in the document.
+/// A structural edit that a button triggers. A leading string is usually a path in the document.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Command {
+pub(super) enum EditorCommand {
     Set(String, Value),
     Remove(String),
     Rename(String, String),
@@ -44,15 +44,15 @@ pub(super) enum Command {
     Drop,
 }
 
-impl Command {
+impl EditorCommand {
     /// Returns the page that shows the result. `form` has the inputs that belong to no document.
     pub(super) fn apply(
         self,
-        draft: &mut Draft,
+        draft: &mut EditorDraft,
         file: &str,
-        form: &Address,
-        page: Address,
-    ) -> Result<Address, NotEditableError> {
+        form: &PageUrl,
+        page: PageUrl,
+    ) -> Result<PageUrl, NotEditableError> {
         match self {
             Self::Set(at, value) => draft.edit(file, |text| edit::set(text, &path(&at), &value))?,
             Self::Remove(at) => draft.edit(file, |text| remove(text, &at))?,
@@ -72,7 +72,7 @@ impl Command {
                 let usual = edit::get(starters::blank(&kind), &path("id")).unwrap_or_default();
                 let id = draft.add(
                     &kind,
-                    usual.as_str().filter(|id| *id != "new").unwrap_or(split(file).1),
+                    usual.as_str().filter(|id| *id != "new").unwrap_or(split_name(file).1),
                     starters::blank(&kind),
                 )?;
                 fill(&mut value, &id);
@@ -116,7 +116,7 @@ impl Command {
                 draft.edit(file, |text| translations::add(text, &language))?;
                 return Ok(page.with("language", &language));
             }
-            Self::SplitTest(is_on) => broadcast::set_test(draft, file, is_on)?,
+            Self::SplitTest(is_on) => broadcast::set_ab_test(draft, file, is_on)?,
             Self::Drop => draft.files.retain(|other| other.name != file),
         }
         Ok(page)

@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use super::names::Names;
+use super::names::NameSuggestions;
 
-pub(super) const TRAITS: Scope = Scope { prefix: "customer.traits", list: "traits" };
-pub(super) const PROPERTIES: Scope = Scope { prefix: "event.properties", list: "properties" };
+pub(super) const TRAITS: FieldScope = FieldScope { prefix: "customer.traits", list: "traits" };
+pub(super) const PROPERTIES: FieldScope = FieldScope { prefix: "event.properties", list: "properties" };
 
 /// The label of each operator, and what is written before the field, after it, and after the value.
 pub(super) const OPERATORS: [(&str, [&str; 3]); 13] = [
@@ -26,22 +26,23 @@ pub(super) const OPERATORS: [(&str, [&str; 3]); 13] = [
 
 const ONE_OF: &str = "is one of";
 
-/// For lists. Its value is written before the field.
+/// The operator for list fields. Its value is written before the field.
 const INCLUDES: &str = "includes";
 
-/// Where a field is.
-pub(super) struct Scope {
+/// The object that contains the compared field: the customer's traits or the event's properties.
+pub(super) struct FieldScope {
     prefix: &'static str,
-    /// The list of suggestions for its name.
+    /// The name of the list that suggests field names.
     pub(super) list: &'static str,
 }
 
-impl Scope {
-    /// A value that looks like a number is one, unless it is in double quotes or the field has only arrived as a string.
-    pub(super) fn write(&self, name: &str, operator: &str, value: &str, names: &Names) -> String {
+impl FieldScope {
+    /// Builds the expression. A value that looks like a number is written as one, unless it is in double quotes or the
+    /// field has only been received as a string.
+    pub(super) fn write(&self, name: &str, operator: &str, value: &str, names: &NameSuggestions) -> String {
         let (_, [before, between, after]) =
             OPERATORS.into_iter().find(|(label, _)| *label == operator).unwrap_or(OPERATORS[0]);
-        let is_text = between.starts_with('.') || !between.contains(['<', '>']) && names.is_text(self.list, name);
+        let is_text = between.starts_with('.') || !between.contains(['<', '>']) && names.is_string(self.list, name);
         let literal = |value: &str| match value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
             Some(inner) => quoted(inner),
             _ if is_bare(value) && !is_text => value.to_owned(),
@@ -84,13 +85,14 @@ impl Scope {
                 typed(value)
             };
             let name = self.name_in(field)?;
-            (self.write(&name, operator, &value, &Names::default()) == expression)
+            (self.write(&name, operator, &value, &NameSuggestions::default()) == expression)
                 .then(|| vec![name, operator.to_owned(), value])
         })
     }
 
-    /// What to correct in a comparison that is valid, but is unfinished or cannot match the values that have arrived.
-    pub(super) fn mistake(&self, expression: &str, names: &Names) -> Option<String> {
+    /// Describes the mistake in a comparison that is valid CEL, but is unfinished or cannot match the values received
+    /// so far.
+    pub(super) fn mistake(&self, expression: &str, names: &NameSuggestions) -> Option<String> {
         let [name, operator, value] = <[String; 3]>::try_from(self.parse(expression)?).ok()?;
         let types = names.types(self.list, &name);
         if name.is_empty() || operator.ends_with(" set") {
@@ -120,7 +122,7 @@ impl Scope {
     }
 
     /// A warning about digits that match only some of the values, because these arrive both as numbers and as strings.
-    pub(super) fn ambiguity(&self, expression: &str, names: &Names) -> Option<String> {
+    pub(super) fn ambiguity(&self, expression: &str, names: &NameSuggestions) -> Option<String> {
         let [name, _, value] = <[String; 3]>::try_from(self.parse(expression)?).ok()?;
         let is_mixed = names.types(self.list, &name).is_superset(&["number", "string"].into());
         (is_mixed && value.split(", ").any(is_bare)).then(|| {
@@ -128,7 +130,8 @@ impl Scope {
         })
     }
 
-    /// Without a name this is invalid CEL, so that an unfinished condition cannot be published.
+    /// Returns the expression that reads a field. An empty name gives invalid CEL, so that an unfinished condition
+    /// cannot be published.
     pub(super) fn field(&self, name: &str) -> String {
         let is_identifier = |part: &str| {
             !part.starts_with(|sign: char| sign.is_ascii_digit())
@@ -151,7 +154,7 @@ impl Scope {
     }
 }
 
-/// Whether CEL reads it as a number or a boolean.
+/// Whether CEL reads `text` as a number or a boolean.
 fn is_bare(text: &str) -> bool {
     matches!(serde_json::from_str(text), Ok(Value::Number(_) | Value::Bool(_)))
 }

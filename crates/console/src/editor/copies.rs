@@ -1,4 +1,5 @@
-//! A campaign owns its content: choosing a template, duplicating a journey and restoring a version all copy.
+//! Copies templates, so that each campaign owns its content. That happens when a user chooses a template, duplicates a
+//! journey or restores a version.
 
 use std::collections::BTreeMap;
 
@@ -9,22 +10,22 @@ use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 use tonic::Status;
 
-use super::draft::{Draft, path};
-use super::{broadcast, findings, split};
-use crate::api::Api;
-use crate::problem::Problem;
+use super::draft::{EditorDraft, path};
+use super::{broadcast, findings, split_name};
+use crate::api::ConsoleApi;
+use crate::error::ConsoleError;
 
 /// The other documents that use a template, as `Kind/id`.
-pub(super) async fn other_users(api: &Api, draft: &Draft, template: &str) -> Result<Vec<String>, Status> {
+pub(super) async fn other_users(api: &ConsoleApi, draft: &EditorDraft, template: &str) -> Result<Vec<String>, Status> {
     if draft.published(template).is_none() {
         return Ok(Vec::new());
     }
-    let users = api.users(template).await?.into_iter().map(|user| format!("{}/{}", user.kind, user.id));
+    let users = api.dependents(template).await?.into_iter().map(|user| format!("{}/{}", user.kind, user.id));
     Ok(users.filter(|name| *name != draft.main).collect())
 }
 
 /// Copies each published template that a form has chosen for a step. `before` is the journey as the form showed it.
-pub(super) async fn copy_chosen(api: &Api, draft: &mut Draft, before: &Value) -> Result<(), Problem> {
+pub(super) async fn copy_chosen(api: &ConsoleApi, draft: &mut EditorDraft, before: &Value) -> Result<(), ConsoleError> {
     let file = draft.main.clone();
     let journey = draft.tree(&file).unwrap_or_default();
     let indexes: Vec<_> = broadcast::messages(&journey).collect();
@@ -46,24 +47,24 @@ pub(super) async fn copy_chosen(api: &Api, draft: &mut Draft, before: &Value) ->
 }
 
 /// Replaces the template that is named at a path by a copy. The original must be open.
-pub(super) fn copy_template(draft: &mut Draft, file: &str, at: &str) -> Result<(), NotEditableError> {
+pub(super) fn copy_template(draft: &mut EditorDraft, file: &str, at: &str) -> Result<(), NotEditableError> {
     let text = draft.text(&template_at(draft, file, at)).ok_or(NotEditableError { path: path(at) })?.to_owned();
-    let id = draft.add("Template", split(file).1, &text)?;
+    let id = draft.add("Template", split_name(file).1, &text)?;
     draft.edit(file, |journey| edit::set(journey, &path(at), &id.into()))
 }
 
 /// The name of the template whose id is at a path.
-pub(super) fn template_at(draft: &Draft, file: &str, at: &str) -> String {
+pub(super) fn template_at(draft: &EditorDraft, file: &str, at: &str) -> String {
     let id = draft.text(file).and_then(|text| edit::get(text, &path(at))).unwrap_or_default();
     format!("Template/{}", id.as_str().unwrap_or_default())
 }
 
 /// Fills an empty draft with a copy of a journey and its templates. A broadcast needs a new time.
-pub(super) async fn duplicate(api: &Api, draft: &mut Draft, original: &str) -> Result<(), Problem> {
+pub(super) async fn duplicate(api: &ConsoleApi, draft: &mut EditorDraft, original: &str) -> Result<(), ConsoleError> {
     let journey = api.journey(original, 0).await?;
     let version = if journey.state == "deleted" { journey.version } else { 0 };
     let file = draft.main.clone();
-    let id = draft.add("Journey", split(&file).1, &api.document("Journey", original, version).await?.text)?;
+    let id = draft.add("Journey", split_name(&file).1, &api.document("Journey", original, version).await?.text)?;
     let mut values = Vec::new();
     if let Some(tree) = findings::parse(draft, &file) {
         for (at, _, text) in findings::strings(&tree, &DocumentPath::root()) {
@@ -77,23 +78,28 @@ pub(super) async fn duplicate(api: &Api, draft: &mut Draft, original: &str) -> R
             }
         }
     }
-    values.extend(journey.is_broadcast.then(|| (broadcast::AT.to_owned(), "T09:00".to_owned())));
+    values.extend(journey.is_broadcast.then(|| (broadcast::SCHEDULE_PATH.to_owned(), "T09:00".to_owned())));
     for (at, value) in values {
         draft.edit(&file, |text| edit::set(text, &path(&at), &value.into()))?;
     }
     for (name, fields) in templates(draft) {
-        add_copy(draft, &api.document("Template", split(&name).1, version).await?.text, &fields)?;
+        add_copy(draft, &api.document("Template", split_name(&name).1, version).await?.text, &fields)?;
     }
     Ok(())
 }
 
-/// Gives a draft the templates that its journey had at a version. A shared one is copied, so its other users keep theirs.
-pub(super) async fn restore_templates(api: &Api, draft: &mut Draft, version: u64) -> Result<(), Problem> {
+/// Gives a draft the templates that its journey had at a version. A shared one is copied, so its other users keep
+/// theirs.
+pub(super) async fn restore_templates(
+    api: &ConsoleApi,
+    draft: &mut EditorDraft,
+    version: u64,
+) -> Result<(), ConsoleError> {
     for (name, fields) in templates(draft) {
         if draft.published(&name).is_some_and(|published| published.version <= version) {
             continue;
         }
-        let text = api.document("Template", split(&name).1, version).await?.text;
+        let text = api.document("Template", split_name(&name).1, version).await?.text;
         if other_users(api, draft, &name).await?.is_empty() {
             draft.files.push(pb::DocumentFile { name, text });
         } else {
@@ -104,7 +110,7 @@ pub(super) async fn restore_templates(api: &Api, draft: &mut Draft, version: u64
 }
 
 /// The templates of the draft's journey, each with the fields that name it.
-fn templates(draft: &Draft) -> BTreeMap<String, Vec<DocumentPath>> {
+fn templates(draft: &EditorDraft) -> BTreeMap<String, Vec<DocumentPath>> {
     let journey = draft.tree(&draft.main).unwrap_or_default();
     let mut templates = BTreeMap::<_, Vec<_>>::new();
     for index in broadcast::messages(&journey) {
@@ -116,8 +122,8 @@ fn templates(draft: &Draft) -> BTreeMap<String, Vec<DocumentPath>> {
     templates
 }
 
-fn add_copy(draft: &mut Draft, text: &str, fields: &[DocumentPath]) -> Result<(), NotEditableError> {
+fn add_copy(draft: &mut EditorDraft, text: &str, fields: &[DocumentPath]) -> Result<(), NotEditableError> {
     let file = draft.main.clone();
-    let id = draft.add("Template", split(&file).1, text)?.into();
+    let id = draft.add("Template", split_name(&file).1, text)?.into();
     fields.iter().try_for_each(|at| draft.edit(&file, |journey| edit::set(journey, at, &id)))
 }

@@ -6,34 +6,36 @@ use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 use tonic::{Code, Status};
 
-use super::{proposed, split, unused};
-use crate::acts::Act;
-use crate::address::Address;
-use crate::api::{Api, display_name};
-use crate::visitor::Visitor;
+use super::{first_free_id, proposed, split_name};
+use crate::actions::FormAction;
+use crate::api::{ConsoleApi, display_name};
+use crate::page_url::PageUrl;
+use crate::visitor::ConsoleVisitor;
 
 #[derive(Default)]
-pub(super) struct Draft {
-    /// As the API has it. Its revision is 0 if it is not stored.
+pub(super) struct EditorDraft {
+    /// The draft as the API has stored it. Its revision is 0 if it is not stored yet.
     pub(super) stored: pb::Draft,
     /// The name of the document that the draft is named after.
     pub(super) main: String,
-    /// One for each document, named `Kind/id`.
+    /// One file for each document, named `Kind/id`.
     pub(super) files: Vec<pb::DocumentFile>,
     /// The version at which published documents are read.
     pub(super) version: u64,
     /// All published documents, without their texts.
     pub(super) catalogue: Vec<pb::Definition>,
-    /// Those of the files that were read from there. They are stored only once they differ.
+    /// The original contents of the files that were opened from published documents. Such a file is stored only once it
+    /// differs.
     pub(super) opened: Vec<pb::DocumentFile>,
 }
 
-impl Draft {
-    /// With its main document. `version` is the one that a submitted form showed, or 0 for the newest.
-    pub(super) async fn load(visitor: &Visitor, name: &str, version: u64) -> Result<Self, Status> {
-        let mut draft = Self::named(visitor, name, version).await?;
+impl EditorDraft {
+    /// Loads a draft and opens its main document. `version` is the one that a submitted form showed, or 0 for the
+    /// newest.
+    pub(super) async fn load(visitor: &ConsoleVisitor, name: &str, version: u64) -> Result<Self, Status> {
+        let mut draft = Self::load_stored(visitor, name, version).await?;
         draft.open(&visitor.api, &draft.main.clone()).await?;
-        if let (kind @ ("Brand" | "Revenue"), "default") = split(name)
+        if let (kind @ ("Brand" | "Revenue"), "default") = split_name(name)
             && draft.files.is_empty()
         {
             draft.files.push(pb::DocumentFile { name: name.to_owned(), text: super::starters::blank(kind).to_owned() });
@@ -45,10 +47,10 @@ impl Draft {
         Ok(draft)
     }
 
-    /// With only the files that are stored.
-    pub(super) async fn named(visitor: &Visitor, name: &str, version: u64) -> Result<Self, Status> {
+    /// Loads a draft with only its stored files.
+    pub(super) async fn load_stored(visitor: &ConsoleVisitor, name: &str, version: u64) -> Result<Self, Status> {
         let mut stored = pb::Draft { name: name.to_owned(), ..Default::default() };
-        if visitor.may(Act::Create.method()) {
+        if visitor.may_call(FormAction::CreateDraft.method()) {
             match visitor.api.drafts().get(pb::GetDraftRequest { workspace: 0, name: name.to_owned() }).await {
                 Ok(found) => stored = found.into_inner(),
                 // A cluster has no drafts until its upgrade is complete.
@@ -64,12 +66,12 @@ impl Draft {
     }
 
     /// The documents of the proposal that a page names, for previews. The page's `doc` is the main one.
-    pub(super) async fn proposed(api: &Api, page: &Address) -> Result<Self, Status> {
+    pub(super) async fn for_proposal(api: &ConsoleApi, page: &PageUrl) -> Result<Self, Status> {
         let details = api.proposal(page.number("proposal")).await?.details.unwrap_or_default();
-        Ok(Self::of_changes(&proposed::with_broadcasts(api, &details).await?, page.get("doc")))
+        Ok(Self::from_changes(&proposed::with_broadcasts(api, &details).await?, page.get("doc")))
     }
 
-    pub(super) fn of_changes(changes: &[pb::DocumentChange], main: &str) -> Self {
+    pub(super) fn from_changes(changes: &[pb::DocumentChange], main: &str) -> Self {
         let files: Vec<_> =
             changes.iter().map(|it| pb::DocumentFile { name: it.name.clone(), text: it.text.clone() }).collect();
         Self {
@@ -81,9 +83,9 @@ impl Draft {
     }
 
     /// Makes a published document available to the forms.
-    pub(super) async fn open(&mut self, api: &Api, name: &str) -> Result<(), Status> {
+    pub(super) async fn open(&mut self, api: &ConsoleApi, name: &str) -> Result<(), Status> {
         if self.text(name).is_none() && self.published(name).is_some() {
-            let (kind, id) = split(name);
+            let (kind, id) = split_name(name);
             let file =
                 pb::DocumentFile { name: name.to_owned(), text: api.document(kind, id, self.version).await?.text };
             self.opened.push(file.clone());
@@ -93,8 +95,8 @@ impl Draft {
     }
 
     /// Stores the changes, if there are any. A draft without files is deleted.
-    pub(super) async fn save(&mut self, visitor: &Visitor) -> Result<(), Status> {
-        let files: Vec<_> = self.files.iter().filter(|file| !self.is_only_shown(file)).cloned().collect();
+    pub(super) async fn save(&mut self, visitor: &ConsoleVisitor) -> Result<(), Status> {
+        let files: Vec<_> = self.files.iter().filter(|file| !self.is_unmodified(file)).cloned().collect();
         if files != self.stored.files {
             let name = self.stored.name.clone();
             let revision = self.stored.revision;
@@ -104,10 +106,10 @@ impl Draft {
                 name,
                 revision,
                 files,
-                base_version: self.base(),
+                base_version: self.base_version(),
                 by,
                 protect_others: false,
-                title: self.display_name(split(&self.main).0, split(&self.main).1),
+                title: self.display_name(split_name(&self.main).0, split_name(&self.main).1),
             };
             self.stored = visitor.api.drafts().save(request).await?.into_inner();
             if self.stored.files.is_empty() {
@@ -117,8 +119,9 @@ impl Draft {
         Ok(())
     }
 
-    /// The version that the edits are based on. It advances until one of the stored documents is published by other means.
-    pub(super) fn base(&self) -> u64 {
+    /// The version that the edits are based on. It advances until one of the stored documents is published by other
+    /// means.
+    pub(super) fn base_version(&self) -> u64 {
         let mut published = self.stored.files.iter().filter_map(|file| self.published(&file.name));
         if published.any(|it| it.version > self.stored.base_version) { self.stored.base_version } else { self.version }
     }
@@ -127,26 +130,26 @@ impl Draft {
         self.stored.revision > 0
     }
 
-    /// Undoing the first change of a published document deletes the draft.
+    /// Whether there is a change to undo. Undoing the first change of a published document deletes the draft.
     pub(super) fn can_undo(&self) -> bool {
         !self.stored.previous_files.is_empty() || self.is_stored() && self.published(&self.main).is_some()
     }
 
     pub(super) fn is_broadcast(&self) -> bool {
-        split(&self.stored.name).0 == "Broadcast"
+        split_name(&self.stored.name).0 == "Broadcast"
     }
 
-    pub(super) fn is_only_shown(&self, file: &pb::DocumentFile) -> bool {
+    pub(super) fn is_unmodified(&self, file: &pb::DocumentFile) -> bool {
         self.opened.contains(file)
     }
 
-    /// Whether it is a template that was made for the draft's journey.
+    /// Whether `name` is a template that was made for the draft's journey.
     pub(super) fn is_named_for_journey(&self, name: &str) -> bool {
-        matches!((split(&self.main), split(name)), (("Journey", journey), ("Template", id)) if id.starts_with(journey))
+        matches!((split_name(&self.main), split_name(name)), (("Journey", journey), ("Template", id)) if id.starts_with(journey))
     }
 
     pub(super) fn published(&self, name: &str) -> Option<&pb::Definition> {
-        self.catalogue.iter().find(|document| split(name) == (&document.kind, &document.id))
+        self.catalogue.iter().find(|document| split_name(name) == (&document.kind, &document.id))
     }
 
     pub(super) fn display_name(&self, kind: &str, id: &str) -> String {
@@ -156,13 +159,13 @@ impl Draft {
 
     /// The stored documents of one kind.
     pub(super) fn stored_of(&self, kind: &str) -> Vec<pb::DocumentFile> {
-        self.stored.files.iter().filter(|file| split(&file.name).0 == kind).cloned().collect()
+        self.stored.files.iter().filter(|file| split_name(&file.name).0 == kind).cloned().collect()
     }
 
     /// The ids of a kind's documents, both published and in the draft.
     pub(super) fn ids(&self, kind: &str) -> Vec<&str> {
         let published = self.catalogue.iter().map(|document| (document.kind.as_str(), document.id.as_str()));
-        let all = published.chain(self.files.iter().map(|file| split(&file.name)));
+        let all = published.chain(self.files.iter().map(|file| split_name(&file.name)));
         let mut ids: Vec<_> = all.filter_map(|(of, id)| (of == kind).then_some(id)).collect();
         ids.sort_unstable();
         ids.dedup();
@@ -173,7 +176,7 @@ impl Draft {
         self.files.iter().find(|file| file.name == name).map(|file| file.text.as_str())
     }
 
-    /// `None` if the text is not one YAML map.
+    /// Parses a document. Returns `None` if it is missing or is not one YAML map.
     pub(super) fn tree(&self, name: &str) -> Option<Value> {
         edit::get(self.text(name)?, &DocumentPath::root()).filter(Value::is_object)
     }
@@ -190,7 +193,7 @@ impl Draft {
 
     /// Adds a document under an id like `wanted` that no other has, and returns that id.
     pub(super) fn add(&mut self, kind: &str, wanted: &str, text: &str) -> Result<String, NotEditableError> {
-        let id = unused(wanted, |id| self.ids(kind).contains(&id));
+        let id = first_free_id(wanted, |id| self.ids(kind).contains(&id));
         let mut text = edit::set(text, &path("id"), &id.as_str().into())?;
         // A copy must not look like its original.
         if edit::get(&text, &path("name")).is_some() {

@@ -1,4 +1,5 @@
-//! The problems and warnings of a draft, each with the field that it is about. Problems block publishing, but never saving.
+//! The problems and warnings of a draft, each with the field that it is about. Problems block publishing, but never
+//! saving.
 
 use baton_journey::text::node::YamlNode;
 use baton_journey::text::path::DocumentPath;
@@ -8,28 +9,28 @@ use maud::{Markup, html};
 use serde_json::Value;
 use tonic::Status;
 
-use super::codec::Codec;
-use super::comparison::{PROPERTIES, Scope, TRAITS};
-use super::draft::{Draft, path};
+use super::codec::FieldCodec;
+use super::comparison::{FieldScope, PROPERTIES, TRAITS};
+use super::draft::{EditorDraft, path};
 use super::form::anchor;
-use super::names::Names;
-use super::{Editor, broadcast, graph, split, translations};
-use crate::api::Api;
-use crate::parts::text::{counted, prose};
+use super::names::NameSuggestions;
+use super::{Editor, broadcast, graph, split_name, translations};
+use crate::api::ConsoleApi;
+use crate::components::text::{count_with_noun, prose};
 
 #[derive(Default)]
-pub(super) struct Check {
-    findings: Vec<Finding>,
-    /// Empty while the documents are invalid.
+pub(super) struct DraftValidation {
+    findings: Vec<DraftFinding>,
+    /// The changes that publishing would make. Empty while the documents are invalid.
     pub(super) changes: Vec<pb::DocumentChange>,
     /// The messages of the changed and the affected journeys.
     pub(super) messages: Vec<pb::MessageStep>,
     /// The new templates of the draft's journey that nothing uses any more.
-    pub(super) left_over: Vec<String>,
+    pub(super) unused_templates: Vec<String>,
 }
 
 #[derive(Default)]
-pub(super) struct Finding {
+pub(super) struct DraftFinding {
     file: String,
     pub(super) path: String,
     pub(super) line: u64,
@@ -37,21 +38,28 @@ pub(super) struct Finding {
     pub(super) is_problem: bool,
 }
 
-impl Check {
-    pub(super) async fn of(api: &Api, draft: &Draft, names: &Names) -> Result<Self, Status> {
+impl DraftValidation {
+    pub(super) async fn run(api: &ConsoleApi, draft: &EditorDraft, names: &NameSuggestions) -> Result<Self, Status> {
         if !draft.is_stored() {
             return Ok(Self::default());
         }
         let request = pb::ValidateRequest { workspace: 0, files: draft.stored.files.clone(), detailed: true };
         let pb::ValidateResponse { errors, mut changes, warning_details, messages, .. } =
             api.definitions().validate(request).await?.into_inner();
-        let mut findings: Vec<_> = errors.into_iter().map(|error| Finding::problem(draft, error)).collect();
+        let mut findings: Vec<_> = errors.into_iter().map(|error| DraftFinding::problem(draft, error)).collect();
         for change in &changes {
             if broadcast::is_moved_to_the_past(api, change).await? {
                 let file = change.name.clone();
                 let message = "This time has passed. Choose a later one, or send now.".to_owned();
-                let line = parse(draft, &file).map_or(1, |tree| tree.locate(&path(broadcast::AT)).line.into());
-                findings.push(Finding { file, path: broadcast::AT.to_owned(), line, message, is_problem: true });
+                let line =
+                    parse(draft, &file).map_or(1, |tree| tree.locate(&path(broadcast::SCHEDULE_PATH)).line.into());
+                findings.push(DraftFinding {
+                    file,
+                    path: broadcast::SCHEDULE_PATH.to_owned(),
+                    line,
+                    message,
+                    is_problem: true,
+                });
             }
         }
         let is_left_over = |change: &mut pb::DocumentChange| {
@@ -59,17 +67,17 @@ impl Check {
         };
         let left_over: Vec<_> = changes.extract_if(.., is_left_over).map(|change| change.name).collect();
         for pb::DocumentError { file, line, path, message, .. } in warning_details {
-            findings.push(Finding { file, path, line, message, is_problem: false });
+            findings.push(DraftFinding { file, path, line, message, is_problem: false });
         }
         for pb::DocumentFile { name: file, text } in &draft.stored.files {
             findings.extend(mistakes(api, draft, file, names).await?);
-            findings.extend(of_blocks(file, &draft.tree(file).unwrap_or_default(), names));
+            findings.extend(block_findings(file, &draft.tree(file).unwrap_or_default(), names));
             let mut warn = |message: &str| {
-                findings.push(Finding {
+                findings.push(DraftFinding {
                     file: file.clone(),
                     message: message.to_owned(),
                     line: 1,
-                    ..Finding::default()
+                    ..DraftFinding::default()
                 });
             };
             if edit::get(text, &path("rule.all")) == Some(Value::Array(Vec::new())) {
@@ -80,31 +88,31 @@ impl Check {
             }
         }
         findings.sort_by_key(|finding| !finding.is_problem);
-        Ok(Self { findings, changes, messages, left_over })
+        Ok(Self { findings, changes, messages, unused_templates: left_over })
     }
 
     pub(super) fn has_problems(&self) -> bool {
         self.findings.iter().any(|finding| finding.is_problem)
     }
 
-    /// Those about a value, or about anything within it.
-    pub(super) fn at<'c>(&'c self, file: &'c str, at: &'c str) -> impl Iterator<Item = &'c Finding> {
+    /// Returns the findings about the value at path `at`, or about anything within it.
+    pub(super) fn at<'c>(&'c self, file: &'c str, at: &'c str) -> impl Iterator<Item = &'c DraftFinding> {
         let is_within = move |rest: &str| at.is_empty() || rest.is_empty() || rest.starts_with(['.', '[']);
         self.findings
             .iter()
             .filter(move |finding| finding.file == file && finding.path.strip_prefix(at).is_some_and(is_within))
     }
 
-    /// A button that opens the list.
+    /// Renders the button that opens the list of findings.
     pub(super) fn summary(&self) -> Markup {
         html! { @if let Some(worst) = self.findings.first() {
             @let count = self.findings.iter().filter(|finding| finding.is_problem == worst.is_problem).count();
-            button class={ "pill " (worst.tone()) } type="button" popovertarget="findings" { (counted(count as u64, worst.noun())) }
+            button class={ "pill " (worst.tone()) } type="button" popovertarget="findings" { (count_with_noun(count as u64, worst.noun())) }
         } }
     }
 }
 
-impl Finding {
+impl DraftFinding {
     pub(super) fn tone(&self) -> &'static str {
         if self.is_problem { "bad" } else { "wait" }
     }
@@ -113,15 +121,20 @@ impl Finding {
         if self.is_problem { "problem" } else { "warning" }
     }
 
-    /// An input that is not filled in yet gets a simpler message than the compiler's.
-    fn problem(draft: &Draft, pb::DocumentError { file, line, path: at, message, .. }: pb::DocumentError) -> Self {
+    /// Converts a validation error. An input that is not filled in yet gets a simpler message than the compiler's.
+    fn problem(
+        draft: &EditorDraft,
+        pb::DocumentError { file, line, path: at, message, .. }: pb::DocumentError,
+    ) -> Self {
         let value = draft.text(&file).and_then(|text| edit::get(text, &path(&at)));
-        let lacks = |codec: Codec, part: usize| codec.show(value.as_ref()).is_some_and(|parts| parts[part].is_empty());
+        let lacks = |codec: FieldCodec, part: usize| {
+            codec.to_inputs(value.as_ref()).is_some_and(|parts| parts[part].is_empty())
+        };
         let message = match &value {
             Some(Value::String(text)) if text.is_empty() => "This is required.",
-            _ if lacks(Codec::Trait, 0) => "Choose a trait.",
-            _ if lacks(Codec::Property, 0) => "Choose a property.",
-            _ if lacks(Codec::Schedule, 1) || lacks(Codec::Schedule, 2) => "Choose a date and a time.",
+            _ if lacks(FieldCodec::Trait, 0) => "Choose a trait.",
+            _ if lacks(FieldCodec::Property, 0) => "Choose a property.",
+            _ if lacks(FieldCodec::Schedule, 1) || lacks(FieldCodec::Schedule, 2) => "Choose a date and a time.",
             _ => &message,
         };
         Self { file, path: at, line, message: message.to_owned(), is_problem: true }
@@ -137,19 +150,19 @@ impl Editor {
         html! { ul { @for finding in &self.check.findings { li.item {
             span class={ "pill " (finding.tone()) } { (finding.noun()) } " "
             @let place = html! { bdi { (finding.file) } " " code { bdi { (finding.path) } } };
-            @if self.draft.text(&finding.file).is_some() { a href=(self.place(finding)) { (place) } } @else { (place) }
+            @if self.draft.text(&finding.file).is_some() { a href=(self.field_url(finding)) { (place) } } @else { (place) }
             p { (prose(&finding.message)) }
         } } } }
     }
 
     /// The URL of the field that a finding is about.
-    fn place(&self, Finding { file, path: at, .. }: &Finding) -> String {
+    fn field_url(&self, DraftFinding { file, path: at, .. }: &DraftFinding) -> String {
         let tree = self.draft.tree(file).unwrap_or_default();
         let page = self.address(file, "");
         let step = at
             .strip_prefix("steps[")
             .and_then(|rest| graph::steps(&tree).get(rest.split(']').next()?.parse::<usize>().ok()?));
-        let page = match (split(file).0, step) {
+        let page = match (split_name(file).0, step) {
             ("Journey", _) if self.draft.is_broadcast() => page,
             ("Journey", Some(step)) => page.with("step", graph::id(step)),
             ("Journey", None) if !at.starts_with("entry") => page.with("tab", "settings"),
@@ -164,13 +177,13 @@ impl Editor {
     }
 }
 
-pub(super) fn parse(draft: &Draft, file: &str) -> Option<YamlNode> {
+pub(super) fn parse(draft: &EditorDraft, file: &str) -> Option<YamlNode> {
     yaml::parse(&SourceText::new(file, draft.text(file)?)).ok()
 }
 
-/// The translations to check, and the conditions that can never be true.
-fn of_blocks(file: &str, template: &Value, names: &Names) -> Vec<Finding> {
-    let finding = |path, message| Finding { file: file.to_owned(), path, line: 1, message, is_problem: false };
+/// Finds, in a template's blocks, the translations that need review and the conditions that can never be true.
+fn block_findings(file: &str, template: &Value, names: &NameSuggestions) -> Vec<DraftFinding> {
+    let finding = |path, message| DraftFinding { file: file.to_owned(), path, line: 1, message, is_problem: false };
     let mut findings = Vec::new();
     for (language, paths) in translations::to_check(template) {
         findings.extend(paths.into_iter().map(|path| {
@@ -178,9 +191,9 @@ fn of_blocks(file: &str, template: &Value, names: &Names) -> Vec<Finding> {
         }));
     }
     for (index, block) in template["blocks"].as_array().into_iter().flatten().enumerate() {
-        if let Some([name, operator, _]) = Codec::Condition.show(block.get("if")).as_deref()
+        if let Some([name, operator, _]) = FieldCodec::Condition.to_inputs(block.get("if")).as_deref()
             && matches!(operator.as_str(), "<" | ">")
-            && names.is_text("traits", name)
+            && names.is_string("traits", name)
         {
             findings.push(finding(
                 format!("blocks[{index}].if"),
@@ -191,11 +204,17 @@ fn of_blocks(file: &str, template: &Value, names: &Names) -> Vec<Finding> {
     findings
 }
 
-/// The comparisons that cannot be what their author means. Those that are published already, or written as `expr`, are only warnings.
-async fn mistakes(api: &Api, draft: &Draft, file: &str, names: &Names) -> Result<Vec<Finding>, Status> {
+/// The comparisons that cannot be what their author means. Those that are published already, or written as `expr`, are
+/// only warnings.
+async fn mistakes(
+    api: &ConsoleApi,
+    draft: &EditorDraft,
+    file: &str,
+    names: &NameSuggestions,
+) -> Result<Vec<DraftFinding>, Status> {
     let Some(tree) = parse(draft, file) else { return Ok(Vec::new()) };
     let mistake = |text: &str| {
-        let of = |scope: &Scope| {
+        let of = |scope: &FieldScope| {
             scope.mistake(text, names).zip(Some(true)).or(scope.ambiguity(text, names).zip(Some(false)))
         };
         [TRAITS, PROPERTIES].iter().find_map(of)
@@ -203,14 +222,14 @@ async fn mistakes(api: &Api, draft: &Draft, file: &str, names: &Names) -> Result
     let found: Vec<_> =
         strings(&tree, &DocumentPath::root()).into_iter().filter_map(|it| Some((mistake(it.2)?, it))).collect();
     let published = match draft.published(file).filter(|_| !found.is_empty()) {
-        Some(document) => api.parsed(&document.kind, &document.id).await?.to_string(),
+        Some(document) => api.document_json(&document.kind, &document.id).await?.to_string(),
         None => String::new(),
     };
     let finding = |((message, is_certain), (path, line, text)): (_, (String, _, &str))| {
         let is_problem = is_certain
             && path.rsplit('.').next() != Some("expr")
             && !published.contains(&Value::from(text).to_string());
-        Finding { file: file.to_owned(), path, line, message, is_problem }
+        DraftFinding { file: file.to_owned(), path, line, message, is_problem }
     };
     Ok(found.into_iter().map(finding).collect())
 }

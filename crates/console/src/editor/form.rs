@@ -4,14 +4,14 @@ use baton_journey::text::edit;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
-use super::codec::{Codec, UNITS};
-use super::commands::Command;
+use super::codec::{FieldCodec, UNITS};
+use super::commands::EditorCommand;
 use super::draft::path;
-use super::{Editor, split};
+use super::{Editor, split_name};
 use crate::api::display_name;
-use crate::parts::text::{prose, spaced};
+use crate::components::text::{prose, spaced};
 
-pub(super) struct Form<'e> {
+pub(super) struct DocumentForm<'e> {
     pub(super) editor: &'e Editor,
     /// The name of the document.
     pub(super) file: String,
@@ -19,7 +19,7 @@ pub(super) struct Form<'e> {
 }
 
 /// The inputs of one value. They have the same name, and must appear in the order of the codec's parts.
-pub(super) struct Inputs {
+pub(super) struct FieldInputs {
     pub(super) name: String,
     pub(super) parts: Vec<String>,
     pub(super) is_disabled: bool,
@@ -27,9 +27,9 @@ pub(super) struct Inputs {
     problems: Option<String>,
 }
 
-impl Form<'_> {
+impl DocumentForm<'_> {
     pub(super) fn id(&self) -> &str {
-        self.tree["id"].as_str().unwrap_or(split(&self.file).1)
+        self.tree["id"].as_str().unwrap_or(split_name(&self.file).1)
     }
 
     pub(super) fn get(&self, at: &str) -> Option<&Value> {
@@ -41,23 +41,30 @@ impl Form<'_> {
         self.get(at).and_then(Value::as_array).map_or(0, Vec::len)
     }
 
-    /// A value with its label and its problems. One that the inputs would change is shown with a link to the YAML instead.
-    pub(super) fn field(&self, codec: Codec, at: &str, label: &str, inputs: impl FnOnce(&Inputs) -> Markup) -> Markup {
+    /// Renders a value with its label and its problems. A value that the inputs would alter gets a link to the YAML
+    /// instead.
+    pub(super) fn field(
+        &self,
+        codec: FieldCodec,
+        at: &str,
+        label: &str,
+        inputs: impl FnOnce(&FieldInputs) -> Markup,
+    ) -> Markup {
         self.field_without(&['\0', '\n'], codec, at, label, inputs)
     }
 
-    pub(super) fn text(&self, codec: Codec, at: &str, label: &str) -> Markup {
+    pub(super) fn text(&self, codec: FieldCodec, at: &str, label: &str) -> Markup {
         self.field(codec, at, label, |inputs| inputs.text(0, label, None))
     }
 
-    /// With suggestions from a list of received names.
-    pub(super) fn name(&self, codec: Codec, at: &str, label: &str, list: &str) -> Markup {
+    /// Renders a text input that suggests the received event, trait or property names in `list`.
+    pub(super) fn name(&self, codec: FieldCodec, at: &str, label: &str, list: &str) -> Markup {
         self.field(codec, at, label, |inputs| inputs.text(0, label, Some(list)))
     }
 
-    pub(super) fn area(&self, codec: Codec, at: &str, label: &str) -> Markup {
-        let is_code = codec == Codec::Yaml || at.ends_with("ml");
-        self.field_without(&['\0'], codec, at, label, |Inputs { name, parts, is_disabled, problems }| html! {
+    pub(super) fn text_area(&self, codec: FieldCodec, at: &str, label: &str) -> Markup {
+        let is_code = codec == FieldCodec::Yaml || at.ends_with("ml");
+        self.field_without(&['\0'], codec, at, label, |FieldInputs { name, parts, is_disabled, problems }| html! {
             // Browsers drop the first line break of a text area.
             textarea.code[is_code] name=(name) aria-label=(label) rows=(parts[0].lines().count().clamp(6, 28) + 1) readonly[*is_disabled]
                 spellcheck=(!is_code) dir=(if is_code { "ltr" } else { "auto" }) aria-invalid=(problems.is_some()) aria-describedby=[problems] {
@@ -66,23 +73,23 @@ impl Form<'_> {
         })
     }
 
-    pub(super) fn select(&self, codec: Codec, at: &str, label: &str, options: &[(&str, &str)]) -> Markup {
+    pub(super) fn select(&self, codec: FieldCodec, at: &str, label: &str, options: &[(&str, &str)]) -> Markup {
         self.field(codec, at, label, |inputs| inputs.select(0, label, options))
     }
 
-    /// The id of another document.
-    pub(super) fn reference(&self, codec: Codec, at: &str, label: &str, kind: &str) -> Markup {
-        let options = self.options(kind, if codec == Codec::Required { "Choose…" } else { "None" });
+    /// Renders an input for the id of another document.
+    pub(super) fn reference(&self, codec: FieldCodec, at: &str, label: &str, kind: &str) -> Markup {
+        let options = self.options(kind, if codec == FieldCodec::Required { "Choose…" } else { "None" });
         let can_create = options.len() == 1 && matches!(kind, "Topic" | "Purpose" | "Channel");
         let create = self.button(
-            &Command::Create(at.to_owned(), kind.to_owned(), json!("")),
+            &EditorCommand::Create(at.to_owned(), kind.to_owned(), json!("")),
             &format!("New {}…", kind.to_lowercase()),
         );
         self.field(codec, at, label, |inputs| html! { (inputs.select(0, label, &options)) @if can_create { (create) } })
     }
 
-    /// The URL of an image, which can be uploaded.
-    pub(super) fn image(&self, codec: Codec, at: &str, label: &str) -> Markup {
+    /// Renders an input for the URL of an image, with an upload button if the user may publish.
+    pub(super) fn image(&self, codec: FieldCodec, at: &str, label: &str) -> Markup {
         let input = self.text(codec, at, label);
         if self.editor.may_publish { crate::pages::images::chooser(&input) } else { input }
     }
@@ -102,7 +109,7 @@ impl Form<'_> {
     }
 
     pub(super) fn duration(&self, at: &str, label: &str) -> Markup {
-        self.field(Codec::Duration, at, label, |inputs| {
+        self.field(FieldCodec::Duration, at, label, |inputs| {
             html! {
                 span.amount.short[inputs.parts[0].len() < 5] { (inputs.text(0, label, None)) }
                 (inputs.select(1, "Unit", &UNITS))
@@ -115,24 +122,24 @@ impl Form<'_> {
         html! { @if self.editor.draft.ids(kind).contains(&id) { a.button href=(self.editor.address(&format!("{kind}/{id}"), "")) { (label) } } }
     }
 
-    pub(super) fn button(&self, command: &Command, label: &str) -> Markup {
+    pub(super) fn button(&self, command: &EditorCommand, label: &str) -> Markup {
         html! { @if self.editor.may_edit { button name="do" value=(self.encode(command)) { (label) } } }
     }
 
     pub(super) fn remove(&self, at: &str, label: &str) -> Markup {
-        let command = self.encode(&Command::Remove(at.to_owned()));
+        let command = self.encode(&EditorCommand::Remove(at.to_owned()));
         html! { @if self.editor.may_edit { button.remove name="do" value=(command) aria-label=(label) title=(label) { "×" } } }
     }
 
     /// Buttons for alternatives, each with its label and whether it is the current one.
-    pub(super) fn switch<'l>(&self, choices: impl IntoIterator<Item = (&'l str, bool, Command)>) -> Markup {
+    pub(super) fn switch<'l>(&self, choices: impl IntoIterator<Item = (&'l str, bool, EditorCommand)>) -> Markup {
         html! { span.switch { @for (label, is_on, command) in choices {
             button type=[is_on.then_some("button")] name="do" value=(self.encode(&command)) aria-pressed=(is_on) disabled[!self.editor.may_edit] { (label) }
         } } }
     }
 
     /// A button that opens a list of commands.
-    pub(super) fn menu<'l>(&self, label: &str, commands: impl IntoIterator<Item = (&'l str, Command)>) -> Markup {
+    pub(super) fn menu<'l>(&self, label: &str, commands: impl IntoIterator<Item = (&'l str, EditorCommand)>) -> Markup {
         html! { @if self.editor.may_edit { details.menu {
             summary.button { (label) }
             div { @for (label, command) in commands { (self.button(&command, label)) } }
@@ -140,7 +147,7 @@ impl Form<'_> {
     }
 
     /// Names the fields of a map that the form does not show. `shown` lists the others, separated by spaces.
-    pub(super) fn others(&self, at: &str, shown: &str) -> Markup {
+    pub(super) fn unshown_fields(&self, at: &str, shown: &str) -> Markup {
         let names = self.get(at).and_then(Value::as_object).into_iter().flat_map(|fields| fields.keys());
         let others: Vec<_> =
             names.filter(|name| !shown.split(' ').any(|known| known == *name)).map(|name| spaced(name)).collect();
@@ -154,20 +161,21 @@ impl Form<'_> {
         } }
     }
 
-    fn encode(&self, command: &Command) -> String {
+    fn encode(&self, command: &EditorCommand) -> String {
         json!([self.file, command]).to_string()
     }
 
-    /// `lost` are the characters that do not survive the inputs.
+    /// Renders a field, or a link to the YAML if the value contains one of the `lost` characters, which the inputs do
+    /// not preserve.
     fn field_without(
         &self,
         lost: &[char],
-        codec: Codec,
+        codec: FieldCodec,
         at: &str,
         label: &str,
-        inputs: impl FnOnce(&Inputs) -> Markup,
+        inputs: impl FnOnce(&FieldInputs) -> Markup,
     ) -> Markup {
-        let parts = codec.show(self.get(at)).filter(|parts| parts.iter().all(|part| !part.contains(lost)));
+        let parts = codec.to_inputs(self.get(at)).filter(|parts| parts.iter().all(|part| !part.contains(lost)));
         let id = anchor(&self.file, at);
         let findings = self.editor.check.at(&self.file, at).collect::<Vec<_>>();
         let problems = findings.iter().any(|finding| finding.is_problem).then(|| format!("{id}-problems"));
@@ -175,15 +183,15 @@ impl Form<'_> {
         let is_disabled = !self.editor.may_edit;
         html! { div.field id=(id) {
             span.label { (label) }
-            @if let Some(parts) = parts { div.inputs { (inputs(&Inputs { name, parts, is_disabled, problems })) } } @else { (self.only_yaml(at)) }
+            @if let Some(parts) = parts { div.inputs { (inputs(&FieldInputs { name, parts, is_disabled, problems })) } } @else { (self.only_yaml(at)) }
             div id={ (id) "-problems" } { @for finding in findings {
-                p class={ "finding " (finding.tone()) } { @if codec == Codec::Yaml { "Line " (finding.line) ": " } (prose(&finding.message)) }
+                p class={ "finding " (finding.tone()) } { @if codec == FieldCodec::Yaml { "Line " (finding.line) ": " } (prose(&finding.message)) }
             } }
         } }
     }
 }
 
-impl Inputs {
+impl FieldInputs {
     pub(super) fn text(&self, part: usize, label: &str, list: Option<&str>) -> Markup {
         html! {
             input name=(self.name) value=(self.parts[part]) aria-label=(label) list=[list] dir="auto" disabled[self.is_disabled]
@@ -191,12 +199,12 @@ impl Inputs {
         }
     }
 
-    /// An input of type `number` would drop what it cannot parse.
+    /// Renders a short text input, because an input of type `number` would drop text that it cannot parse.
     pub(super) fn number(&self, part: usize, label: &str) -> Markup {
         html! { span.short { (self.text(part, label, None)) } }
     }
 
-    /// The current value is always among the options.
+    /// Renders a drop-down list. The current value is always among the options.
     pub(super) fn select(&self, part: usize, label: &str, options: &[(&str, &str)]) -> Markup {
         let chosen = &self.parts[part];
         html! { select name=(self.name) aria-label=(label) disabled[self.is_disabled] aria-invalid=(self.problems.is_some()) aria-describedby=[&self.problems] {

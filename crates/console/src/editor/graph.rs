@@ -1,7 +1,7 @@
 //! The edges between the steps of a journey, read from its document so that an invalid draft has them too.
 //!
-//! A step without `next` continues at the following one. So after a step is inserted or deleted, each other step is reconnected to
-//! where it led before.
+//! A step without `next` continues at the following one. So after a step is inserted or deleted, each other step is
+//! reconnected to where it led before.
 
 use std::collections::BTreeMap;
 
@@ -10,26 +10,27 @@ use serde_json::{Value, json};
 
 use super::commands::append;
 use super::draft::path;
-use super::unused;
-use crate::parts::text::spaced;
+use super::first_free_id;
+use crate::components::text::spaced;
 
 /// The edge from the trigger to the first step.
 pub(super) const ENTRY: &str = "entry";
 
 /// The fields of a step that do not name its kind.
-pub(super) const COMMON: [&str; 8] = ["id", "name", "next", "on_error", "on_timeout", "timeout", "grace", "retry"];
+pub(super) const COMMON_FIELDS: [&str; 8] =
+    ["id", "name", "next", "on_error", "on_timeout", "timeout", "grace", "retry"];
 
-pub(super) struct Edge {
-    /// The index of its step.
+pub(super) struct DraftEdge {
+    /// The index of the step that the edge leaves.
     pub(super) from: usize,
-    /// The path of the field that names its target, or would.
+    /// The path of the field that names the target. The field need not exist yet.
     pub(super) at: String,
     pub(super) label: String,
     /// The id of a step, or `None` for the end of the journey.
     pub(super) to: Option<String>,
     /// Whether it follows the step's `next`, or the following step.
     pub(super) is_default: bool,
-    /// What the field has before the id.
+    /// The text that precedes the target's id in the field.
     pub(super) prefix: &'static str,
 }
 
@@ -46,11 +47,11 @@ pub(super) fn kind(step: &Value) -> &str {
         .into_iter()
         .flatten()
         .map(|(name, _)| name.as_str())
-        .find(|name| !COMMON.contains(name))
+        .find(|name| !COMMON_FIELDS.contains(name))
         .unwrap_or_default()
 }
 
-pub(super) fn edges(journey: &Value) -> Vec<Edge> {
+pub(super) fn edges(journey: &Value) -> Vec<DraftEdge> {
     let mut all = Vec::new();
     for (from, step) in steps(journey).iter().enumerate() {
         for (field, label) in outcomes(step) {
@@ -59,7 +60,7 @@ pub(super) fn edges(journey: &Value) -> Vec<Edge> {
             let is_default = field == "next" || named.is_none() && !ends;
             let prefix = if named.is_some_and(|named| named.starts_with("goto ")) { "goto " } else { "" };
             let to = if is_default { next(journey, from) } else { named.map(|named| named[prefix.len()..].to_owned()) };
-            all.push(Edge { from, at: format!("steps[{from}].{field}"), label, to, is_default, prefix });
+            all.push(DraftEdge { from, at: format!("steps[{from}].{field}"), label, to, is_default, prefix });
         }
     }
     all
@@ -71,12 +72,12 @@ pub(super) fn insert(text: &str, at: &str, step: &Value) -> Result<String, NotEd
     let new = Some(id(step).to_owned());
     let all = steps(&journey);
     let edge = edges(&journey).into_iter().find(|edge| edge.at == at);
-    let mut defaults = defaults(&journey);
+    let mut defaults = default_targets(&journey);
     let mut text = text.to_owned();
     let (index, to) = match edge {
         None if at == ENTRY => (0, all.first().map(|first| id(first).to_owned())),
         None => return Err(NotEditableError { path: path(at) }),
-        Some(Edge { from, to, .. }) if at.ends_with("].next") => {
+        Some(DraftEdge { from, to, .. }) if at.ends_with("].next") => {
             defaults.insert(id(&all[from]).to_owned(), new);
             (from + 1, to)
         }
@@ -99,11 +100,11 @@ pub(super) fn insert(text: &str, at: &str, step: &Value) -> Result<String, NotEd
     reconnect(text, &defaults)
 }
 
-/// Deletes a step. What led to it then leads where its first edge did.
+/// Deletes a step, and redirects its incoming edges to the target of its first outgoing edge.
 pub(super) fn delete(text: &str, index: usize) -> Result<String, NotEditableError> {
     let journey = read(text);
     let deleted = steps(&journey).get(index).map(|step| id(step).to_owned());
-    let mut defaults = defaults(&journey);
+    let mut defaults = default_targets(&journey);
     let successor =
         edges(&journey).into_iter().find(|edge| edge.from == index && edge.to != deleted).and_then(|edge| edge.to);
     let mut text = edit::remove(text, &path("steps").item(index))?;
@@ -120,7 +121,7 @@ pub(super) fn delete(text: &str, index: usize) -> Result<String, NotEditableErro
 }
 
 pub(super) fn unused_id(journey: &Value, wanted: &str) -> String {
-    unused(wanted, |wanted| steps(journey).iter().any(|step| id(step) == wanted))
+    first_free_id(wanted, |wanted| steps(journey).iter().any(|step| id(step) == wanted))
 }
 
 /// The fields that can name a step's targets, with their labels.
@@ -171,7 +172,7 @@ fn next(journey: &Value, index: usize) -> Option<String> {
 }
 
 /// Where each step continues by default.
-fn defaults(journey: &Value) -> BTreeMap<String, Option<String>> {
+fn default_targets(journey: &Value) -> BTreeMap<String, Option<String>> {
     steps(journey).iter().enumerate().map(|(index, step)| (id(step).to_owned(), next(journey, index))).collect()
 }
 
@@ -196,7 +197,8 @@ fn reconnect(mut text: String, defaults: &BTreeMap<String, Option<String>>) -> R
     Ok(text)
 }
 
-/// A field cannot name the end of the journey, so that gets a step.
+/// Sets the target of the field at path `at`. A field cannot name the end of the journey, so an exit step represents
+/// the end.
 fn connect(text: &str, at: &str, prefix: &str, to: Option<&str>) -> Result<String, NotEditableError> {
     let journey = read(text);
     match to.or(steps(&journey).iter().find(|step| is_end(step)).map(id)) {

@@ -1,4 +1,4 @@
-//! The names of events, properties and traits that have arrived, as suggestions for inputs.
+//! The names of the events, properties and traits that the cluster has received, as suggestions for inputs.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -7,22 +7,23 @@ use std::time::Duration;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use crate::api::{Api, within};
-use crate::parts::text::counted;
+use crate::api::{ConsoleApi, with_timeout};
+use crate::components::text::count_with_noun;
 
-/// Forms do without suggestions if the shards take longer.
+/// Forms are shown without suggestions if the shards take longer than this.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Each list suggests only this many names.
 const SUGGESTIONS_MAX: usize = 300;
 
-/// The most frequent first.
+/// The received names, most frequent first.
 #[derive(Default)]
-pub(super) struct Names(pub(super) Vec<pb::CountedName>);
+pub(super) struct NameSuggestions(pub(super) Vec<pb::CountedName>);
 
-impl Names {
-    pub(super) async fn load(api: &Api) -> Self {
-        let listed = api.insights().list_event_names(within(WAIT_MAX, pb::ListEventNamesRequest::default())).await;
+impl NameSuggestions {
+    pub(super) async fn load(api: &ConsoleApi) -> Self {
+        let listed =
+            api.insights().list_event_names(with_timeout(WAIT_MAX, pb::ListEventNamesRequest::default())).await;
         let mut names = listed.map(|listed| listed.into_inner().names).unwrap_or_default();
         names.sort_by_key(|name| Reverse(name.count));
         Self(names)
@@ -40,12 +41,12 @@ impl Names {
         types.map(String::as_str).filter(|kind| *kind != "null").collect()
     }
 
-    /// Whether it has only arrived as a string, as postcodes do.
-    pub(super) fn is_text(&self, list: &'static str, name: &str) -> bool {
+    /// Whether the field has only been received as a string, as postcodes are.
+    pub(super) fn is_string(&self, list: &'static str, name: &str) -> bool {
         self.types(list, name).into_iter().eq(["string"])
     }
 
-    /// A property appears once for each event that has it.
+    /// Returns the names in a list, with duplicates: a property appears once for each event that has it.
     fn all(&self, list: &'static str) -> impl Iterator<Item = (&str, &pb::CountedName)> {
         self.0.iter().filter_map(move |counted| {
             let (of, name) = match (counted.event.as_str(), counted.field.as_str()) {
@@ -60,7 +61,7 @@ impl Names {
     pub(super) fn suggestions(&self) -> Markup {
         html! { @for list in ["events", "traits", "properties"] { datalist id=(list) {
             @for (name, seen) in self.list(list).take(SUGGESTIONS_MAX) {
-                option value=(name) { @for kind in &seen.types { (kind) " · " } "seen " (counted(seen.count, "time")) }
+                option value=(name) { @for kind in &seen.types { (kind) " · " } "seen " (count_with_noun(seen.count, "time")) }
             }
         } } }
     }

@@ -1,4 +1,5 @@
-//! The parts of the editor that evaluate all customers. Each has a page of its own, which the script loads into its place.
+//! The editor panels that evaluate all customers. Each has its own URL, which the browser script loads into a
+//! placeholder.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -6,19 +7,19 @@ use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 use tonic::{Code, Status};
 
-use super::draft::Draft;
-use super::findings::Check;
-use super::names::Names;
-use super::{Editor, broadcast, split};
-use crate::address::Address;
-use crate::api::{Api, within};
-use crate::pages::publish::review::{self, PREVIEW_MAX};
-use crate::pages::{Page, Section, audience};
-use crate::parts::figures::{reason, total};
-use crate::parts::forms::Forms;
-use crate::parts::scan::{table_with_numbers, who};
-use crate::parts::text::{counted, decimal, number, percent, real};
-use crate::problem::Problem;
+use super::draft::EditorDraft;
+use super::findings::DraftValidation;
+use super::names::NameSuggestions;
+use super::{Editor, broadcast, split_name};
+use crate::api::{ConsoleApi, with_timeout};
+use crate::components::forms::PageContext;
+use crate::components::scan::{customer_link, table_with_numbers};
+use crate::components::stats::{reason, total};
+use crate::components::text::{count_with_noun, decimal, number, percent, to_f64};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
+use crate::pages::publish::review::{self, PREVIEW_TIMEOUT};
+use crate::pages::{ConsolePage, NavSection, audience};
 
 /// The customers of each shard from whom conflicts and effects are estimated, before all are counted.
 const SAMPLE_SIZE: u32 = 100;
@@ -27,22 +28,27 @@ const SAMPLE_SIZE: u32 = 100;
 pub(crate) const COUNTED_MAX: usize = 5;
 
 impl Editor {
-    /// The place for a panel. Its address changes with what it depends on, and only recipients depend on templates.
+    /// Renders the placeholder of a panel. Its URL changes with the documents that the panel depends on. Only the
+    /// recipients panel depends on templates.
     pub(super) fn panel(&self, name: &str, file: &str) -> Markup {
         let mut state = DefaultHasher::new();
-        let files =
-            self.draft.stored.files.iter().filter(|file| name == "recipients" || split(&file.name).0 != "Template");
+        let files = self
+            .draft
+            .stored
+            .files
+            .iter()
+            .filter(|file| name == "recipients" || split_name(&file.name).0 != "Template");
         (files.map(|file| &file.text).collect::<Vec<_>>(), self.check.has_problems()).hash(&mut state);
-        place(&self.panel_address(file).with("show", name).with("state", &state.finish().to_string()))
+        lazy_panel(&self.panel_address(file).with("show", name).with("state", &state.finish().to_string()))
     }
 
-    pub(super) fn panel_address(&self, file: &str) -> Address {
-        Address::of("panel").with("draft", &self.draft.stored.name).with("doc", file)
+    pub(super) fn panel_address(&self, file: &str) -> PageUrl {
+        PageUrl::new("panel").with("draft", &self.draft.stored.name).with("doc", file)
     }
 }
 
 /// The recipients of each message that a change concerns. `panel` names the draft or the proposal.
-pub(crate) fn of_messages(panel: &Address, messages: &[pb::MessageStep]) -> Markup {
+pub(crate) fn recipient_panels(panel: &PageUrl, messages: &[pb::MessageStep]) -> Markup {
     html! { @if !messages.is_empty() { section #recipients.sheet {
         h2 { "Recipients" }
         @for (index, pb::MessageStep { journey, step }) in messages.iter().enumerate() {
@@ -55,20 +61,25 @@ pub(crate) fn of_messages(panel: &Address, messages: &[pb::MessageStep]) -> Mark
     } } }
 }
 
-pub(super) fn place(address: &Address) -> Markup {
+pub(super) fn lazy_panel(address: &PageUrl) -> Markup {
     let name = address.get("show");
     html! { section.sheet id=(name) { h2 { (title(name)) } div data-load=(address) { a href=(address) { "Calculate" } } } }
 }
 
-pub(crate) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Problem> {
+pub(crate) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
     let api = &visitor.api;
-    let (kind, id) = split(page.get("draft"));
+    let (kind, id) = split_name(page.get("draft"));
     let (draft, section, back, label) = if page.get("proposal").is_empty() {
-        let back = Address::editor(kind, id).with("doc", page.get("doc"));
-        (Draft::load(visitor, page.get("draft"), 0).await?, Section::of_kind(kind), back, "Back to the editor")
+        let back = PageUrl::editor(kind, id).with("doc", page.get("doc"));
+        (
+            EditorDraft::load(visitor, page.get("draft"), 0).await?,
+            NavSection::for_kind(kind),
+            back,
+            "Back to the editor",
+        )
     } else {
-        let back = Address::of("proposal").with("id", page.get("proposal"));
-        (Draft::proposed(api, page).await?, Section::Proposals, back, "Back to the proposal")
+        let back = PageUrl::new("proposal").with("id", page.get("proposal"));
+        (EditorDraft::for_proposal(api, page).await?, NavSection::Proposals, back, "Back to the proposal")
     };
     let content = match page.get("show") {
         "size" => size(api, &draft, page).await,
@@ -78,10 +89,10 @@ pub(crate) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
     };
     let content = content.unwrap_or_else(|status| match status.code() {
         Code::InvalidArgument => html! { p.soft { "This appears when the draft’s problems are fixed." } },
-        _ => Problem::from(status).told(),
+        _ => ConsoleError::from(status).alert(),
     });
     let body = html! { div #loaded.sheet { (content) } a href=(back) { (label) } };
-    Ok(Page::new(section, title(page.get("show")), body))
+    Ok(ConsolePage::new(section, title(page.get("show")), body))
 }
 
 fn title(panel: &str) -> &'static str {
@@ -94,14 +105,14 @@ fn title(panel: &str) -> &'static str {
 }
 
 /// Counts over the customers evaluated so far, which are scaled up to all customers until the count is complete.
-struct Estimate {
+struct AudienceEstimate {
     audience: pb::Audience,
     evaluated: u64,
     customers: u64,
 }
 
-impl Estimate {
-    async fn of(api: &Api, page: &Address, request: pb::GetAudienceRequest) -> Result<Self, Status> {
+impl AudienceEstimate {
+    async fn load(api: &ConsoleApi, page: &PageUrl, request: pb::GetAudienceRequest) -> Result<Self, Status> {
         let (audience, stats) =
             futures::try_join!(audience::count(api, page, request), api.stats(pb::StatsRequest::default()))?;
         let evaluated =
@@ -113,25 +124,26 @@ impl Estimate {
         if self.audience.next_page_token.is_empty() {
             return number(count);
         }
-        let scaled = real(count) * real(self.customers) / real(self.evaluated.max(1));
+        let scaled = to_f64(count) * to_f64(self.customers) / to_f64(self.evaluated.max(1));
         let unit = 10_f64.powf((scaled.log10().floor() - 2.0).max(0.0));
         format!("≈\u{a0}{}", decimal((scaled / unit).round() * unit, 0))
     }
 
-    fn progress(&self, page: &Address) -> Markup {
+    fn progress(&self, page: &PageUrl) -> Markup {
         html! { @if !self.audience.next_page_token.is_empty() {
-            p.hint { (if self.audience.searched_shards == 0 { "A rough guess from the first " } else { "Estimated from " }) (number(self.evaluated)) " of " (counted(self.customers, "customer")) "." }
+            p.hint { (if self.audience.searched_shards == 0 { "A rough guess from the first " } else { "Estimated from " }) (number(self.evaluated)) " of " (count_with_noun(self.customers, "customer")) "." }
             progress value=(self.evaluated) max=(self.customers) aria-label="Customers counted" {}
             p { a data-shards=(self.audience.searched_shards) rel="next" href=(page.clone().with("from", &self.audience.next_page_token)) { "Count exactly" } }
         } }
     }
 }
 
-async fn size(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, Status> {
-    let segment = split(page.get("doc")).1.to_owned();
+async fn size(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Markup, Status> {
+    let segment = split_name(page.get("doc")).1.to_owned();
     let files = draft.stored_of("Segment");
     let is_change = !files.is_empty() && draft.published(page.get("doc")).is_some();
-    let estimate = Estimate::of(api, page, pb::GetAudienceRequest { segment, files, ..Default::default() }).await?;
+    let estimate =
+        AudienceEstimate::load(api, page, pb::GetAudienceRequest { segment, files, ..Default::default() }).await?;
     let pb::Audience { sent, kept_out, .. } = &estimate.audience;
     let count = |name| sent.iter().chain(kept_out).find(|count| count.name == name).map_or(0, |count| count.count);
     let sample =
@@ -141,19 +153,19 @@ async fn size(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, Status
         (estimate.progress(page))
         @if is_change { dl.onward { dt { "Would join" } dd { (estimate.number(count("joins"))) } dt { "Would leave" } dd { (estimate.number(count("leaves"))) } } }
         @if !sample.is_empty() { h3.onward { "Sample members" } }
-        ul.plain { @for customer in sample.iter().flatten() { li { (who(&customer.customer_id, &customer.name)) } } }
+        ul.plain { @for customer in sample.iter().flatten() { li { (customer_link(&customer.customer_id, &customer.name)) } } }
     })
 }
 
-async fn recipients(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, Status> {
-    let journey = Some(page.get("journey")).filter(|id| !id.is_empty()).unwrap_or(split(&draft.main).1).to_owned();
+async fn recipients(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Markup, Status> {
+    let journey = Some(page.get("journey")).filter(|id| !id.is_empty()).unwrap_or(split_name(&draft.main).1).to_owned();
     let request = pb::GetAudienceRequest {
         journey,
-        step: page.owned("step"),
+        step: page.get_owned("step"),
         files: draft.stored.files.clone(),
         ..Default::default()
     };
-    let estimate = Estimate::of(api, page, request).await?;
+    let estimate = AudienceEstimate::load(api, page, request).await?;
     let pb::Audience { sent, held, not_sent, kept_out, .. } = &estimate.audience;
     let left_out: Vec<_> =
         kept_out.iter().filter(|count| count.name != "entry_where").chain(not_sent).cloned().collect();
@@ -167,7 +179,7 @@ async fn recipients(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, 
         @for (place, count) in left_out.iter().enumerate() {
             details {
                 summary.count { span { (reason(&count.name)) } span.num { (format!("−{}", estimate.number(count.count)).replace("−≈\u{a0}", "≈\u{a0}−")) } }
-                ul.some { @for id in &count.customer_ids { li { (who(id, "")) } } }
+                ul.some { @for id in &count.customer_ids { li { (customer_link(id, "")) } } }
             }
             progress value=(all - total(&left_out[..=place])) max=(all) aria-label="Remaining recipients" {}
         }
@@ -180,11 +192,11 @@ async fn recipients(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, 
     })
 }
 
-async fn effect(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, Status> {
+async fn effect(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Markup, Status> {
     let request = pb::PreviewRequest { files: draft.stored.files.clone(), sample_size: sample_size(page) };
-    let mut preview = match api.journeys().preview(within(PREVIEW_MAX, request)).await {
+    let mut preview = match api.journeys().preview(with_timeout(PREVIEW_TIMEOUT, request)).await {
         Ok(preview) => preview.into_inner(),
-        Err(status) => return Ok(review::customers(Err(&status), &[])),
+        Err(status) => return Ok(review::effect_on_customers(Err(&status), &[])),
     };
     let counts = preview
         .journeys
@@ -192,18 +204,18 @@ async fn effect(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, Stat
         .flat_map(|it| [&mut it.stay, &mut it.r#move, &mut it.exit, &mut it.enter, &mut it.send])
         .collect();
     let caveat = extrapolate(api, page, preview.sample, counts).await?;
-    let changes = Check::of(api, draft, &Names::default()).await?.changes;
-    Ok(html! { (caveat) (review::customers(Ok(&preview), &changes)) })
+    let changes = DraftValidation::run(api, draft, &NameSuggestions::default()).await?.changes;
+    Ok(html! { (caveat) (review::effect_on_customers(Ok(&preview), &changes)) })
 }
 
-fn sample_size(page: &Address) -> u32 {
+fn sample_size(page: &PageUrl) -> u32 {
     if page.get("exact").is_empty() { SAMPLE_SIZE } else { 0 }
 }
 
 /// Scales the counts of a partial sample up to all customers, and returns a note that says so.
 async fn extrapolate(
-    api: &Api,
-    page: &Address,
+    api: &ConsoleApi,
+    page: &PageUrl,
     sample: Option<pb::CustomerSample>,
     counts: Vec<&mut u64>,
 ) -> Result<Markup, Status> {
@@ -213,16 +225,18 @@ async fn extrapolate(
         *count = *count * customers / sample.customers.max(1);
     }
     Ok(html! { p.note.wait {
-        "A rough guess from the first " (number(sample.customers)) " of " (counted(customers, "customer")) ". "
+        "A rough guess from the first " (number(sample.customers)) " of " (count_with_noun(customers, "customer")) ". "
         a rel="next" href=(page.clone().with("exact", "1")) { "Count exactly" }
     } })
 }
 
-async fn conflicts(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, Status> {
-    let id = split(&draft.main).1;
+async fn conflicts(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Markup, Status> {
+    let id = split_name(&draft.main).1;
     let now = api.now().await?;
-    let ahead =
-        draft.text(&draft.main).and_then(broadcast::latest).map_or(0, |at| at.duration_since(now).as_hours() / 24);
+    let ahead = draft
+        .text(&draft.main)
+        .and_then(broadcast::latest_send_time)
+        .map_or(0, |at| at.duration_since(now).as_hours() / 24);
     let request = pb::GetConflictsRequest {
         workspace: 0,
         days: u32::try_from(ahead + 3).unwrap_or(1).min(730),
@@ -230,14 +244,14 @@ async fn conflicts(api: &Api, draft: &Draft, page: &Address) -> Result<Markup, S
         files: draft.stored.files.clone(),
     };
     let pb::Conflicts { mut overlaps, sample, .. } =
-        api.insights().get_conflicts(within(PREVIEW_MAX, request)).await?.into_inner();
+        api.insights().get_conflicts(with_timeout(PREVIEW_TIMEOUT, request)).await?.into_inner();
     let counts = overlaps.iter_mut().map(|overlap| &mut overlap.shared_customers).collect();
     let caveat = extrapolate(api, page, sample, counts).await?;
     overlaps.retain(|overlap| overlap.shared_customers > 0 && (overlap.journey == id || overlap.other_journey == id));
     let rows = html! { @for overlap in &overlaps {
         @let (other, owner) = if overlap.journey == id { (&overlap.other_journey, &overlap.other_owner) } else { (&overlap.journey, &overlap.owner) };
         tr {
-            td { a href=(Address::journey(other)) { bdi { (other) } } " " bdi.soft { (owner) } }
+            td { a href=(PageUrl::journey(other)) { bdi { (other) } } " " bdi.soft { (owner) } }
             td { (overlap.days.join(", ")) }
             td { bdi { (overlap.channels.join(", ")) } }
             td.num { (number(overlap.shared_customers)) }

@@ -1,4 +1,4 @@
-//! The changes of a draft, and its end: it is published, proposed or discarded.
+//! Shows the changes of a draft, and publishes, proposes or discards it.
 
 use baton_wire::cause;
 use baton_wire::pb::v1 as pb;
@@ -6,27 +6,32 @@ use baton_wire::proposal::new_file;
 use maud::{Markup, html};
 use tonic::{Code, Status};
 
-use super::draft::Draft;
-use super::findings::Check;
-use super::names::Names;
-use super::{Editor, broadcast, panels, split};
-use crate::acts::Act;
-use crate::address::Address;
-use crate::api::{Api, within};
-use crate::pages::Section;
-use crate::pages::publish::PUBLISH_MAX;
-use crate::pages::publish::review::meanwhile;
-use crate::parts::clock::Clock;
-use crate::parts::diff::side_by_side;
-use crate::visitor::Visitor;
+use super::draft::EditorDraft;
+use super::findings::DraftValidation;
+use super::names::NameSuggestions;
+use super::{Editor, broadcast, panels, split_name};
+use crate::actions::FormAction;
+use crate::api::{ConsoleApi, with_timeout};
+use crate::components::clock::TimeFormatter;
+use crate::components::diff::side_by_side;
+use crate::page_url::PageUrl;
+use crate::pages::NavSection;
+use crate::pages::publish::PUBLISH_TIMEOUT;
+use crate::pages::publish::review::concurrent_changes;
+use crate::visitor::ConsoleVisitor;
 
-pub(super) async fn show(api: &Api, editor: &Editor) -> Markup {
+pub(super) async fn show(api: &ConsoleApi, editor: &Editor) -> Markup {
     let draft = &editor.draft;
     let changes = &editor.check.changes;
-    let newer: Vec<_> =
-        changes.iter().filter_map(|change| change.published.as_ref()).filter(|it| it.version > draft.base()).collect();
-    let overtaken =
-        futures::future::join_all(newer.iter().map(|published| meanwhile(api, published, draft.base()))).await;
+    let newer: Vec<_> = changes
+        .iter()
+        .filter_map(|change| change.published.as_ref())
+        .filter(|it| it.version > draft.base_version())
+        .collect();
+    let overtaken = futures::future::join_all(
+        newer.iter().map(|published| concurrent_changes(api, published, draft.base_version())),
+    )
+    .await;
     let is_ready = !changes.is_empty() && !editor.check.has_problems();
     let deleted = deleted(api, draft).await.unwrap_or_default();
     let broadcast = editor.form(&draft.main).filter(|_| draft.is_broadcast());
@@ -35,13 +40,13 @@ pub(super) async fn show(api: &Api, editor: &Editor) -> Markup {
             section.sheet {
                 h2 { @if is_ready { "Before it goes out" } @else if editor.check.has_problems() { "Fix these problems before you publish" } @else { "Nothing has changed" } }
                 @if let Some(time) = draft.text(&draft.main).and_then(broadcast::time) {
-                    p.lead { (broadcast::outlook(api, &draft.main, &time, changes).await) }
+                    p.lead { (broadcast::describe_publish_effect(api, &draft.main, &time, changes).await) }
                 }
                 (editor.list_of_findings())
             }
             @for one in overtaken { (one) }
-            @if is_ready { (panels::of_messages(&editor.panel_address(&draft.main), &editor.check.messages)) }
-                @if is_ready && broadcast.is_none() && changes.iter().any(|change| split(&change.name).0 != "Template") {
+            @if is_ready { (panels::recipient_panels(&editor.panel_address(&draft.main), &editor.check.messages)) }
+                @if is_ready && broadcast.is_none() && changes.iter().any(|change| split_name(&change.name).0 != "Template") {
                     (editor.panel("effect", &draft.main))
                 }
                 @if let Some(form) = broadcast.as_ref().filter(|_| is_ready) {
@@ -56,7 +61,7 @@ pub(super) async fn show(api: &Api, editor: &Editor) -> Markup {
         aside aria-label="Publishing" {
             @if is_ready { (decision(editor, newer.iter().map(|published| published.version.max(draft.version)).max(), &deleted)) }
             @if draft.is_stored() { section.sheet.fields {
-                p.soft { "Last saved by " bdi { (draft.stored.editor) } " on " (Clock::UTC.full(draft.stored.update_time)) "." }
+                p.soft { "Last saved by " bdi { (draft.stored.editor) } " on " (TimeFormatter::UTC.full(draft.stored.update_time)) "." }
                 details {
                     summary.button { "Discard the draft…" }
                     p.onward { "This deletes the changes of everyone who has worked on it." }
@@ -68,11 +73,11 @@ pub(super) async fn show(api: &Api, editor: &Editor) -> Markup {
 }
 
 /// The documents that were deleted, and that publishing the draft would bring back.
-async fn deleted<'d>(api: &Api, draft: &'d Draft) -> Result<Vec<&'d str>, Status> {
+async fn deleted<'d>(api: &ConsoleApi, draft: &'d EditorDraft) -> Result<Vec<&'d str>, Status> {
     let mut deleted = Vec::new();
     for pb::DocumentFile { name, .. } in draft.stored.files.iter().filter(|file| draft.published(&file.name).is_none())
     {
-        let (kind, id) = split(name);
+        let (kind, id) = split_name(name);
         match api.document(kind, id, 0).await {
             Err(status) if status.code() != Code::NotFound => return Err(status),
             Err(status) if cause::of(&status).as_deref() == Some(cause::DELETED) => deleted.push(name.as_str()),
@@ -96,17 +101,22 @@ fn decision(editor: &Editor, overtaken_by: Option<u64>, deleted: &[&str]) -> Mar
     } }
 }
 
-/// Does what the form's button says, deletes the draft, and returns the page that follows.
-pub(super) async fn finish(visitor: &Visitor, mut draft: Draft, form: &Address) -> Result<Address, Status> {
+/// Publishes, proposes or discards the draft, depending on the button. Then deletes the draft, and returns the next
+/// page.
+pub(super) async fn finish(
+    visitor: &ConsoleVisitor,
+    mut draft: EditorDraft,
+    form: &PageUrl,
+) -> Result<PageUrl, Status> {
     let api = &visitor.api;
-    let (kind, id) = split(&draft.stored.name);
+    let (kind, id) = split_name(&draft.stored.name);
     let by = visitor.name.clone();
     if form.get("do") == "discard" {
-        let list = Section::of_kind(kind).address();
+        let list = NavSection::for_kind(kind).address();
         draft.files.clear();
         return draft.save(visitor).await.map(|()| list);
     }
-    let check = Check::of(api, &draft, &Names::load(api).await).await?;
+    let check = DraftValidation::run(api, &draft, &NameSuggestions::load(api).await).await?;
     if check.has_problems() {
         return Err(Status::failed_precondition("Nothing was published, because the draft has problems."));
     }
@@ -119,24 +129,24 @@ pub(super) async fn finish(visitor: &Visitor, mut draft: Draft, form: &Address) 
         .stored
         .files
         .iter()
-        .filter(|file| !check.left_over.contains(&file.name))
+        .filter(|file| !check.unused_templates.contains(&file.name))
         .map(|file| pb::DocumentFile { name: new_file(&file.name), text: file.text.clone() })
         .collect();
-    let edited_version = Some(draft.base().max(form.number("seen")));
+    let edited_version = Some(draft.base_version().max(form.number("seen")));
     let next = if form.get("do") == "publish" {
         api.definitions()
-            .apply(within(PUBLISH_MAX, pb::ApplyRequest { files, by, edited_version, ..Default::default() }))
+            .apply(with_timeout(PUBLISH_TIMEOUT, pb::ApplyRequest { files, by, edited_version, ..Default::default() }))
             .await?;
-        Address::published(split(&draft.main).0, id).with("done", Act::Publish.name())
+        PageUrl::published(split_name(&draft.main).0, id).with("done", FormAction::Publish.name())
     } else {
         let verb = if draft.published(&draft.main).is_some() { "Change" } else { "Add" };
         let title = format!("{verb} the {} {id}", kind.to_lowercase());
-        let reason = form.owned("reason");
+        let reason = form.get_owned("reason");
         let request = pb::CreateProposalRequest { files, title, reason, by, edited_version, ..Default::default() };
-        let number = api.proposals().create(within(PUBLISH_MAX, request)).await?.into_inner().number;
-        Address::of("proposal").with("id", &number.to_string())
+        let number = api.proposals().create(with_timeout(PUBLISH_TIMEOUT, request)).await?.into_inner().number;
+        PageUrl::new("proposal").with("id", &number.to_string())
     };
-    // If a colleague has just changed the draft, it stays. That does not undo what was done.
+    // If another user has just changed the draft, deleting it fails. The action above has still succeeded.
     draft.files.clear();
     draft.save(visitor).await.ok();
     Ok(next)

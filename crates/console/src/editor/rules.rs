@@ -3,11 +3,11 @@
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
-use super::codec::Codec;
-use super::commands::Command;
-use super::comparison::{OPERATORS, PROPERTIES, Scope, TRAITS};
-use super::form::Form;
-use super::names::Names;
+use super::codec::FieldCodec;
+use super::commands::EditorCommand;
+use super::comparison::{FieldScope, OPERATORS, PROPERTIES, TRAITS};
+use super::form::DocumentForm;
+use super::names::NameSuggestions;
 
 /// The conditions that name a document: their field, their label, and the kind of document.
 const REFERENCES: [(&str, &str, &str); 5] = [
@@ -39,26 +39,27 @@ const STATUSES: [(&str, &str); 5] = [
 
 /// What a rule tests, which decides the conditions that can be added.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum About {
+pub(super) enum RuleSubject {
     Customer,
     Event,
 }
 
-pub(super) fn builder(form: &Form<'_>, at: &str, about: About) -> Markup {
-    let additions =
-        conditions(form, about).into_iter().map(|(label, rule)| (label, Command::AddCondition(at.to_owned(), rule)));
+pub(super) fn builder(form: &DocumentForm<'_>, at: &str, about: RuleSubject) -> Markup {
+    let additions = conditions(form, about)
+        .into_iter()
+        .map(|(label, rule)| (label, EditorCommand::AddCondition(at.to_owned(), rule)));
     html! { div.rules {
         @match form.get(at).map(group) {
             None => {},
             Some(None) => (condition(form, at, about)),
             Some(Some(word)) => {
                 @let list = format!("{at}.{word}");
-                p { "Match " (form.switch(["all", "any"].map(|other| (other, other == word, Command::Rename(list.clone(), other.to_owned()))))) " of these" }
+                p { "Match " (form.switch(["all", "any"].map(|other| (other, other == word, EditorCommand::Rename(list.clone(), other.to_owned()))))) " of these" }
                 @for index in 0..form.count(&list) { (condition(form, &format!("{list}[{index}]"), about)) }
                 @if form.count(&list) == 0 { p.hint { (if word == "all" { "Every" } else { "No" }) " customer matches until you add a condition." } }
             },
         }
-        (form.menu(if about == About::Event { "+ Filter" } else { "+ Condition" }, additions))
+        (form.menu(if about == RuleSubject::Event { "+ Filter" } else { "+ Condition" }, additions))
     } }
 }
 
@@ -66,9 +67,9 @@ fn group(rule: &Value) -> Option<&'static str> {
     ["all", "any"].into_iter().find(|word| rule[word].is_array())
 }
 
-fn conditions(form: &Form<'_>, about: About) -> Vec<(&'static str, Value)> {
-    let blank = |scope: Scope| Value::from(scope.write("", "is", "", &Names::default()));
-    if about == About::Event {
+fn conditions(form: &DocumentForm<'_>, about: RuleSubject) -> Vec<(&'static str, Value)> {
+    let blank = |scope: FieldScope| Value::from(scope.write("", "is", "", &NameSuggestions::default()));
+    if about == RuleSubject::Event {
         return vec![("Property", blank(PROPERTIES)), ("Expression", json!({"expr": ""}))];
     }
     let mut all = vec![
@@ -85,62 +86,63 @@ fn conditions(form: &Form<'_>, about: About) -> Vec<(&'static str, Value)> {
     all
 }
 
-fn condition(form: &Form<'_>, whole: &str, about: About) -> Markup {
+fn condition(form: &DocumentForm<'_>, whole: &str, about: RuleSubject) -> Markup {
     let is_negated = form.get(&format!("{whole}.not")).is_some();
     let at = if is_negated { format!("{whole}.not") } else { whole.to_owned() };
     html! { div.condition {
         div.row { @if is_negated { b.pill.bad { "not" } } (inputs(form, &at, about)) }
-        div.tools { (form.button(&Command::Negate(whole.to_owned()), "Invert")) (form.remove(whole, "Remove this condition")) }
+        div.tools { (form.button(&EditorCommand::Negate(whole.to_owned()), "Invert")) (form.remove(whole, "Remove this condition")) }
     } }
 }
 
-fn inputs(form: &Form<'_>, here: &str, about: About) -> Markup {
+fn inputs(form: &DocumentForm<'_>, here: &str, about: RuleSubject) -> Markup {
     let rule = form.get(here).unwrap_or(&Value::Null);
     let Some(kind) = rule.as_object().and_then(|fields| fields.keys().next()) else { return expression(form, here) };
     let whole = format!("{here}.{kind}");
     let at = |field: &str| format!("{whole}.{field}");
     let bound = |field, label, options: &[_]| {
         form.field(
-            Codec::Bound,
+            FieldCodec::Bound,
             &at(field),
             label,
             |inputs| html! { (inputs.select(0, "Comparison", options)) (inputs.number(1, label)) },
         )
     };
     html! { @match (kind.as_str(), REFERENCES.iter().find(|(field, ..)| field == kind)) {
-        (_, Some((_, label, document))) => (form.reference(Codec::Required, &whole, label, document)),
+        (_, Some((_, label, document))) => (form.reference(FieldCodec::Required, &whole, label, document)),
         _ if group(rule).is_some() => (builder(form, here, about)),
         ("did" | "aggregate", _) => {
-            (form.name(Codec::Required, &at("event"), "Event", "events"))
+            (form.name(FieldCodec::Required, &at("event"), "Event", "events"))
             @if kind == "did" { (bound("times", "Times", &TIMES)) } @else {
-                (form.select(Codec::Required, &at("fn"), "Function", &FUNCTIONS))
-                (form.name(Codec::Optional, &at("property"), "Of the property", "properties"))
+                (form.select(FieldCodec::Required, &at("fn"), "Function", &FUNCTIONS))
+                (form.name(FieldCodec::Optional, &at("property"), "Of the property", "properties"))
                 (bound("is", "Result", &BOUNDS))
             }
             (form.duration(&at("within"), "In the last"))
-            (form.others(&whole, "event times fn property is within where"))
-            (builder(form, &at("where"), About::Event))
+            (form.unshown_fields(&whole, "event times fn property is within where"))
+            (builder(form, &at("where"), RuleSubject::Event))
         },
         ("message", _) => {
-            (form.select(Codec::Optional, &at("journey"), "A message of", &form.options("Journey", "any journey")))
-            (form.select(Codec::Optional, &at("status"), "Status", &STATUSES))
+            (form.select(FieldCodec::Optional, &at("journey"), "A message of", &form.options("Journey", "any journey")))
+            (form.select(FieldCodec::Optional, &at("status"), "Status", &STATUSES))
             (form.duration(&at("within"), "In the last"))
-            (form.others(&whole, "journey status within"))
+            (form.unshown_fields(&whole, "journey status within"))
         },
         ("score", _) => {
-            (form.reference(Codec::Required, &at("id"), "Score", "Score"))
-            (form.text(Codec::Number, &at("at_least"), "At least"))
-            (form.text(Codec::Number, &at("at_most"), "At most"))
+            (form.reference(FieldCodec::Required, &at("id"), "Score", "Score"))
+            (form.text(FieldCodec::Number, &at("at_least"), "At least"))
+            (form.text(FieldCodec::Number, &at("at_most"), "At most"))
         },
-        ("expr", _) => (form.text(Codec::Required, &whole, "Expression")),
+        ("expr", _) => (form.text(FieldCodec::Required, &whole, "Expression")),
         _ => (form.only_yaml(here)),
     } }
 }
 
-fn expression(form: &Form<'_>, at: &str) -> Markup {
-    let kinds = [(Codec::Trait, "Trait", TRAITS.list), (Codec::Property, "Property", PROPERTIES.list)];
-    let Some((codec, label, list)) = kinds.into_iter().find(|(codec, ..)| codec.show(form.get(at)).is_some()) else {
-        return form.text(Codec::Required, at, "Expression");
+fn expression(form: &DocumentForm<'_>, at: &str) -> Markup {
+    let kinds = [(FieldCodec::Trait, "Trait", TRAITS.list), (FieldCodec::Property, "Property", PROPERTIES.list)];
+    let Some((codec, label, list)) = kinds.into_iter().find(|(codec, ..)| codec.to_inputs(form.get(at)).is_some())
+    else {
+        return form.text(FieldCodec::Required, at, "Expression");
     };
     form.field(codec, at, label, |inputs| {
         html! {

@@ -4,18 +4,18 @@ use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 use tonic::Status;
 
-use super::form::Form;
-use super::rules::{self, About};
-use crate::address::Address;
-use crate::api::Api;
+use super::form::DocumentForm;
+use super::rules::{self, RuleSubject};
+use crate::api::ConsoleApi;
+use crate::components::chart::columns;
+use crate::components::scan::{customer_link, table};
+use crate::components::text::{number, object, prose};
+use crate::page_url::PageUrl;
 use crate::pages::library::used_by;
-use crate::parts::chart::columns;
-use crate::parts::scan::{table, who};
-use crate::parts::text::{number, object, prose};
 
 const TREND_DAYS: u32 = 90;
 
-pub(super) async fn show(api: &Api, form: &Form<'_>) -> Result<Markup, Status> {
+pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Markup, Status> {
     let mut insights = api.insights();
     let request = pb::GetSegmentHistoryRequest { workspace: 0, segment: form.id().to_owned(), days: TREND_DAYS };
     let (history, users) = futures::join!(insights.get_segment_history(request), used_by(api, &form.file));
@@ -25,7 +25,7 @@ pub(super) async fn show(api: &Api, form: &Form<'_>) -> Result<Markup, Status> {
     Ok(html! { div.with-side {
         section.sheet {
             h2 { "Customers in this segment" }
-            (rules::builder(form, "rule", About::Customer))
+            (rules::builder(form, "rule", RuleSubject::Customer))
             @for finding in form.editor.check.at(&form.file, "").filter(|finding| finding.path.is_empty()) {
                 p class={ "note onward " (finding.tone()) } { (prose(&finding.message)) }
             }
@@ -42,12 +42,12 @@ pub(super) async fn show(api: &Api, form: &Form<'_>) -> Result<Markup, Status> {
     } })
 }
 
-pub(super) async fn members(api: &Api, form: &Form<'_>) -> Result<Markup, Status> {
+pub(super) async fn members(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Markup, Status> {
     let page = &form.editor.page;
     let trait_names = ["name", "first_name", "last_name", "email"].map(str::to_owned).to_vec();
     let request = pb::ListMembersRequest {
         segment: form.id().to_owned(),
-        page_token: page.owned("from"),
+        page_token: page.get_owned("from"),
         trait_names,
         ..Default::default()
     };
@@ -58,9 +58,9 @@ pub(super) async fn members(api: &Api, form: &Form<'_>) -> Result<Markup, Status
         @let of = |name: &str| traits.get(name).and_then(serde_json::Value::as_str).unwrap_or_default();
         @let name = if of("name").is_empty() { [of("first_name"), of("last_name")].join(" ") } else { of("name").to_owned() };
         tr {
-            td { (who(&member.customer_id, name.trim())) }
+            td { (customer_link(&member.customer_id, name.trim())) }
             td { bdi { (of("email")) } }
-            td { a href=(Address::of("why").with("customer", &member.customer_id).with("segment", form.id())) { "Why?" } }
+            td { a href=(PageUrl::new("why").with("customer", &member.customer_id).with("segment", form.id())) { "Why?" } }
         }
     } };
     Ok(html! { div.with-side {

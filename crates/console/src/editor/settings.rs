@@ -3,13 +3,13 @@
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::codec::Codec;
-use super::commands::Command;
-use super::form::Form;
+use super::codec::FieldCodec;
+use super::commands::EditorCommand;
+use super::form::DocumentForm;
 use super::preview;
 
-/// `None` for a kind that has no form.
-pub(super) fn show(kind: &str, form: &Form<'_>) -> Option<Markup> {
+/// Renders the form for a kind of document. Returns `None` for a kind that has no form.
+pub(super) fn show(kind: &str, form: &DocumentForm<'_>) -> Option<Markup> {
     let fields = match kind {
         "Brand" => brand(form),
         "Topic" => topic(form),
@@ -21,57 +21,57 @@ pub(super) fn show(kind: &str, form: &Form<'_>) -> Option<Markup> {
     };
     let draft = (!form.editor.check.has_problems()).then_some(&form.editor.draft.stored);
     Some(
-        html! { div.halves { div { section.sheet.fields { (fields) } } div { @if kind == "Brand" { (preview::of_brand(draft)) } } } },
+        html! { div.halves { div { section.sheet.fields { (fields) } } div { @if kind == "Brand" { (preview::for_brand(draft)) } } } },
     )
 }
 
-fn brand(form: &Form<'_>) -> Markup {
+fn brand(form: &DocumentForm<'_>) -> Markup {
     // A colour picker cannot be empty.
     let colour =
         |at, label| {
-            form.field(Codec::Optional, at, label, |inputs| html! {
+            form.field(FieldCodec::Optional, at, label, |inputs| html! {
         input type=[(inputs.parts[0].len() == 7).then_some("color")] name=(inputs.name) value=(inputs.parts[0])
             placeholder="#2c5a41" aria-label=(label) disabled[inputs.is_disabled];
     })
         };
     html! {
-        (form.text(Codec::Required, "name", "Company name"))
-        div.row { (form.text(Codec::Optional, "sender_name", "Sender’s name")) (form.text(Codec::Optional, "sender_address", "Sender’s address")) }
-        (form.image(Codec::Optional, "logo", "URL of the logo"))
+        (form.text(FieldCodec::Required, "name", "Company name"))
+        div.row { (form.text(FieldCodec::Optional, "sender_name", "Sender’s name")) (form.text(FieldCodec::Optional, "sender_address", "Sender’s address")) }
+        (form.image(FieldCodec::Optional, "logo", "URL of the logo"))
         div.row {
             (colour("colour", "Buttons and headings"))
             (colour("background", "Background"))
-            (form.select(Codec::Optional, "typeface", "Typeface of headings", &[("", "Sans serif"), ("serif", "Serif")]))
+            (form.select(FieldCodec::Optional, "typeface", "Typeface of headings", &[("", "Sans serif"), ("serif", "Serif")]))
         }
         p.hint { "Baton darkens or lightens a colour where text would be hard to read." }
-        (form.text(Codec::Optional, "address", "Postal address"))
-        div.row { (form.text(Codec::Optional, "imprint_url", "Link to the legal notice")) (form.text(Codec::Optional, "privacy_url", "Link to the privacy policy")) }
-        (form.select(Codec::Optional, "language", "Default language", &[("", "English"), ("de", "German"), ("fr", "French"), ("es", "Spanish")]))
-        (form.others("", "kind id name sender_name sender_address logo colour background typeface address imprint_url privacy_url language"))
+        (form.text(FieldCodec::Optional, "address", "Postal address"))
+        div.row { (form.text(FieldCodec::Optional, "imprint_url", "Link to the legal notice")) (form.text(FieldCodec::Optional, "privacy_url", "Link to the privacy policy")) }
+        (form.select(FieldCodec::Optional, "language", "Default language", &[("", "English"), ("de", "German"), ("fr", "French"), ("es", "Spanish")]))
+        (form.unshown_fields("", "kind id name sender_name sender_address logo colour background typeface address imprint_url privacy_url language"))
     }
 }
 
-fn topic(form: &Form<'_>) -> Markup {
+fn topic(form: &DocumentForm<'_>) -> Markup {
     let defaults = [("unsubscribed", "Only those who subscribe"), ("subscribed", "Everyone, until they unsubscribe")];
     html! {
-        (form.text(Codec::Optional, "name", "Name"))
-        (form.text(Codec::Optional, "description", "Description"))
-        (form.select(Codec::Required, "default", "Who gets it", &defaults))
-        (form.text(Codec::List, "channels", "Only on these channels"))
-        (form.select(Codec::Flag, "hidden", "On the preference page", &[("", "Listed"), ("true", "Hidden")]))
-        (form.others("", "kind id name description default channels hidden"))
+        (form.text(FieldCodec::Optional, "name", "Name"))
+        (form.text(FieldCodec::Optional, "description", "Description"))
+        (form.select(FieldCodec::Required, "default", "Who gets it", &defaults))
+        (form.text(FieldCodec::List, "channels", "Only on these channels"))
+        (form.select(FieldCodec::Flag, "hidden", "On the preference page", &[("", "Listed"), ("true", "Hidden")]))
+        (form.unshown_fields("", "kind id name description default channels hidden"))
     }
 }
 
-fn purpose(form: &Form<'_>) -> Markup {
+fn purpose(form: &DocumentForm<'_>) -> Markup {
     let bases = [("consent", "Consent"), ("legitimate_interest", "Legitimate interest"), ("contract", "Contract")];
     html! {
-        (form.select(Codec::Required, "legal_basis", "Legal basis", &bases))
+        (form.select(FieldCodec::Required, "legal_basis", "Legal basis", &bases))
         p.hint { "This is for your records. Marketing always needs a recorded consent to its purpose." }
     }
 }
 
-fn channel(form: &Form<'_>) -> Markup {
+fn channel(form: &DocumentForm<'_>) -> Markup {
     let types = [
         ("email", "Email"),
         ("sms", "SMS"),
@@ -83,37 +83,37 @@ fn channel(form: &Form<'_>) -> Markup {
         ("webhook", "Webhook"),
     ];
     html! {
-        (form.select(Codec::Required, "type", "Type", &types))
-        div { @if form.tree["type"] == "chat" || form.get("trait").is_some() { (form.name(Codec::Optional, "trait", "Trait with the chat id", "traits")) } }
-        (form.text(Codec::List, "providers", "Providers, if not those of the configuration"))
+        (form.select(FieldCodec::Required, "type", "Type", &types))
+        div { @if form.tree["type"] == "chat" || form.get("trait").is_some() { (form.name(FieldCodec::Optional, "trait", "Trait with the chat id", "traits")) } }
+        (form.text(FieldCodec::List, "providers", "Providers, if not those of the configuration"))
         div.row {
-            (form.text(Codec::Number, "cost", "Cost"))
-            (form.select(Codec::Optional, "cost_per", "For each", &[("", "Message"), ("part", "Part of an SMS")]))
+            (form.text(FieldCodec::Number, "cost", "Cost"))
+            (form.select(FieldCodec::Optional, "cost_per", "For each", &[("", "Message"), ("part", "Part of an SMS")]))
         }
-        (form.select(Codec::Flag, "ignore_machines", "Opens and clicks by scanners", &[("", "Count"), ("true", "Do not count")]))
-        (form.others("", "kind id type trait providers cost cost_per ignore_machines"))
+        (form.select(FieldCodec::Flag, "ignore_machines", "Opens and clicks by scanners", &[("", "Count"), ("true", "Do not count")]))
+        (form.unshown_fields("", "kind id type trait providers cost cost_per ignore_machines"))
     }
 }
 
-fn policy(form: &Form<'_>) -> Markup {
+fn policy(form: &DocumentForm<'_>) -> Markup {
     let checks = [
         ("Frequency cap", json!({"frequency_cap": {"scope": "global", "limit": 3, "window": "rolling 7d"}})),
         ("Quiet hours", json!({"quiet_hours": {"from": "21:00", "to": "08:00"}})),
     ];
     html! {
         div.row {
-            (form.select(Codec::Optional, "applies_to", "Applies to", &[("all", "All campaigns"), ("", "Campaigns that name it")]))
-            (form.select(Codec::Optional, "for.segment", "Customers", &form.options("Segment", "All customers")))
+            (form.select(FieldCodec::Optional, "applies_to", "Applies to", &[("all", "All campaigns"), ("", "Campaigns that name it")]))
+            (form.select(FieldCodec::Optional, "for.segment", "Customers", &form.options("Segment", "All customers")))
         }
         @for at in (0..form.count("checks")).map(|index| format!("checks[{index}]")) {
             div.condition.fields { (check(form, &at)) div.tools { (form.remove(&at, "Remove this limit")) } }
         }
-        (form.menu("+ Limit", checks.map(|(label, check)| (label, Command::Append("checks".to_owned(), check)))))
-        (form.others("", "kind id applies_to for checks"))
+        (form.menu("+ Limit", checks.map(|(label, check)| (label, EditorCommand::Append("checks".to_owned(), check)))))
+        (form.unshown_fields("", "kind id applies_to for checks"))
     }
 }
 
-fn check(form: &Form<'_>, at: &str) -> Markup {
+fn check(form: &DocumentForm<'_>, at: &str) -> Markup {
     let cap = format!("{at}.frequency_cap");
     let hours = format!("{at}.quiet_hours");
     let windows = [
@@ -128,43 +128,43 @@ fn check(form: &Form<'_>, at: &str) -> Markup {
         @if form.get(&cap).is_some() {
             h2 { "Frequency cap" }
             div.row {
-                (form.text(Codec::Number, &format!("{cap}.limit"), "Most marketing messages"))
-                (form.select(Codec::Required, &format!("{cap}.window"), "Within", &windows))
-                (form.select(Codec::Required, &format!("{cap}.scope"), "Counted", &[("global", "All together"), ("channel", "For each channel")]))
+                (form.text(FieldCodec::Number, &format!("{cap}.limit"), "Most marketing messages"))
+                (form.select(FieldCodec::Required, &format!("{cap}.window"), "Within", &windows))
+                (form.select(FieldCodec::Required, &format!("{cap}.scope"), "Counted", &[("global", "All together"), ("channel", "For each channel")]))
             }
-            (form.others(&cap, "limit window scope"))
+            (form.unshown_fields(&cap, "limit window scope"))
         } @else if form.get(&hours).is_some() {
             h2 { "Quiet hours, in the customer’s time zone" }
             div.row {
-                (form.text(Codec::Required, &format!("{hours}.from"), "From"))
-                (form.text(Codec::Required, &format!("{hours}.to"), "Until"))
-                (form.text(Codec::List, &format!("{hours}.channels"), "Only on these channels"))
+                (form.text(FieldCodec::Required, &format!("{hours}.from"), "From"))
+                (form.text(FieldCodec::Required, &format!("{hours}.to"), "Until"))
+                (form.text(FieldCodec::List, &format!("{hours}.channels"), "Only on these channels"))
             }
-            (form.others(&hours, "from to channels"))
+            (form.unshown_fields(&hours, "from to channels"))
         } @else {
             (form.only_yaml(at))
         }
     }
 }
 
-fn revenue(form: &Form<'_>) -> Markup {
+fn revenue(form: &DocumentForm<'_>) -> Markup {
     html! {
         h2 { "Orders" }
         div.row {
-            (form.name(Codec::Required, "event", "Order event", "events"))
-            (form.name(Codec::PropertyName, "value", "Property with the amount", "properties"))
+            (form.name(FieldCodec::Required, "event", "Order event", "events"))
+            (form.name(FieldCodec::PropertyName, "value", "Property with the amount", "properties"))
         }
         div.row {
-            (form.text(Codec::Required, "currency", "Currency, such as EUR"))
-            (form.text(Codec::Percent, "margin", "Margin, in %"))
+            (form.text(FieldCodec::Required, "currency", "Currency, such as EUR"))
+            (form.text(FieldCodec::Percent, "margin", "Margin, in %"))
             (form.duration("grace", "Wait for late orders"))
         }
         h2 { "Refunds" }
         div.row {
-            (form.name(Codec::Optional, "refund.event", "Refund event", "events"))
-            (form.name(Codec::PropertyName, "refund.value", "Property with the refund", "properties"))
-            (form.name(Codec::PropertyName, "refund.key", "Property with the order id", "properties"))
+            (form.name(FieldCodec::Optional, "refund.event", "Refund event", "events"))
+            (form.name(FieldCodec::PropertyName, "refund.value", "Property with the refund", "properties"))
+            (form.name(FieldCodec::PropertyName, "refund.key", "Property with the order id", "properties"))
         }
-        (form.others("", "kind id event value currency margin grace refund"))
+        (form.unshown_fields("", "kind id event value currency margin grace refund"))
     }
 }

@@ -1,4 +1,4 @@
-//! How a draft begins: from a starter, another journey, a proposal, or an earlier version.
+//! Creates drafts from a starter (a built-in example), another journey, a proposal, or an earlier version.
 //!
 //! A starter's first document is the main one. The others are the templates of its message steps, in order.
 
@@ -8,14 +8,14 @@ use baton_journey::text::{SourceText, yaml};
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::draft::{Draft, path};
-use super::{blocks, broadcast, copies, split};
-use crate::acts::{self, Act};
-use crate::address::Address;
-use crate::pages::{Page, Section};
-use crate::parts::forms::Forms;
-use crate::problem::Problem;
-use crate::visitor::Visitor;
+use super::draft::{EditorDraft, path};
+use super::{blocks, broadcast, copies, split_name};
+use crate::actions::{self, FormAction};
+use crate::components::forms::PageContext;
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
+use crate::pages::{ConsolePage, NavSection};
+use crate::visitor::ConsoleVisitor;
 
 /// The kind, label, description and documents of each starter.
 pub(super) const STARTERS: [(&str, &str, &str, &str); 20] = [
@@ -91,27 +91,27 @@ pub(super) const STARTERS: [(&str, &str, &str, &str); 20] = [
     ("Revenue", "Revenue", "What counts as an order.", include_str!("starters/revenue.yaml")),
 ];
 
-/// The segment that the first steps publish, and that starters choose.
+/// The segment that the "First steps" page publishes, and that starters use.
 pub(crate) const SUBSCRIBERS: &str = "subscribers";
 
-/// Leaves room for the ids of templates and experiments that begin with it.
+/// The longest name of a new draft. It leaves room for the ids of templates and experiments that begin with the name.
 pub(crate) const NAME_CHARS_MAX: usize = 60;
 
-pub(crate) fn show(forms: Forms<'_>) -> Page {
+pub(crate) fn show(context: PageContext<'_>) -> ConsolePage {
     let kind =
-        STARTERS.iter().find(|starter| starter.0 == forms.page.get("kind")).map_or("Journey", |starter| starter.0);
+        STARTERS.iter().find(|starter| starter.0 == context.page.get("kind")).map_or("Journey", |starter| starter.0);
     let body = html! {
         div.sheet.approval {
-            (forms.unless_allowed(Act::Create, "You need the author role to create a draft."))
-            (form(forms, kind, forms.page.get("starter")))
+            (context.unless_allowed(FormAction::CreateDraft, "You need the author role to create a draft."))
+            (form(context, kind, context.page.get("starter")))
         }
     };
-    Page::new(Section::of_kind(kind), &format!("New {}", kind.to_lowercase()), body)
-        .about("A draft has no effect until it is published.")
+    ConsolePage::new(NavSection::for_kind(kind), &format!("New {}", kind.to_lowercase()), body)
+        .subtitle("A draft has no effect until it is published.")
 }
 
 /// Asks for a name and a starter. Unless `suggested` names one, the first is chosen.
-pub(crate) fn form(forms: Forms<'_>, kind: &str, suggested: &str) -> Markup {
+pub(crate) fn form(context: PageContext<'_>, kind: &str, suggested: &str) -> Markup {
     let starters = STARTERS.iter().filter(|starter| starter.0 == kind);
     let chosen = starters.clone().position(|starter| starter.1 == suggested).unwrap_or(0);
     let inputs = html! {
@@ -125,12 +125,12 @@ pub(crate) fn form(forms: Forms<'_>, kind: &str, suggested: &str) -> Markup {
             p { button.primary { "Create draft" } }
         }
     };
-    forms.of(Act::Create, &[("kind", kind)], &inputs)
+    context.form(FormAction::CreateDraft, &[("kind", kind)], &inputs)
 }
 
 /// Stores a new draft, and returns its page.
-pub(crate) async fn create(visitor: &Visitor, form: &Address) -> Result<Address, Problem> {
-    let refuse = |message: &str| Problem::new(StatusCode::BAD_REQUEST, message);
+pub(crate) async fn create(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<PageUrl, ConsoleError> {
+    let refuse = |message: &str| ConsoleError::new(StatusCode::BAD_REQUEST, message);
     let starter = STARTERS.iter().find(|starter| (starter.0, starter.1) == (form.get("kind"), form.get("starter")));
     let words: Vec<_> = form
         .get("name")
@@ -144,15 +144,15 @@ pub(crate) async fn create(visitor: &Visitor, form: &Address) -> Result<Address,
     let (name, files, version) = match new_kind {
         Some(_) if words.is_empty() => return Err(refuse("the name needs a letter or a digit")),
         Some(kind) => (format!("{kind}/{}", words.join("-").to_lowercase()), Vec::new(), 0),
-        None => earlier(visitor, form).await?,
+        None => load_source_documents(visitor, form).await?,
     };
-    let mut draft = Draft::named(visitor, &name, version).await?;
-    let (kind, id) = split(&name);
+    let mut draft = EditorDraft::load_stored(visitor, &name, version).await?;
+    let (kind, id) = split_name(&name);
     draft.files = files;
     if new_kind.is_some() {
         // An archived journey keeps its statistics, and knows who has entered it.
         if draft.published(&draft.main).is_some()
-            || split(&draft.main).0 == "Journey" && visitor.api.journey(id, 0).await.is_ok()
+            || split_name(&draft.main).0 == "Journey" && visitor.api.journey(id, 0).await.is_ok()
         {
             return Err(refuse(&format!("`{id}` already exists: choose another name")));
         }
@@ -175,47 +175,53 @@ pub(crate) async fn create(visitor: &Visitor, form: &Address) -> Result<Address,
     let number = form.number("proposal");
     if number > 0 && visitor.api.proposal(number).await?.state == baton_wire::proposal::OPEN {
         let rejection = form.clone().with("id", form.get("proposal")).with("comment", "Edited as a draft");
-        acts::review(visitor, &rejection, Act::RejectProposal).await?;
+        actions::review(visitor, &rejection, FormAction::RejectProposal).await?;
     }
-    Ok(Address::editor(kind, id))
+    Ok(PageUrl::editor(kind, id))
 }
 
 /// The draft name, documents and base version of the version, proposal or archived journey that a form names.
-async fn earlier(visitor: &Visitor, form: &Address) -> Result<(String, Vec<pb::DocumentFile>, u64), Problem> {
+async fn load_source_documents(
+    visitor: &ConsoleVisitor,
+    form: &PageUrl,
+) -> Result<(String, Vec<pb::DocumentFile>, u64), ConsoleError> {
     let api = &visitor.api;
     let id = form.get("journey");
     let (files, version) = if let Some((kind, id)) = form.get("document").split_once('/') {
         let text = api.document(kind, id, form.number("version")).await?.text;
-        (vec![pb::DocumentFile { name: form.owned("document"), text }], 0)
+        (vec![pb::DocumentFile { name: form.get_owned("document"), text }], 0)
     } else if id.is_empty() {
         let pb::Proposal { details, base_version, .. } = api.proposal(form.number("proposal")).await?;
-        (Draft::of_changes(&details.unwrap_or_default().changes, "").files, base_version)
+        (EditorDraft::from_changes(&details.unwrap_or_default().changes, "").files, base_version)
     } else {
         let pb::Definition { text, version, .. } =
             api.document("Journey", id, api.journey(id, 0).await?.version).await?;
         (vec![pb::DocumentFile { name: format!("Journey/{id}"), text }], version)
     };
-    let main = files.iter().min_by_key(|file| split(&file.name).0 != "Journey").cloned().unwrap_or_default();
+    let main = files.iter().min_by_key(|file| split_name(&file.name).0 != "Journey").cloned().unwrap_or_default();
     let is_broadcast = broadcast::is_broadcast(&main.text);
-    Ok((if is_broadcast { format!("Broadcast/{}", split(&main.name).1) } else { main.name }, files, version))
+    Ok((if is_broadcast { format!("Broadcast/{}", split_name(&main.name).1) } else { main.name }, files, version))
 }
 
 /// Adds the documents of a starter to an empty draft.
-pub(super) fn fill(draft: &mut Draft, starter: &str) -> Result<(), NotEditableError> {
+pub(super) fn fill(draft: &mut EditorDraft, starter: &str) -> Result<(), NotEditableError> {
     let main = draft.main.clone();
     let documents = yaml::split_documents(&SourceText::new("", starter));
-    let id = draft.add(split(&main).0, split(&main).1, &documents[0].text)?;
+    let id = draft.add(split_name(&main).0, split_name(&main).1, &documents[0].text)?;
     let tree = draft.tree(&main).unwrap_or_default();
     let mut values = Vec::new();
     if tree["category"] == "marketing" {
-        values.extend([("topic".to_owned(), usual(draft, "Topic")), ("purpose".to_owned(), usual(draft, "Purpose"))]);
+        values.extend([
+            ("topic".to_owned(), default_reference(draft, "Topic")),
+            ("purpose".to_owned(), default_reference(draft, "Purpose")),
+        ]);
     }
     let subscribers = if draft.ids("Segment").contains(&SUBSCRIBERS) { SUBSCRIBERS } else { "" };
     let blanks = [
         ("entry.schedule.audience.segment", subscribers.to_owned()),
         ("entry.segment.enters", subscribers.to_owned()),
-        ("steps[0].message.confirm.topic", usual(draft, "Topic")),
-        ("steps[0].message.confirm.purpose", usual(draft, "Purpose")),
+        ("steps[0].message.confirm.topic", default_reference(draft, "Topic")),
+        ("steps[0].message.confirm.purpose", default_reference(draft, "Purpose")),
     ];
     values.extend(
         blanks
@@ -227,15 +233,16 @@ pub(super) fn fill(draft: &mut Draft, starter: &str) -> Result<(), NotEditableEr
         let text =
             documents.get(place + 1).map_or(blank("Template"), |document| document.text.trim_start_matches("---\n"));
         // A broadcast has starters of both kinds. The plain emails of a journey get the brand, if there is one.
-        let is_branded =
-            !draft.is_broadcast() && draft.published("Brand/default").is_some() && usual(draft, "Channel") == "email";
+        let is_branded = !draft.is_broadcast()
+            && draft.published("Brand/default").is_some()
+            && default_reference(draft, "Channel") == "email";
         let designed =
             (is_branded && edit::get(text, &path("text")).is_some()).then(|| blocks::from_text(text)).transpose()?;
         values.push((
             format!("steps[{index}].message.template"),
             draft.add("Template", &id, designed.as_deref().unwrap_or(text))?,
         ));
-        values.push((format!("steps[{index}].message.channel"), usual(draft, "Channel")));
+        values.push((format!("steps[{index}].message.channel"), default_reference(draft, "Channel")));
     }
     values.into_iter().try_for_each(|(at, value)| draft.edit(&main, |text| edit::set(text, &path(&at), &value.into())))
 }
@@ -244,8 +251,9 @@ pub(crate) fn blank(kind: &str) -> &'static str {
     STARTERS.iter().find(|starter| starter.0 == kind).map_or("", |starter| starter.3)
 }
 
-/// The only document of a kind, or the channel `email`. Otherwise it is empty, so that the author must choose.
-pub(super) fn usual(draft: &Draft, kind: &str) -> String {
+/// Returns the id to preselect: the only document of a kind, or the channel `email`. Otherwise it is empty, so that the
+/// author must choose.
+pub(super) fn default_reference(draft: &EditorDraft, kind: &str) -> String {
     let ids = draft.ids(kind);
     ids.iter().find(|id| ids.len() == 1 || (kind, **id) == ("Channel", "email")).copied().unwrap_or_default().to_owned()
 }

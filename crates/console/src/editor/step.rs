@@ -5,13 +5,13 @@ use baton_model::span::CalendarSpan;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
-use super::codec::Codec;
-use super::commands::Command;
-use super::draft::Draft;
-use super::form::Form;
-use super::rules::{self, About};
-use super::{graph, journey, split, starters, template};
-use crate::parts::text::{prose, spaced};
+use super::codec::FieldCodec;
+use super::commands::EditorCommand;
+use super::draft::EditorDraft;
+use super::form::DocumentForm;
+use super::rules::{self, RuleSubject};
+use super::{graph, journey, split_name, starters, template};
+use crate::components::text::{prose, spaced};
 
 /// The field of each kind, the id of a new step, its label and its description.
 const KINDS: [(&str, &str, &str, &str); 10] = [
@@ -37,7 +37,7 @@ pub(super) fn title(step: &Value) -> &str {
 }
 
 /// What a step does, in one line.
-pub(super) fn in_words(step: &Value) -> String {
+pub(super) fn describe(step: &Value) -> String {
     let kind = graph::kind(step);
     let label = KINDS.iter().find(|known| known.0 == kind).map_or(spaced(kind), |known| known.2.to_owned());
     let details = ["/for", "/until/local_time", "/event", "/channel", "/channels/0", "/add", "/who", ""];
@@ -51,21 +51,21 @@ pub(super) fn in_words(step: &Value) -> String {
 }
 
 /// The choice of a step to insert into an edge.
-pub(super) fn chooser(form: &Form<'_>, edge: &str) -> Markup {
+pub(super) fn chooser(form: &DocumentForm<'_>, edge: &str) -> Markup {
     html! { section.sheet {
         h2 { "Add a step" }
-        @for (kind, _, label, description) in KINDS { div.item { (form.button(&Command::AddStep(edge.to_owned(), kind.to_owned()), label)) p.hint { (description) } } }
+        @for (kind, _, label, description) in KINDS { div.item { (form.button(&EditorCommand::AddStep(edge.to_owned(), kind.to_owned()), label)) p.hint { (description) } } }
     } }
 }
 
 /// Inserts a step, and returns its id. A message gets a template of its own.
-pub(super) fn add(draft: &mut Draft, file: &str, edge: &str, kind: &str) -> Result<String, NotEditableError> {
+pub(super) fn add(draft: &mut EditorDraft, file: &str, edge: &str, kind: &str) -> Result<String, NotEditableError> {
     let wanted = KINDS.iter().find(|known| known.0 == kind).map_or(kind, |known| known.1);
     let id = graph::unused_id(&draft.tree(file).unwrap_or_default(), wanted);
-    let long_id = format!("{}-{id}", split(file).1);
+    let long_id = format!("{}-{id}", split_name(file).1);
     let body = match kind {
         "message" => {
-            json!({"template": draft.add("Template", &long_id, starters::blank("Template"))?, "channel": starters::usual(draft, "Channel")})
+            json!({"template": draft.add("Template", &long_id, starters::blank("Template"))?, "channel": starters::default_reference(draft, "Channel")})
         }
         "delay" => json!({"for": "1d"}),
         "wait_for" => json!({"event": "", "timeout": "3d"}),
@@ -83,7 +83,7 @@ pub(super) fn add(draft: &mut Draft, file: &str, edge: &str, kind: &str) -> Resu
     Ok(id)
 }
 
-pub(super) fn fields(form: &Form<'_>, index: usize) -> Markup {
+pub(super) fn fields(form: &DocumentForm<'_>, index: usize) -> Markup {
     let steps = graph::steps(&form.tree);
     let here = format!("steps[{index}]");
     let targets: Vec<_> =
@@ -91,14 +91,14 @@ pub(super) fn fields(form: &Form<'_>, index: usize) -> Markup {
     let step = &steps[index];
     let edges = graph::edges(&form.tree);
     let own = html! {
-        (form.text(Codec::Optional, &format!("{here}.name"), "Name"))
-        (of_kind(form, &here, step))
+        (form.text(FieldCodec::Optional, &format!("{here}.name"), "Name"))
+        (kind_fields(form, &here, step))
         details.more { summary { "Next steps" } div.fields { @for edge in edges.iter().filter(|edge| edge.from == index && edge.prefix.is_empty()) {
-            (form.select(Codec::Optional, &edge.at, format!("Continue at: {}", edge.label).trim_end_matches([':', ' ']), &targets))
+            (form.select(FieldCodec::Optional, &edge.at, format!("Continue at: {}", edge.label).trim_end_matches([':', ' ']), &targets))
         } } }
     };
     html! { section.sheet.fields {
-        div.apart { h2 { bdi { (title(step)) } } (form.button(&Command::DeleteStep(index), "Delete step")) }
+        div.apart { h2 { bdi { (title(step)) } } (form.button(&EditorCommand::DeleteStep(index), "Delete step")) }
         div { @for finding in form.editor.check.at(&form.file, &here) {
             @let message = prose(&finding.message);
             @if !own.0.contains(&message.0) { p class={ "finding " (finding.tone()) } { (message) } }
@@ -107,7 +107,7 @@ pub(super) fn fields(form: &Form<'_>, index: usize) -> Markup {
     } }
 }
 
-fn of_kind(form: &Form<'_>, here: &str, step: &Value) -> Markup {
+fn kind_fields(form: &DocumentForm<'_>, here: &str, step: &Value) -> Markup {
     let kind = graph::kind(step);
     let body = &step[kind];
     let whole = format!("{here}.{kind}");
@@ -117,57 +117,57 @@ fn of_kind(form: &Form<'_>, here: &str, step: &Value) -> Markup {
         "delay" if body.get("random").is_none() && body["until"].get("at").is_none() => {
             @let is_until = body.get("until").is_some();
             p { (form.switch([
-                ("For a while", !is_until, Command::Set(whole.clone(), json!({"for": "1d"}))),
-                ("Until a time of day", is_until, Command::Set(whole.clone(), json!({"until": {"local_time": "09:00"}}))),
+                ("For a while", !is_until, EditorCommand::Set(whole.clone(), json!({"for": "1d"}))),
+                ("Until a time of day", is_until, EditorCommand::Set(whole.clone(), json!({"until": {"local_time": "09:00"}}))),
             ])) }
             @if is_until {
-                (form.text(Codec::Required, &at("until.local_time"), "Local time"))
-                (form.text(Codec::List, &at("until.days"), "Days, such as mon..fri"))
+                (form.text(FieldCodec::Required, &at("until.local_time"), "Local time"))
+                (form.text(FieldCodec::List, &at("until.days"), "Days, such as mon..fri"))
             } @else { (form.duration(&at("for"), "Wait for")) }
-            (form.others(&whole, "for until"))
+            (form.unshown_fields(&whole, "for until"))
         },
         "wait_for" => {
-            @if body.get("event").is_some() { (journey::event(form, &whole, Codec::Required, "Event")) }
-            @if body.get("when").is_some() { (rules::builder(form, &at("when"), About::Customer)) }
+            @if body.get("event").is_some() { (journey::event(form, &whole, FieldCodec::Required, "Event")) }
+            @if body.get("when").is_some() { (rules::builder(form, &at("when"), RuleSubject::Customer)) }
             (form.duration(&if step.get("timeout").is_some() { format!("{here}.timeout") } else { at("timeout") }, "Wait at most"))
-            (form.others(&whole, "event where match when timeout then on_timeout"))
+            (form.unshown_fields(&whole, "event where match when timeout then on_timeout"))
         },
         "time_window" => {
-            div.row { (form.text(Codec::Required, &at("from"), "From")) (form.text(Codec::Required, &at("to"), "To")) }
-            (form.text(Codec::List, &at("days"), "Days, such as mon..fri"))
-            (form.others(&whole, "from to days"))
+            div.row { (form.text(FieldCodec::Required, &at("from"), "From")) (form.text(FieldCodec::Required, &at("to"), "To")) }
+            (form.text(FieldCodec::List, &at("days"), "Days, such as mon..fri"))
+            (form.unshown_fields(&whole, "from to days"))
         },
         "branch" => {
             @for index in 0..form.count(&at("cases")) {
                 div.apart { h3 { "Condition " (index + 1) } (form.remove(&at(&format!("cases[{index}]")), "Remove this branch")) }
-                (rules::builder(form, &at(&format!("cases[{index}].when")), About::Customer))
+                (rules::builder(form, &at(&format!("cases[{index}].when")), RuleSubject::Customer))
             }
-            p { (form.button(&Command::Append(at("cases"), json!({"when": {"all": []}, "then": body["else"]})), "Add a case")) }
+            p { (form.button(&EditorCommand::Append(at("cases"), json!({"when": {"all": []}, "then": body["else"]})), "Add a case")) }
         },
         "split" => {
             @let variants = body["variants"].as_array().map_or(&[][..], Vec::as_slice);
             @for (index, variant) in variants.iter().enumerate() { div.row {
-                (form.text(Codec::Percent, &at(&format!("variants[{index}].weight")), &format!("Share of {} in %", graph::id(variant).to_uppercase())))
+                (form.text(FieldCodec::Percent, &at(&format!("variants[{index}].weight")), &format!("Share of {} in %", graph::id(variant).to_uppercase())))
                 @if variants.len() > 2 { (form.remove(&at(&format!("variants[{index}]")), "Remove this variant")) }
             } }
             @let id = ('a'..='z').map(String::from).find(|id| variants.iter().all(|variant| graph::id(variant) != id));
-            p { (form.button(&Command::Append(at("variants"), json!({"id": id, "weight": 0, "then": body["variants"][0]["then"]})), "Add a variant")) }
+            p { (form.button(&EditorCommand::Append(at("variants"), json!({"id": id, "weight": 0, "then": body["variants"][0]["then"]})), "Add a variant")) }
             p.hint { "Variants are compared by the goal in the journey’s settings." }
-            (form.others(&whole, "experiment variants"))
+            (form.unshown_fields(&whole, "experiment variants"))
         },
-        "list" if body.get("add").is_some() => (form.text(Codec::Required, &at("add"), "List")),
+        "list" if body.get("add").is_some() => (form.text(FieldCodec::Required, &at("add"), "List")),
         "escalate" => {
-            (form.text(Codec::Required, &at("to"), "Team"))
-            (form.select(Codec::Optional, &at("pause"), "Meanwhile", &[("non_transactional", "Send only transactional messages"), ("", "Keep sending")]))
+            (form.text(FieldCodec::Required, &at("to"), "Team"))
+            (form.select(FieldCodec::Optional, &at("pause"), "Meanwhile", &[("non_transactional", "Send only transactional messages"), ("", "Keep sending")]))
         },
-        "approval" => { (form.text(Codec::Required, &at("who"), "Person or team")) (form.duration(&at("timeout"), "Wait at most")) },
-        "exit" => (form.text(Codec::Required, &if body.is_object() { at("reason") } else { whole.clone() }, "Reason")),
+        "approval" => { (form.text(FieldCodec::Required, &at("who"), "Person or team")) (form.duration(&at("timeout"), "Wait at most")) },
+        "exit" => (form.text(FieldCodec::Required, &if body.is_object() { at("reason") } else { whole.clone() }, "Reason")),
         _ => (form.only_yaml(&whole)),
     } }
 }
 
-/// The fields of a message step, and the words of its template.
-pub(super) fn message(form: &Form<'_>, whole: &str) -> Markup {
+/// Renders the fields of a message step, and the subject and text of its template.
+pub(super) fn message(form: &DocumentForm<'_>, whole: &str) -> Markup {
     let at = |field: &str| format!("{whole}.{field}");
     let id = form.get(&at("template")).and_then(Value::as_str).unwrap_or_default();
     let template = form.editor.form(&format!("Template/{id}"));
@@ -177,32 +177,32 @@ pub(super) fn message(form: &Form<'_>, whole: &str) -> Markup {
     let sources = [("text", "Text"), ("trait", "Trait"), ("expression", "Expression")];
     html! {
         div.row {
-            @if form.get(&at("channels")).is_some() { (form.text(Codec::List, &at("channels"), "Channels")) }
-            @else { (form.reference(Codec::Required, &at("channel"), "Channel", "Channel")) }
-            (form.reference(Codec::Required, &at("template"), "Template", "Template"))
+            @if form.get(&at("channels")).is_some() { (form.text(FieldCodec::List, &at("channels"), "Channels")) }
+            @else { (form.reference(FieldCodec::Required, &at("channel"), "Channel", "Channel")) }
+            (form.reference(FieldCodec::Required, &at("template"), "Template", "Template"))
         }
-        div.fields { @if let Some(template) = &template { (template::words(template)) } }
-        @let sharing = form.editor.sharing(&format!("Template/{id}"));
+        div.fields { @if let Some(template) = &template { (template::text_inputs(template)) } }
+        @let sharing = form.editor.shared_template_notice(&format!("Template/{id}"));
         div { @if let Some(sharing) = &sharing { (sharing) } }
         div.acts {
             @if sharing.is_some() {
-                (form.button(&Command::CopyTemplate(at("template")), "Edit a copy"))
+                (form.button(&EditorCommand::CopyTemplate(at("template")), "Edit a copy"))
                 (form.link("Template", id, "Edit the shared template"))
             } @else {
                 (form.link("Template", id, "Edit content"))
-            } (form.button(&Command::Create(at("template"), "Template".to_owned(), json!("")), "New template")) }
+            } (form.button(&EditorCommand::Create(at("template"), "Template".to_owned(), json!("")), "New template")) }
         div.fields { @for name in variables.into_iter().filter(|name| !name.contains(['.', '['])) {
-            (form.field(Codec::Binding, &at(&format!("vars.{name}")), &format!("Value for {name}"), |inputs| html! {
+            (form.field(FieldCodec::Binding, &at(&format!("vars.{name}")), &format!("Value for {name}"), |inputs| html! {
                 (inputs.select(0, "Source", &sources)) (inputs.text(1, name, (inputs.parts[0] == "trait").then_some("traits")))
             }))
         } }
         @if form.get(&at("confirm")).is_some() {
             div.row {
-                (form.reference(Codec::Required, &at("confirm.topic"), "Subscribes to", "Topic"))
-                (form.reference(Codec::Required, &at("confirm.purpose"), "Asks for consent to", "Purpose"))
+                (form.reference(FieldCodec::Required, &at("confirm.topic"), "Subscribes to", "Topic"))
+                (form.reference(FieldCodec::Required, &at("confirm.purpose"), "Asks for consent to", "Purpose"))
             }
         }
-        details.more open[form.get(&at("guard")).is_some()] { summary { "Send only if" } (rules::builder(form, &at("guard"), About::Customer)) }
-        (form.others(whole, "channel channels template vars guard confirm"))
+        details.more open[form.get(&at("guard")).is_some()] { summary { "Send only if" } (rules::builder(form, &at("guard"), RuleSubject::Customer)) }
+        (form.unshown_fields(whole, "channel channels template vars guard confirm"))
     }
 }

@@ -9,51 +9,51 @@ use maud::html;
 use serde_json::Value;
 use tonic::Status;
 
-use super::codec::{Codec, unix_lines};
-use super::commands::{self, Command};
-use super::draft::{Draft, path};
-use super::names::Names;
+use super::codec::{FieldCodec, unix_lines};
+use super::commands::{self, EditorCommand};
+use super::draft::{EditorDraft, path};
+use super::names::NameSuggestions;
 use super::{broadcast, copies, preview, review, translations};
-use crate::address::Address;
+use crate::components::forms::PageContext;
+use crate::error::ConsoleError;
 use crate::frame;
-use crate::pages::Shown;
-use crate::parts::forms::Forms;
-use crate::problem::Problem;
-use crate::visitor::Visitor;
+use crate::page_url::PageUrl;
+use crate::pages::PageResponse;
+use crate::visitor::ConsoleVisitor;
 
-/// The largest form: a draft of 256 KiB, of which each byte can take three, and the names of its inputs.
+/// The largest form: a draft of 256 KiB, which URL encoding can triple, plus the names of its inputs.
 pub(crate) const BYTES_MAX: usize = 1 << 20;
 
 /// Each edit parses its document, so a form with more changes than this is refused.
 const EDITS_MAX: usize = 200;
 
 /// The submitted inputs of one value.
-pub(super) struct Field {
-    pub(super) codec: Codec,
+pub(super) struct SubmittedField {
+    pub(super) codec: FieldCodec,
     pub(super) file: String,
     pub(super) at: String,
     pub(super) parts: Vec<String>,
 }
 
-pub(crate) async fn save(visitor: &Visitor, body: &[u8]) -> Result<Shown, Problem> {
+pub(crate) async fn save(visitor: &ConsoleVisitor, body: &[u8]) -> Result<PageResponse, ConsoleError> {
     let api = &visitor.api;
-    let form = Address::read("save", body);
+    let form = PageUrl::from_encoded("save", body);
     let fields = fields(body);
-    let mut page = Address::named(form.get("back"));
+    let mut page = PageUrl::parse_local(form.get("back"));
     for (name, value) in form_urlencoded::parse(body) {
         if let Some(name) = name.strip_prefix("view.") {
             page = page.with(name, value.trim());
         }
     }
-    let mut draft = Draft::load(visitor, page.get("draft"), form.number("version")).await?;
-    let command: Option<(String, Command)> = serde_json::from_str(form.get("do")).ok();
+    let mut draft = EditorDraft::load(visitor, page.get("draft"), form.number("version")).await?;
+    let command: Option<(String, EditorCommand)> = serde_json::from_str(form.get("do")).ok();
     for name in fields.iter().map(|field| &field.file).chain(command.iter().map(|(file, _)| file)) {
         draft.open(api, name).await?;
     }
     let before = draft.files.clone();
     let shown = draft.tree(&draft.main).unwrap_or_default();
-    let mut applied = apply(&mut draft, &fields, &Names::load(api).await);
-    if applied.is_ok() && fields.iter().all(|field| field.codec != Codec::Yaml) {
+    let mut applied = apply(&mut draft, &fields, &NameSuggestions::load(api).await);
+    if applied.is_ok() && fields.iter().all(|field| field.codec != FieldCodec::Yaml) {
         for file in &before {
             draft.edit(&file.name, |text| translations::mark_outdated(&file.text, text))?;
         }
@@ -69,10 +69,10 @@ pub(crate) async fn save(visitor: &Visitor, body: &[u8]) -> Result<Shown, Proble
         return Err(Status::aborted(format!("this draft has since been {what}")).into());
     }
     applied?;
-    if let Some((file, Command::CopyTemplate(at))) = &command {
+    if let Some((file, EditorCommand::CopyTemplate(at))) = &command {
         draft.open(api, &copies::template_at(&draft, file, at)).await?;
     }
-    if let Some((file, Command::SplitTest(true))) = &command {
+    if let Some((file, EditorCommand::SplitTest(true))) = &command {
         draft.open(api, &broadcast::template(&draft.tree(file).unwrap_or_default(), 0)).await?;
     }
     match (form.get("do"), command) {
@@ -84,71 +84,79 @@ pub(crate) async fn save(visitor: &Visitor, body: &[u8]) -> Result<Shown, Proble
     let notice = match form.get("do") {
         "test" => preview::send_test(visitor, &draft, &form).await,
         "publish" | "propose" | "discard" => match Box::pin(review::finish(visitor, draft, &form)).await {
-            Ok(next) => return Ok(Shown::Elsewhere(next)),
+            Ok(next) => return Ok(PageResponse::Redirect(next)),
             Err(status) => Err(status),
         },
-        // The script keeps the input in use, so the next save must conflict with any that comes before this page is loaded.
-        "" => return Ok(Shown::Elsewhere(page.with("saved", &draft.stored.revision.to_string()))),
-        _ => return Ok(Shown::Elsewhere(page)),
+        // The browser script does not replace the input that is being edited, so the next save must conflict with any
+        // other save that happens before this page is loaded.
+        "" => return Ok(PageResponse::Redirect(page.with("saved", &draft.stored.revision.to_string()))),
+        _ => return Ok(PageResponse::Redirect(page)),
     };
-    let notice = notice.unwrap_or_else(|status| Problem::from(status).told());
-    Box::pin(super::page(Forms { visitor, page: &page }, &notice)).await.map(Shown::Page)
+    let notice = notice.unwrap_or_else(|status| ConsoleError::from(status).alert());
+    Box::pin(super::page(PageContext { visitor, page: &page }, &notice)).await.map(PageResponse::Page)
 }
 
 /// Says why a form was not saved, shows its text, and offers to send it again.
-pub(crate) fn unsaved(problem: &Problem, body: &[u8]) -> Response {
+pub(crate) fn save_error_page(problem: &ConsoleError, body: &[u8]) -> Response {
     let status = problem.status();
-    let back = Address::named(Address::read("save", body).get("back"));
+    let back = PageUrl::parse_local(PageUrl::from_encoded("save", body).get("back"));
     let content = html! {
         div #notice { div.note.alarm.bad role="alert" {
-            p { b { "Your last change is not saved: " } (problem.sentence()) "." }
+            p { b { "Your last change is not saved: " } (problem.message_html()) "." }
             @match status {
-                StatusCode::UNAUTHORIZED => p { a href=(Address::of("overview")) target="_blank" { "Log in in a new tab" } ", and then return to this one." },
+                StatusCode::UNAUTHORIZED => p { a href=(PageUrl::new("overview")) target="_blank" { "Log in in a new tab" } ", and then return to this one." },
                 _ if status.is_server_error() => {},
                 _ => p { "Copy what you want to keep, and then " a data-leaves href=(back) { "load the saved draft" } "." },
             }
         } }
-        form.stacked method="post" action=(Address::of("save")) {
+        form.stacked method="post" action=(PageUrl::new("save")) {
             @for (name, value) in form_urlencoded::parse(body).filter(|(name, _)| name != "do") { input type="hidden" name=(name) value=(value); }
-            @for Field { at, parts, .. } in fields(body).iter().filter(|field| !field.parts[0].is_empty()) {
+            @for SubmittedField { at, parts, .. } in fields(body).iter().filter(|field| !field.parts[0].is_empty()) {
                 label { "Your input " (at) textarea readonly { (parts.join(" ")) } }
             }
             @if status != StatusCode::CONFLICT { button.primary { "Save again" } }
         }
     };
-    frame::alone(status, "Not saved", &content)
+    frame::standalone_page(status, "Not saved", &content)
 }
 
-pub(super) fn fields(body: &[u8]) -> Vec<Field> {
+pub(super) fn fields(body: &[u8]) -> Vec<SubmittedField> {
     let mut inputs = BTreeMap::<_, Vec<_>>::new();
     for (name, value) in form_urlencoded::parse(body) {
         inputs.entry(name.into_owned()).or_default().push(unix_lines(&value));
     }
     let field = |(name, parts): (String, _)| {
-        serde_json::from_str(&name).ok().map(|(codec, file, at)| Field { codec, file, at, parts })
+        serde_json::from_str(&name).ok().map(|(codec, file, at)| SubmittedField { codec, file, at, parts })
     };
     inputs.into_iter().filter_map(field).collect()
 }
 
 /// Rewrites the values whose inputs differ from what the form showed.
-pub(super) fn apply(draft: &mut Draft, fields: &[Field], names: &Names) -> Result<(), Problem> {
+pub(super) fn apply(
+    draft: &mut EditorDraft,
+    fields: &[SubmittedField],
+    names: &NameSuggestions,
+) -> Result<(), ConsoleError> {
     let mut trees = BTreeMap::new();
-    let is_changed = |Field { codec, file, at, parts }: &&Field| {
-        let tree = trees.entry((file.clone(), *codec == Codec::Yaml)).or_insert_with(|| {
-            if *codec == Codec::Yaml { draft.text(file).map(Value::from) } else { draft.tree(file) }.unwrap_or_default()
+    let is_changed = |SubmittedField { codec, file, at, parts }: &&SubmittedField| {
+        let tree = trees.entry((file.clone(), *codec == FieldCodec::Yaml)).or_insert_with(|| {
+            if *codec == FieldCodec::Yaml { draft.text(file).map(Value::from) } else { draft.tree(file) }
+                .unwrap_or_default()
         });
-        codec.show(edit::find(tree, &path(at))).as_ref() != Some(parts)
+        codec.to_inputs(edit::find(tree, &path(at))).as_ref() != Some(parts)
     };
     let changed: Vec<_> = fields.iter().filter(is_changed).collect();
     if changed.len() > EDITS_MAX {
-        return Err(Problem::new(
+        return Err(ConsoleError::new(
             StatusCode::PAYLOAD_TOO_LARGE,
             &format!("a form can change {EDITS_MAX} values at a time"),
         ));
     }
-    for Field { codec, file, at, parts } in changed {
-        draft.edit(file, |text| match codec.read(parts, names) {
-            _ if *codec == Codec::Yaml => Ok(parts[0].replace('\n', if text.contains("\r\n") { "\r\n" } else { "\n" })),
+    for SubmittedField { codec, file, at, parts } in changed {
+        draft.edit(file, |text| match codec.parse_inputs(parts, names) {
+            _ if *codec == FieldCodec::Yaml => {
+                Ok(parts[0].replace('\n', if text.contains("\r\n") { "\r\n" } else { "\n" }))
+            }
             Some(value) => edit::set(text, &path(at), &value),
             None if edit::get(text, &path(at)).is_some() => commands::remove(text, at),
             None => Ok(text.to_owned()),
@@ -157,7 +165,7 @@ pub(super) fn apply(draft: &mut Draft, fields: &[Field], names: &Names) -> Resul
     Ok(())
 }
 
-impl From<NotEditableError> for Problem {
+impl From<NotEditableError> for ConsoleError {
     fn from(NotEditableError { path }: NotEditableError) -> Self {
         let message = format!("the forms cannot change `{path}` in the way it is written, so edit it in the YAML tab");
         Self::new(StatusCode::BAD_REQUEST, &message)

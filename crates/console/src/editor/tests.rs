@@ -1,4 +1,5 @@
-//! Properties of the forms, over the example documents, the scenarios' documents and the starters, with arbitrary strings in them.
+//! Property tests of the editor's forms. They use the example documents, the scenarios' documents and the starters,
+//! with arbitrary strings inserted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -12,8 +13,8 @@ use similar::{DiffTag, TextDiff};
 
 use super::comparison::OPERATORS;
 use super::draft::path;
-use super::rules::About;
-use super::submit::{Field, apply, fields};
+use super::rules::RuleSubject;
+use super::submit::{SubmittedField, apply, fields};
 use super::*;
 
 const FILE: &str = "Journey/test";
@@ -43,21 +44,23 @@ fn tree(text: &str) -> Value {
 }
 
 fn editor(text: &str) -> Editor {
-    let draft =
-        Draft { files: vec![pb::DocumentFile { name: FILE.to_owned(), text: text.to_owned() }], ..Draft::default() };
+    let draft = EditorDraft {
+        files: vec![pb::DocumentFile { name: FILE.to_owned(), text: text.to_owned() }],
+        ..EditorDraft::default()
+    };
     Editor {
         users: std::collections::BTreeMap::new(),
-        page: Address::of("edit"),
+        page: PageUrl::new("edit"),
         draft,
-        check: Check::default(),
-        names: Names::default(),
+        check: DraftValidation::default(),
+        names: NameSuggestions::default(),
         may_edit: true,
         may_publish: true,
     }
 }
 
 /// The inputs of every form of a document.
-fn inputs(text: &str) -> Vec<Field> {
+fn inputs(text: &str) -> Vec<SubmittedField> {
     let editor = editor(text);
     let form = editor.form(FILE).unwrap();
     let mut pages = match form.tree["kind"].as_str() {
@@ -65,9 +68,9 @@ fn inputs(text: &str) -> Vec<Field> {
             journey::entry(&form),
             journey::settings(&form),
             broadcast::fields(&form, &html! {}),
-            picture::of(&form, &[]),
+            diagram::render(&form, &[]),
         ],
-        Some("Segment") => vec![rules::builder(&form, "rule", About::Customer)],
+        Some("Segment") => vec![rules::builder(&form, "rule", RuleSubject::Customer)],
         _ => vec![template::fields(&form)],
     };
     pages.extend((0..form.count("steps")).map(|index| step::fields(&form, index)).chain([editor.yaml()]));
@@ -103,9 +106,9 @@ fn submitted(page: &str) -> String {
     form_urlencoded::Serializer::new(String::new()).extend_pairs(values).finish()
 }
 
-fn saved(text: &str, fields: &[Field]) -> String {
+fn saved(text: &str, fields: &[SubmittedField]) -> String {
     let mut draft = editor(text).draft;
-    apply(&mut draft, fields, &Names::default()).unwrap_or_else(|problem| panic!("{problem:?}\n{text}"));
+    apply(&mut draft, fields, &NameSuggestions::default()).unwrap_or_else(|problem| panic!("{problem:?}\n{text}"));
     draft.files.remove(0).text
 }
 
@@ -155,14 +158,14 @@ fn saving_a_document_as_it_was_opened_changes_nothing() {
 #[test]
 fn a_time_in_one_zone_becomes_an_instant() {
     let typed = ["zone", "2027-07-06", "09:00", "Europe/Berlin"].map(str::to_owned);
-    let value = Codec::Schedule.read(&typed, &Names::default());
+    let value = FieldCodec::Schedule.parse_inputs(&typed, &NameSuggestions::default());
     assert_eq!(value, Some(json!("2027-07-06T09:00:00+02:00[Europe/Berlin]")));
-    assert_eq!(Codec::Schedule.show(value.as_ref()).unwrap(), typed);
+    assert_eq!(FieldCodec::Schedule.to_inputs(value.as_ref()).unwrap(), typed);
 }
 
 #[test]
-fn digits_are_compared_as_the_type_that_has_arrived() {
-    let names = Names(vec![pb::CountedName {
+fn digits_are_compared_as_the_received_type() {
+    let names = NameSuggestions(vec![pb::CountedName {
         field: "zip".to_owned(),
         types: vec!["string".to_owned()],
         ..Default::default()
@@ -180,7 +183,7 @@ fn unfinished_and_mistyped_comparisons_are_mistakes() {
         types: vec![kind.to_owned()],
         ..Default::default()
     };
-    let names = Names(arrived.map(name).into());
+    let names = NameSuggestions(arrived.map(name).into());
     for (name, operator, value, expected) in [
         ("new", "contains", "", "Enter a value"),
         ("zip", "starts with", "\"\"", "Enter a value"),
@@ -239,13 +242,13 @@ proptest! {
     #[test]
     fn one_edit_changes_only_its_own_lines(document: Index, field: Index, string in STRINGS) {
         let before = in_block_style(&tree(document.get::<String>(&DOCUMENTS)), "", "") + "\n";
-        let mut all: Vec<_> = inputs(&before).into_iter().filter(|field| field.codec != Codec::Yaml).collect();
+        let mut all: Vec<_> = inputs(&before).into_iter().filter(|field| field.codec != FieldCodec::Yaml).collect();
         prop_assume!(!all.is_empty() && !string.trim().is_empty());
         let mut field = all.swap_remove(field.index(all.len()));
-        let part = if field.codec == Codec::Duration { 0 } else { field.parts.len() - 1 };
+        let part = if field.codec == FieldCodec::Duration { 0 } else { field.parts.len() - 1 };
         prop_assume!(field.parts[part] != string);
         field.parts[part] = string;
-        let (at, expected) = (field.at.clone(), field.codec.read(&field.parts, &Names::default()));
+        let (at, expected) = (field.at.clone(), field.codec.parse_inputs(&field.parts, &NameSuggestions::default()));
         let after = saved(&before, &[field]);
         prop_assert_eq!(edit::get(&after, &path(&at)), expected);
         let lines: Vec<_> = before.lines().map(str::trim).collect();
@@ -260,8 +263,8 @@ proptest! {
 
     #[test]
     fn what_is_typed_into_a_comparison_can_be_shown_again(name in "[a-z .'-]{0,6}", operator: Index, value in STRINGS) {
-        let written = Codec::Trait.read(&[name, operator.get(&OPERATORS).0.to_owned(), value], &Names::default());
-        prop_assert!(Codec::Trait.show(written.as_ref()).is_some(), "{written:?}");
+        let written = FieldCodec::Trait.parse_inputs(&[name, operator.get(&OPERATORS).0.to_owned(), value], &NameSuggestions::default());
+        prop_assert!(FieldCodec::Trait.to_inputs(written.as_ref()).is_some(), "{written:?}");
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! The languages of a template. With blocks, they share the structure and differ in words.
+//! The translations of a template. In a template with blocks, all languages share the structure and differ only in
+//! text.
 
 use baton_journey::document::block::EmailBlock;
 use baton_journey::text::edit::{self, NotEditableError};
@@ -7,7 +8,7 @@ use serde_json::Value;
 use super::commands;
 use super::draft::path;
 
-/// A new translation begins as a copy of the default content.
+/// Adds a translation, which begins as a copy of the default content.
 pub(super) fn add(text: &str, language: &str) -> Result<String, NotEditableError> {
     let at = path("languages").field(language);
     if language.is_empty() || edit::get(text, &at).is_some() {
@@ -29,7 +30,8 @@ pub(super) fn remove(text: &str, language: &str) -> Result<String, NotEditableEr
     Ok(text)
 }
 
-/// In a template with blocks, marks the translations whose original an edit has changed, and unmarks edited translations.
+/// In a template with blocks, marks the translations whose original an edit has changed, and unmarks edited
+/// translations.
 pub(super) fn mark_outdated(before: &str, after: &str) -> Result<String, NotEditableError> {
     let mut text = after.to_owned();
     let [before, after] = [before, after].map(|text| edit::get(text, &path("")).unwrap_or_default());

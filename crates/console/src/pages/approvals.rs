@@ -1,45 +1,44 @@
-//! What journeys ask people.
+//! The pending approvals: questions from journey steps that a person must decide.
 
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 use serde_json::Value;
 
-use super::{Page, Section};
-use crate::acts::Act;
-use crate::address::Address;
-use crate::parts::clock::Clock;
-use crate::parts::forms::{Forms, choice, plain};
-use crate::parts::scan::who;
-use crate::parts::text::{fields, object};
-use crate::problem::Problem;
+use super::{ConsolePage, NavSection};
+use crate::actions::FormAction;
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::{PageContext, filter_select, id_options};
+use crate::components::scan::customer_link;
+use crate::components::text::{fields, object};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
-/// The questions of one page.
-const QUESTIONS: i32 = 25;
+const PAGE_SIZE: i32 = 25;
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let api = &forms.visitor.api;
-    let page = forms.page;
-    let mut approvals = forms.visitor.api.approvals();
-    let who = page.owned("who");
-    let journey = page.owned("journey");
-    let page_token = page.owned("from");
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let api = &context.visitor.api;
+    let page = context.page;
+    let mut approvals = context.visitor.api.approvals();
+    let who = page.get_owned("who");
+    let journey = page.get_owned("journey");
+    let page_token = page.get_owned("from");
     let is_narrowed = [&who, &journey, &page_token].iter().any(|text| !text.is_empty());
-    let request = pb::ListApprovalsRequest { workspace: 0, who, journey, page_size: QUESTIONS, page_token };
+    let request = pb::ListApprovalsRequest { workspace: 0, who, journey, page_size: PAGE_SIZE, page_token };
     let (listed, journeys) = futures::try_join!(approvals.list(request), api.ids("Journey"))?;
     let pb::ListApprovalsResponse { approvals, next_page_token } = listed.into_inner();
     let body = html! {
-        form.filters action=(Address::of("approvals")) {
-            (choice(page, "journey", "Journey", plain(&journeys)))
+        form.filters action=(PageUrl::new("approvals")) {
+            (filter_select(page, "journey", "Journey", id_options(&journeys)))
             label { "Assignee" input name="who" value=(page.get("who")); }
             button { "Show" }
         }
-        (forms.unless_allowed(Act::Approve, "You need the approver role to approve or reject."))
-        // Not live: a card that moved under the pointer would be decided in place of another.
-        @for approval in &approvals { (card(forms, approval)) }
+        (context.unless_allowed(FormAction::Approve, "You need the approver role to approve or reject."))
+        // No live updates: if the cards moved under the pointer, the user could decide the wrong one.
+        @for approval in &approvals { (card(context, approval)) }
         @if approvals.is_empty() {
             div.sheet.empty {
                 h2 { "No pending approvals" }
-                @if is_narrowed { p { a href=(Address::of("approvals")) { "Show all approvals" } } }
+                @if is_narrowed { p { a href=(PageUrl::new("approvals")) { "Show all approvals" } } }
                 @else { p {
                     "Requests appear here when a customer reaches an " code { "approval" } ", " code { "escalate" }
                     " or " code { "recommend" } " step."
@@ -48,10 +47,11 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         }
         @if !next_page_token.is_empty() { a.button href=(page.clone().with("done", "").with("from", &next_page_token)) { "Next" } }
     };
-    Ok(Page::new(Section::Approvals, "Approvals", body).about("Requests from journeys that need a decision."))
+    Ok(ConsolePage::new(NavSection::Approvals, "Approvals", body)
+        .subtitle("Requests from journeys that need a decision."))
 }
 
-fn card(forms: Forms<'_>, approval: &pb::Approval) -> Markup {
+fn card(context: PageContext<'_>, approval: &pb::Approval) -> Markup {
     let shown = object(approval.show.as_ref(), "");
     let candidates = shown.get("candidates").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
     let inputs = html! {
@@ -62,25 +62,25 @@ fn card(forms: Forms<'_>, approval: &pb::Approval) -> Markup {
         // The first button is the one that Enter presses, and it decides nothing.
         button disabled hidden {}
         button.primary { "Approve" }
-        button formaction=(Address::of(Act::Reject.name())) { "Reject" }
+        button formaction=(PageUrl::new(FormAction::Reject.name())) { "Reject" }
     };
     html! {
         article.sheet.approval {
             h2 { bdi { (approval.step) } " in " bdi { (approval.journey) } }
-            p { "Customer " (who(&approval.customer_id, "")) ", assigned to " b { bdi { (approval.who) } } }
+            p { "Customer " (customer_link(&approval.customer_id, "")) ", assigned to " b { bdi { (approval.who) } } }
             p.soft {
-                "Requested on " (Clock::UTC.full(approval.ask_time))
+                "Requested on " (TimeFormatter::UTC.full(approval.ask_time))
                 @if approval.expire_time.is_some() {
-                    ". Without a decision, the journey continues on " (Clock::UTC.full(approval.expire_time))
+                    ". Without a decision, the journey continues on " (TimeFormatter::UTC.full(approval.expire_time))
                 }
             }
             (fields(&shown))
             @if let Some(conversation) = &approval.conversation {
                 p { bdi { (conversation.excerpt) } }
-                p { a.button href=(Address::conversation(&approval.customer_id)) { "Open the conversation" } }
+                p { a.button href=(PageUrl::conversation(&approval.customer_id)) { "Open the conversation" } }
             }
             @if !approval.conversation.as_ref().is_some_and(|conversation| conversation.pauses) {
-                (forms.of(Act::Approve, &[("customer", &approval.customer_id), ("id", &approval.id)], &inputs))
+                (context.form(FormAction::Approve, &[("customer", &approval.customer_id), ("id", &approval.id)], &inputs))
             }
         }
     }

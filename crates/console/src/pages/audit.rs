@@ -1,4 +1,4 @@
-//! The audit log from some time back: what changed before an alarm, whoever raised it.
+//! The audit log up to a chosen time, which shows the changes that preceded an alarm from any source.
 
 use axum::http::StatusCode;
 use baton_wire::pb::admin::v1 as admin;
@@ -6,30 +6,30 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use maud::html;
 
-use super::{Page, Section};
-use crate::address::Address;
-use crate::parts::changes::{self, AUDIT};
-use crate::parts::forms::Forms;
-use crate::problem::Problem;
+use super::{ConsolePage, NavSection};
+use crate::components::changes::{self, AUDIT_METHOD};
+use crate::components::forms::PageContext;
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
-/// The entries of a page, and how many pages of later ones are passed before one is shown all the same.
-const ENTRIES: i32 = 100;
-const PASSED_MAX: usize = 20;
+const PAGE_SIZE: i32 = 100;
+/// The most pages of newer entries that one request skips before it responds anyway.
+const SKIPPED_PAGES_MAX: usize = 20;
 
-pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Problem> {
+pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
     let framed = |body| {
-        Page::new(Section::Cluster, "Audit log", body)
-            .about("Changes made by users and the balancer, and requests that were refused. Newest first.")
+        ConsolePage::new(NavSection::Cluster, "Audit log", body)
+            .subtitle("Changes made by users and the balancer, and requests that were refused. Newest first.")
     };
-    if !visitor.may(AUDIT) {
+    if !visitor.may_call(AUDIT_METHOD) {
         return Ok(framed(html! { p.note.now { "You need the operator role to view the audit log." } }));
     }
-    let end = end_of(page.get("until")).ok_or_else(|| {
-        Problem::new(StatusCode::BAD_REQUEST, "invalid `until`: expected a time such as `2024-03-31T09:30`")
+    let end = end_of_minute(page.get("until")).ok_or_else(|| {
+        ConsoleError::new(StatusCode::BAD_REQUEST, "invalid `until`: expected a time such as `2024-03-31T09:30`")
     })?;
-    let mut log = admin::AuditLog { entries: Vec::new(), next_page_token: page.owned("from") };
-    for _ in 0..PASSED_MAX {
-        let request = admin::GetAuditLogRequest { page_size: ENTRIES, page_token: log.next_page_token };
+    let mut log = admin::AuditLog { entries: Vec::new(), next_page_token: page.get_owned("from") };
+    for _ in 0..SKIPPED_PAGES_MAX {
+        let request = admin::GetAuditLogRequest { page_size: PAGE_SIZE, page_token: log.next_page_token };
         log = visitor.api.cluster().get_audit_log(request).await?.into_inner();
         log.entries.retain(|entry| entry.at.unwrap_or_default().seconds < end);
         if !log.entries.is_empty() || log.next_page_token.is_empty() {
@@ -37,7 +37,7 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
         }
     }
     Ok(framed(html! {
-        form.filters action=(Address::of("audit")) {
+        form.filters action=(PageUrl::new("audit")) {
             label { "Changes up to (UTC)" input type="datetime-local" name="until" value=(page.get("until")); }
             button { "Show" }
         }
@@ -49,8 +49,8 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
     }))
 }
 
-/// The second behind that minute.
-fn end_of(minute: &str) -> Option<i64> {
+/// Returns the first Unix second after a UTC minute: `i64::MAX` if `minute` is empty, and `None` if it is invalid.
+fn end_of_minute(minute: &str) -> Option<i64> {
     if minute.is_empty() {
         return Some(i64::MAX);
     }

@@ -1,60 +1,59 @@
-//! Nodes, the shards on them, and what is on its way.
+//! The nodes, their shard replicas, and the operations in progress.
 
 mod operations;
 
 use baton_wire::pb::admin::v1 as admin;
 use maud::{Markup, html};
 
-use super::{Page, Section};
-use crate::address::Address;
-use crate::api::within;
-use crate::parts::changes;
-use crate::parts::figures::strip;
-use crate::parts::forms::Forms;
-use crate::parts::health::{Health, PATIENCE};
-use crate::parts::text::{bytes, counted, length, number, prose};
-use crate::problem::Problem;
+use super::{ConsolePage, NavSection};
+use crate::api::with_timeout;
+use crate::components::changes;
+use crate::components::forms::PageContext;
+use crate::components::health::{HEALTH_TIMEOUT, HealthPanel};
+use crate::components::stats::headline_row;
+use crate::components::text::{bytes, count_with_noun, format_duration, number, prose};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
-/// The entries of the audit log that stand here.
-const ENTRIES: usize = 5;
+const AUDIT_ENTRIES_SHOWN: usize = 5;
 
-/// How a shard is on a node: its class, and its word.
-const LEADS: (&str, &str) = ("leads", "leader");
-const FOLLOWS: (&str, &str) = ("follows", "follower");
-const COMES: (&str, &str) = ("comes", "being added");
-const AWAY: (&str, &str) = ("away", "not ready");
+/// The CSS class and the label of each state of a replica.
+const LEADER: (&str, &str) = ("leads", "leader");
+const FOLLOWER: (&str, &str) = ("follows", "follower");
+const JOINING: (&str, &str) = ("comes", "being added");
+const NOT_READY: (&str, &str) = ("away", "not ready");
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let mut client = forms.visitor.api.cluster();
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let mut client = context.visitor.api.cluster();
     let (health, listed) = futures::join!(
-        Health::of(forms.visitor),
-        client.list_operations(within(PATIENCE, admin::ListOperationsRequest {}))
+        HealthPanel::load(context.visitor),
+        client.list_operations(with_timeout(HEALTH_TIMEOUT, admin::ListOperationsRequest {}))
     );
     let health = health?;
     let listed = listed.map(|listed| listed.into_inner().operations);
     let cluster = &health.cluster;
-    let moving = listed.iter().flatten().filter(|operation| !operations::is_over(operation)).collect::<Vec<_>>();
+    let moving = listed.iter().flatten().filter(|operation| !operations::is_finished(operation)).collect::<Vec<_>>();
     let all = |of: fn(&admin::Shard) -> u64| cluster.shards.iter().map(of).sum();
     let more = [
         (number(all(|shard| shard.outbox)), "messages waiting for providers"),
         (number(all(|shard| shard.active_customers)), "customers in memory"),
     ];
     let body = html! {
-        div #alarms data-region { (health.alarms(forms)) }
-        div #figures data-region { (strip(&[health.rates().as_slice(), &more].concat())) }
+        div #alarms data-region { (health.alarms(context)) }
+        div #figures data-region { (headline_row(&[health.rates().as_slice(), &more].concat())) }
         section #nodes.sheet data-region {
             h2 { "Shards by node" }
             ul { @for one in &cluster.nodes { (node(one, &cluster.shards, &moving)) } }
-            p.soft.legend { @for (class, word) in [LEADS, FOLLOWS, COMES, AWAY] { span { i class={ "shard " (class) } {} " " (word) } } }
+            p.soft.legend { @for (class, word) in [LEADER, FOLLOWER, JOINING, NOT_READY] { span { i class={ "shard " (class) } {} " " (word) } } }
         }
         div.with-side {
-            section #operations.sheet data-region { (operations::of(forms, cluster, &listed)) }
+            section #operations.sheet data-region { (operations::render(context, cluster, &listed)) }
             aside #audit.sheet data-region aria-label="Audit log" {
                 h2 { "Audit log" }
                 @match &health.audit {
                     Ok(entries) => {
-                        ul { @for entry in entries.iter().take(ENTRIES) { (changes::entry(entry, false)) } }
-                        p.onward { a href=(Address::of("audit")) { "View the full audit log" } }
+                        ul { @for entry in entries.iter().take(AUDIT_ENTRIES_SHOWN) { (changes::entry(entry, false)) } }
+                        p.onward { a href=(PageUrl::new("audit")) { "View the full audit log" } }
                     },
                     Err(status) => p.soft { (prose(status.message())) },
                 }
@@ -62,34 +61,35 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         }
     };
     let about = html! { p.soft {
-        (health.pill()) " " @if !moving.is_empty() { span.pill.now { (counted(moving.len() as u64, "operation")) " in progress" } " " }
-        (counted(cluster.nodes.len() as u64, "node")) " · data format " (cluster.format) " · "
+        (health.pill()) " " @if !moving.is_empty() { span.pill.now { (count_with_noun(moving.len() as u64, "operation")) " in progress" } " " }
+        (count_with_noun(cluster.nodes.len() as u64, "node")) " · data format " (cluster.format) " · "
         (if cluster.closed { "secured" } else { "unsecured" })
     } };
-    Ok(Page { about, ..Page::new(Section::Cluster, "Cluster", body).live() })
+    Ok(ConsolePage { subtitle: about, ..ConsolePage::new(NavSection::Cluster, "Cluster", body).live() })
 }
 
 fn node(node: &admin::Node, shards: &[admin::Shard], moving: &[&admin::Operation]) -> Markup {
     let role = |shard: &admin::Shard| match shard.replicas.contains(&node.id) {
-        _ if shard.leader == node.id => Some(LEADS),
-        _ if moving.iter().any(|operation| (operation.shard, operation.to) == (shard.id, node.id)) => Some(COMES),
-        true => Some(if node.ready { FOLLOWS } else { AWAY }),
+        _ if shard.leader == node.id => Some(LEADER),
+        _ if moving.iter().any(|operation| (operation.shard, operation.to) == (shard.id, node.id)) => Some(JOINING),
+        true => Some(if node.ready { FOLLOWER } else { NOT_READY }),
         false => None,
     };
     let led = shards.iter().filter(|shard| shard.leader == node.id).count();
     let facts = [
         Some(node.address.clone()),
         (!node.zone.is_empty()).then(|| format!("failure zone {}", node.zone)),
-        (!node.version.is_empty()).then(|| format!("version {}, up for {}", node.version, length(node.uptime_seconds))),
+        (!node.version.is_empty())
+            .then(|| format!("version {}, up for {}", node.version, format_duration(node.uptime_seconds))),
         (node.disk_size_bytes > 0).then(|| format!("{} free", bytes(node.disk_free_bytes))),
-        (node.lag_entries > 0).then(|| format!("{} behind", counted(node.lag_entries, "log entry"))),
+        (node.lag_entries > 0).then(|| format!("{} behind", count_with_noun(node.lag_entries, "log entry"))),
     ];
     html! { li.item.node {
         div {
             p {
                 b { "Node " (node.id) } " "
                 @if node.ready { span.pill.good { "ready" } } @else { span.pill.bad { "not ready" } } " "
-                span.soft { "leads " (counted(led as u64, "shard")) }
+                span.soft { "leads " (count_with_noun(led as u64, "shard")) }
             }
             p.soft { bdi { (facts.into_iter().flatten().collect::<Vec<_>>().join(" · ")) } }
             @if !node.duty.is_empty() { p { bdi { (node.duty) } } }

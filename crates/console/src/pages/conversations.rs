@@ -7,24 +7,27 @@ use baton_model::conversation::AgentAction;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::{Page, Section, Shown};
-use crate::acts::Act;
-use crate::address::Address;
+use super::{ConsolePage, NavSection, PageResponse};
+use crate::actions::FormAction;
+use crate::components::forms::PageContext;
+use crate::components::text::{format_duration, number};
+use crate::error::ConsoleError;
 use crate::frame;
-use crate::parts::forms::Forms;
-use crate::parts::text::{length, number};
-use crate::problem::Problem;
+use crate::page_url::PageUrl;
 
 const PAGE_SIZE: i32 = 25;
 
 /// A form that was not carried out, and why. Its text is shown again.
-pub(crate) struct Rejected<'a> {
-    form: &'a Address,
-    problem: Problem,
+pub(crate) struct RejectedForm<'a> {
+    form: &'a PageUrl,
+    problem: ConsoleError,
 }
 
-pub(super) async fn show(forms: Forms<'_>, rejected: Option<Rejected<'_>>) -> Result<Page, Problem> {
-    let Forms { visitor, page } = forms;
+pub(super) async fn show(
+    context: PageContext<'_>,
+    rejected: Option<RejectedForm<'_>>,
+) -> Result<ConsolePage, ConsoleError> {
+    let PageContext { visitor, page } = context;
     let list = |view: &str, page_size, page_token| {
         let state = match view {
             "" => "open",
@@ -34,7 +37,7 @@ pub(super) async fn show(forms: Forms<'_>, rejected: Option<Rejected<'_>>) -> Re
         let request = pb::ListConversationsRequest {
             workspace: 0,
             state: state.to_owned(),
-            team: page.owned("team"),
+            team: page.get_owned("team"),
             mine: view == "mine",
             by: visitor.name.clone(),
             page_size,
@@ -44,7 +47,7 @@ pub(super) async fn show(forms: Forms<'_>, rejected: Option<Rejected<'_>>) -> Re
     };
     let view = page.get("view");
     let (listed, open, mine) = futures::try_join!(
-        list(view, PAGE_SIZE, page.owned("from")),
+        list(view, PAGE_SIZE, page.get_owned("from")),
         list("", 1, String::new()),
         list("mine", 1, String::new())
     )?;
@@ -52,7 +55,7 @@ pub(super) async fn show(forms: Forms<'_>, rejected: Option<Rejected<'_>>) -> Re
         "" => {
             html! { div.empty { h2 { "Choose a conversation" } p { "Replies and hand-overs from journeys arrive here." } } }
         }
-        _ => Box::pin(thread::show(forms, &listed.agent, rejected.as_ref())).await?,
+        _ => Box::pin(thread::show(context, &listed.agent, rejected.as_ref())).await?,
     };
     let counted = |label, found: &pb::ListConversationsResponse| {
         format!("{label} ({}{})", number(found.count), if found.count_is_partial { "+" } else { "" })
@@ -63,14 +66,14 @@ pub(super) async fn show(forms: Forms<'_>, rejected: Option<Rejected<'_>>) -> Re
         ("Waiting for the customer".to_owned(), "waiting"),
         ("Closed".to_owned(), "closed"),
     ];
-    let here = Address::of("conversations").with("team", page.get("team"));
+    let here = PageUrl::new("conversations").with("team", page.get("team"));
     let tabs =
         frame::tabs(views.iter().map(|(label, name)| (label.as_str(), here.clone().with("view", name), *name == view)));
     let here = here.with("view", view).with("from", page.get("from"));
     let body = html! {
         div.desk {
             div.queue {
-                form.filters action=(Address::of("conversations")) {
+                form.filters action=(PageUrl::new("conversations")) {
                     input type="hidden" name="view" value=(view);
                     label { "Team" input name="team" value=(page.get("team")) placeholder="All teams" size="12"; }
                     button { "Show" }
@@ -80,10 +83,10 @@ pub(super) async fn show(forms: Forms<'_>, rejected: Option<Rejected<'_>>) -> Re
             (thread)
         }
     };
-    Ok(Page { tabs, ..Page::new(Section::Conversations, "Conversations", body).live() })
+    Ok(ConsolePage { tabs, ..ConsolePage::new(NavSection::Conversations, "Conversations", body).live() })
 }
 
-fn queue(listed: &pb::ListConversationsResponse, here: &Address, current: &str) -> Markup {
+fn queue(listed: &pb::ListConversationsResponse, here: &PageUrl, current: &str) -> Markup {
     let minutes = |one: &pb::Conversation| {
         listed.time.unwrap_or_default().seconds.abs_diff(one.state_time.unwrap_or_default().seconds) / 60
     };
@@ -92,7 +95,7 @@ fn queue(listed: &pb::ListConversationsResponse, here: &Address, current: &str) 
             a href=(here.clone().with("customer", &one.customer_id)) aria-current=[(one.customer_id == current).then_some("true")] {
                 span.apart {
                     b { bdi { (name(one)) } }
-                    small { @if minutes(one) == 0 { "now" } @else { (length(minutes(one) * 60)) } }
+                    small { @if minutes(one) == 0 { "now" } @else { (format_duration(minutes(one) * 60)) } }
                 }
                 bdi.excerpt { (one.excerpt) }
                 span {
@@ -119,7 +122,7 @@ fn name(conversation: &pb::Conversation) -> &str {
 }
 
 /// The name, the method and the confirmation of an action's form.
-pub(crate) fn act_row(action: AgentAction) -> (&'static str, &'static str, &'static str) {
+pub(crate) fn action_metadata(action: AgentAction) -> (&'static str, &'static str, &'static str) {
     match action {
         AgentAction::Take => ("take", "/baton.v1.ConversationService/Take", "The conversation is yours."),
         AgentAction::Release => ("leave", "/baton.v1.ConversationService/Release", "The conversation is released."),
@@ -129,19 +132,23 @@ pub(crate) fn act_row(action: AgentAction) -> (&'static str, &'static str, &'sta
     }
 }
 
-pub(crate) async fn act(forms: Forms<'_>, form: &Address, action: AgentAction) -> Result<Shown, Problem> {
-    let visitor = forms.visitor;
+pub(crate) async fn perform(
+    context: PageContext<'_>,
+    form: &PageUrl,
+    action: AgentAction,
+) -> Result<PageResponse, ConsoleError> {
+    let visitor = context.visitor;
     let action = if form.get("kind") == "note" { AgentAction::Note } else { action };
     // Without a login the name is not a person's, and an agent's own address is not for customers.
     let sender_name =
         Some(visitor.name.clone()).filter(|name| name != "console" && !name.contains('@')).unwrap_or_default();
     let request = pb::ConversationAction {
         workspace: 0,
-        customer_id: form.owned("customer"),
+        customer_id: form.get_owned("customer"),
         revision: form.number("revision"),
         by: visitor.name.clone(),
         text: form.get("text").replace("\r\n", "\n"),
-        channel: form.owned("channel"),
+        channel: form.get_owned("channel"),
         sender_name,
         cancel_waiting: form.get("waiting") == "cancel",
     };
@@ -157,16 +164,23 @@ pub(crate) async fn act(forms: Forms<'_>, form: &Address, action: AgentAction) -
     let done = match result {
         Ok(response) => response.into_inner(),
         Err(status) => {
-            return Box::pin(show(forms, Some(Rejected { form, problem: status.into() }))).await.map(Shown::Page);
+            return Box::pin(show(context, Some(RejectedForm { form, problem: status.into() })))
+                .await
+                .map(PageResponse::Page);
         }
     };
-    // It is open again if the customer has written meanwhile, or the reply has failed.
+    // The conversation is open again if the customer has written meanwhile, or the reply has failed.
     if action == AgentAction::Reply
         && !form.get("close").is_empty()
         && let Some(after) = done.conversation.filter(|after| !done.duplicate && after.state == "waiting")
     {
         let request = pb::ConversationAction { revision: after.revision, text: String::new(), ..request };
-        client.close(request).await.map_err(|status| Problem::from(status).after("The reply is being sent"))?;
+        client
+            .close(request)
+            .await
+            .map_err(|status| ConsoleError::from(status).with_progress("The reply is being sent"))?;
     }
-    Ok(Shown::Elsewhere(forms.page.clone().with("earlier", "").with("done", Act::Converse(action).name())))
+    Ok(PageResponse::Redirect(
+        context.page.clone().with("earlier", "").with("done", FormAction::Conversation(action).name()),
+    ))
 }

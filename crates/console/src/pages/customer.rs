@@ -1,57 +1,68 @@
-//! One customer: their life, and beside it what holds now.
+//! One customer: their timeline, beside their current state.
 
 pub(crate) mod contact;
-mod life;
 pub(super) mod merge;
-pub(super) mod side;
+pub(super) mod sidebar;
+mod timeline;
 
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::{Page, Section};
-use crate::acts::Act;
-use crate::address::Address;
+use super::{ConsolePage, NavSection};
+use crate::actions::FormAction;
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::PageContext;
+use crate::components::message_status;
+use crate::components::text::number;
+use crate::error::ConsoleError;
 use crate::frame;
-use crate::parts::clock::Clock;
-use crate::parts::fate;
-use crate::parts::forms::Forms;
-use crate::parts::text::number;
-use crate::problem::Problem;
-pub(super) use life::sentence;
+use crate::page_url::PageUrl;
+pub(super) use timeline::describe_decision;
 
-/// The inputs of one page. A message takes three or more.
-const INPUTS: i32 = 150;
+/// The timeline entries on one page. A message takes three or more.
+const TIMELINE_PAGE_SIZE: i32 = 150;
 
-/// The newest messages whose fate a life shows. Older ones show what was decided.
-const MESSAGES: i32 = 200;
+/// The timeline shows the current status of this many of the newest messages. For older ones it shows only the
+/// decision.
+const MESSAGES_MAX: i32 = 200;
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let api = &forms.visitor.api;
-    let page = forms.page;
-    let id = forms.page.get("id");
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let api = &context.visitor.api;
+    let page = context.page;
+    let id = context.page.get("id");
     let mut customers = api.customers();
     let mut sends = api.messages();
     let customer_id = id.to_owned();
-    let page_token = page.owned("before");
+    let page_token = page.get_owned("before");
     let (customer, timeline, messages, journeys, segments) = futures::try_join!(
         api.customer(id),
-        customers.timeline(pb::TimelineRequest { customer_id, page_size: INPUTS, page_token, ..Default::default() }),
-        sends.list(pb::ListMessagesRequest { customer_id: id.to_owned(), page_size: MESSAGES, ..Default::default() }),
+        customers.timeline(pb::TimelineRequest {
+            customer_id,
+            page_size: TIMELINE_PAGE_SIZE,
+            page_token,
+            ..Default::default()
+        }),
+        sends.list(pb::ListMessagesRequest {
+            customer_id: id.to_owned(),
+            page_size: MESSAGES_MAX,
+            ..Default::default()
+        }),
         api.ids("Journey"),
         api.ids("Segment"),
     )?;
     let timeline = timeline.into_inner();
-    let clock = Clock::of(&customer);
+    let clock = TimeFormatter::for_customer(&customer);
     let here = page.clone().with("done", "");
     let shows_all = !page.get("all").is_empty();
-    let life = life::Life { customer: id, messages: &messages.get_ref().messages, clock: &clock, shows_all };
+    let view =
+        timeline::TimelineView { customer: id, messages: &messages.get_ref().messages, clock: &clock, shows_all };
     let body = html! {
         div #holds data-region {
-            (holds(forms, &customer, &clock))
-            @if let Some(message) = contact::failures(life.messages).into_iter().find(|message| message.category != "marketing") {
+            (suspension_notice(context, &customer, &clock))
+            @if let Some(message) = contact::failures(view.messages).into_iter().find(|message| message.category != "marketing") {
                 div.note.bad {
-                    p { b { "The message " bdi { (message.template) } " of " (clock.full(message.decide_time)) " did not arrive. " } (fate::pill(message)) }
-                    a href=(Address::contact(id)) { "Check the address" }
+                    p { b { "The message " bdi { (message.template) } " of " (clock.full(message.decide_time)) " did not arrive. " } (message_status::pill(message)) }
+                    a href=(PageUrl::contact(id)) { "Check the address" }
                 }
             }
         }
@@ -60,34 +71,34 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
                 p.switches {
                     @if !page.get("before").is_empty() { a href=(here.clone().with("before", "")) { "Newest" } }
                     a href=(here.clone().with("all", if shows_all { "" } else { "1" })) { (if shows_all { "Show less" } else { "Show every step and attempt" }) }
-                    a href=(Address::of("messages").with("customer", id)) { "All messages" }
+                    a href=(PageUrl::new("messages").with("customer", id)) { "All messages" }
                 }
-                (life.of(&timeline.entries))
+                (view.render(&timeline.entries))
                 @if !timeline.next_page_token.is_empty() { a.button href=(here.with("before", &timeline.next_page_token)) { "Earlier" } }
             }
-            (side::show(forms, &customer, &clock, [&journeys, &segments]))
+            (sidebar::show(context, &customer, &clock, [&journeys, &segments]))
         }
     };
-    Ok(framed(page, &customer, body).live())
+    Ok(tab_page(page, &customer, body).live())
 }
 
 /// One of a customer's tabs.
-fn framed(page: &Address, customer: &pb::Customer, body: Markup) -> Page {
+fn tab_page(page: &PageUrl, customer: &pb::Customer, body: Markup) -> ConsolePage {
     let id = page.get("id");
-    let clock = Clock::of(customer);
+    let clock = TimeFormatter::for_customer(customer);
     let is_contact = page.page == "contact";
     let tabs = frame::tabs([
-        ("Timeline", Address::customer(id), !is_contact),
-        ("Contact and privacy", Address::contact(id), is_contact),
+        ("Timeline", PageUrl::customer(id), !is_contact),
+        ("Contact and privacy", PageUrl::contact(id), is_contact),
     ]);
     let about = html! { p.soft { @if !customer.name.is_empty() { code { bdi { (id) } } " · " } (clock.now(customer.time)) " in " (customer.zone) } };
     let title = if customer.name.is_empty() { id } else { &customer.name };
-    Page { about, tabs, ..Page::new(Section::Customers, title, body) }
+    ConsolePage { subtitle: about, tabs, ..ConsolePage::new(NavSection::Customers, title, body) }
 }
 
-/// What keeps everything from happening.
-fn holds(forms: Forms<'_>, customer: &pb::Customer, clock: &Clock) -> Markup {
-    let resume = |label| forms.button(Act::Resume, &[("customer", &customer.customer_id)], label);
+/// Renders a notice if the customer is paused, or parked after repeated processing failures.
+fn suspension_notice(context: PageContext<'_>, customer: &pb::Customer, clock: &TimeFormatter) -> Markup {
+    let resume = |label| context.button(FormAction::Resume, &[("customer", &customer.customer_id)], label);
     html! {
         @if let Some(parking) = &customer.parking {
             div.note.bad {

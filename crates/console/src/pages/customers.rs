@@ -1,4 +1,4 @@
-//! Finding a customer: at once by id, mail address or phone number, else by looking through all.
+//! Customer search: a direct lookup by id, email address or phone number, or else a scan of all customers.
 
 use baton_model::ids::SendId;
 use baton_wire::pb::v1 as pb;
@@ -6,44 +6,45 @@ use baton_wire::pb::v1::address::Address as Trait;
 use maud::{Markup, html};
 use tonic::{Code, Status};
 
-use super::{Page, Section, Shown};
-use crate::address::Address;
-use crate::api::Api;
-use crate::parts::forms::Forms;
-use crate::parts::scan::{Scan, who};
-use crate::problem::Problem;
+use super::{ConsolePage, NavSection, PageResponse};
+use crate::api::ConsoleApi;
+use crate::components::forms::PageContext;
+use crate::components::scan::{CustomerSearchPage, customer_link};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
-/// Fewer digits are no phone number.
+/// A query with fewer digits is not treated as a phone number.
 const PHONE_DIGITS_MIN: usize = 6;
 
 /// The most documents that a search names.
 const DOCUMENTS_MAX: usize = 10;
 
-pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Shown, Problem> {
+pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Result<PageResponse, ConsoleError> {
     let api = &visitor.api;
     let query = page.get("q").trim();
     let (known, documents) = if page.get("from").is_empty() && !query.is_empty() {
-        futures::try_join!(at_once(api, query), documents(api, query))?
+        futures::try_join!(find_exact(api, query), documents(api, query))?
     } else {
         Default::default()
     };
     let is_journey = documents.iter().any(|document| document.kind == "Journey" && document.id == query);
     match &known[..] {
-        [] if is_journey => return Ok(Shown::Elsewhere(Address::journey(query))),
-        [one] if !is_journey => return Ok(Shown::Elsewhere(Address::customer(one))),
+        [] if is_journey => return Ok(PageResponse::Redirect(PageUrl::journey(query))),
+        [one] if !is_journey => return Ok(PageResponse::Redirect(PageUrl::customer(one))),
         [] if query.parse::<SendId>().is_ok() => {
-            return Ok(Shown::Elsewhere(Address::of("messages").with("id", query)));
+            return Ok(PageResponse::Redirect(PageUrl::new("messages").with("id", query)));
         }
         [] => {}
         several => {
-            let body = html! { (named(&documents)) ul.sheet.plain { @for id in several { li { (who(id, "")) } } } };
-            return Ok(Shown::Page(
-                Page::new(Section::Customers, "Customers", body).about("Several results match your search."),
+            let body = html! { (document_links(&documents)) ul.sheet.plain { @for id in several { li { (customer_link(id, "")) } } } };
+            return Ok(PageResponse::Page(
+                ConsolePage::new(NavSection::Customers, "Customers", body)
+                    .subtitle("Several results match your search."),
             ));
         }
     }
     let (trait_name, text) = query.split_once('=').map_or(("", query), |(name, text)| (name.trim(), text.trim()));
-    // Reading events is slow, and an order number has a digit.
+    // Searching events is slow, so do it only if the query could be an order number.
     let in_events = text.contains(|sign: char| sign.is_ascii_digit());
     let request = pb::SearchCustomersRequest {
         text: text.to_owned(),
@@ -51,12 +52,12 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Shown, Pr
         in_events,
         ..Default::default()
     };
-    let scan = Scan::of(api, page, request).await?;
+    let scan = CustomerSearchPage::run(api, page, request).await?;
     let rows = html! {
         @for found in &scan.found {
             @let of = |name: &str| found.traits.get(name).map_or("", String::as_str);
             tr {
-                td { (who(&found.customer_id, &found.name)) @if found.parking.is_some() { " " span.pill.bad { "parked" } } }
+                td { (customer_link(&found.customer_id, &found.name)) @if found.parking.is_some() { " " span.pill.bad { "parked" } } }
                 td { bdi { (of("email")) } }
                 td { bdi { (of("phone")) } }
                 @if !query.is_empty() {
@@ -76,21 +77,20 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Shown, Pr
         "Search by id, email address, phone number, order number, or part of a name or trait. To search one trait, use the form "
         code { "plan=pro" } "."
     } };
-    let actions =
-        html! { @if visitor.may(super::import::METHOD) { a.button.primary href=(Address::of("import")) { "Import" } } };
-    Ok(Shown::Page(Page {
-        about,
+    let actions = html! { @if visitor.may_call(super::import::METHOD) { a.button.primary href=(PageUrl::new("import")) { "Import" } } };
+    Ok(PageResponse::Page(ConsolePage {
+        subtitle: about,
         actions,
-        ..Page::new(
-            Section::Customers,
+        ..ConsolePage::new(
+            NavSection::Customers,
             "Customers",
-            html! { (named(&documents)) (scan.table(page, heading, &rows, &nothing)) },
+            html! { (document_links(&documents)) (scan.table(page, heading, &rows, &nothing)) },
         )
     }))
 }
 
-/// The first journeys, templates and other documents that have it in their ids.
-async fn documents(api: &Api, query: &str) -> Result<Vec<pb::Definition>, Status> {
+/// Returns the first documents whose ids contain `query`, journeys first.
+async fn documents(api: &ConsoleApi, query: &str) -> Result<Vec<pb::Definition>, Status> {
     let mut all = api.documents("").await?;
     let query = query.to_lowercase();
     all.retain(|document| document.id.to_lowercase().contains(&query));
@@ -99,17 +99,17 @@ async fn documents(api: &Api, query: &str) -> Result<Vec<pb::Definition>, Status
     Ok(all)
 }
 
-fn named(documents: &[pb::Definition]) -> Markup {
+fn document_links(documents: &[pb::Definition]) -> Markup {
     html! { @if !documents.is_empty() { section.sheet {
         h2 { "Journeys and other documents" }
         ul.plain { @for pb::Definition { kind, id, .. } in documents { li {
-            a href=(Address::published(kind, id)) { bdi { (id) } } " " span.soft { (kind) }
+            a href=(PageUrl::published(kind, id)) { bdi { (id) } } " " span.soft { (kind) }
         } } }
     } } }
 }
 
-/// Those whose id or address it is.
-pub(crate) async fn at_once(api: &Api, query: &str) -> Result<Vec<String>, Status> {
+/// Returns the customers whose id, email address or phone number is `query`.
+pub(crate) async fn find_exact(api: &ConsoleApi, query: &str) -> Result<Vec<String>, Status> {
     let mut ids = match api.customer(query).await {
         Ok(customer) => vec![customer.customer_id],
         Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => Vec::new(),

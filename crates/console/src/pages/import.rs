@@ -24,13 +24,13 @@ use maud::{Markup, html};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use super::Page;
-use crate::address::Address;
-use crate::api::within;
+use super::ConsolePage;
+use crate::api::with_timeout;
+use crate::error::ConsoleError;
 use crate::frame;
-use crate::problem::Problem;
-use crate::upload::Upload;
-use crate::visitor::{Caller, Visitor};
+use crate::page_url::PageUrl;
+use crate::upload::UploadForm;
+use crate::visitor::{ConsoleVisitor, HttpCaller};
 
 pub(super) const METHOD: &str = "/baton.v1.ContactService/Import";
 
@@ -39,7 +39,7 @@ const TOO_LARGE: &str = "The files are larger than 32 MiB. Put them into a ZIP a
 const LIMITS: ImportLimits = ImportLimits { rows: 1_000_000, bytes: 256 << 20 };
 
 /// Each import holds its files in memory, so further ones wait.
-static PLACES: Semaphore = Semaphore::const_new(2);
+static IMPORT_PERMITS: Semaphore = Semaphore::const_new(2);
 
 const BATCH_TIME_MAX: Duration = Duration::from_secs(30);
 const PROGRESS_EVERY_ROWS: u64 = 500;
@@ -52,7 +52,7 @@ const DOWNLOAD_BYTES_MAX: usize = 4 << 20;
 
 /// What a check or an import has found.
 #[derive(Default)]
-struct Results {
+struct ImportResults {
     report: ContactImportReport,
     examples: BTreeMap<RowOutcome, Vec<String>>,
     /// Skipped rows as CSV, and their number.
@@ -60,26 +60,30 @@ struct Results {
     downloadable: u64,
 }
 
-pub(super) fn show(visitor: &Visitor) -> Page {
-    view::page(visitor, &Address::of("import"), &html! {})
+pub(super) fn show(visitor: &ConsoleVisitor) -> ConsolePage {
+    view::page(visitor, &PageUrl::new("import"), &html! {})
 }
 
-pub(crate) async fn submit(caller: &Caller, visitor: &Visitor, body: Body) -> Result<Response, Problem> {
-    if !visitor.may(METHOD) {
-        return Err(Problem::new(StatusCode::FORBIDDEN, view::NOT_ALLOWED));
+pub(crate) async fn submit(
+    caller: &HttpCaller,
+    visitor: &ConsoleVisitor,
+    body: Body,
+) -> Result<Response, ConsoleError> {
+    if !visitor.may_call(METHOD) {
+        return Err(ConsoleError::new(StatusCode::FORBIDDEN, view::NOT_ALLOWED));
     }
-    let place = PLACES.acquire().await;
-    let upload = Upload::read(caller, visitor, body, BYTES_MAX, TOO_LARGE).await?;
+    let place = IMPORT_PERMITS.acquire().await;
+    let upload = UploadForm::read(caller, visitor, body, BYTES_MAX, TOO_LARGE).await?;
     let (progress, comments) = mpsc::channel(1);
     let visitor = visitor.clone();
     let page = tokio::task::spawn_blocking(move || {
         let content =
-            Handle::current().block_on(process(&visitor, &upload, progress)).unwrap_or_else(|problem| problem.told());
+            Handle::current().block_on(process(&visitor, &upload, progress)).unwrap_or_else(|problem| problem.alert());
         drop(place);
         frame::page(
             StatusCode::OK,
             &visitor,
-            &Address::of("import"),
+            &PageUrl::new("import"),
             &view::page(&visitor, &upload.form, &content),
             &[],
         )
@@ -92,10 +96,10 @@ pub(crate) async fn submit(caller: &Caller, visitor: &Visitor, body: Body) -> Re
 }
 
 async fn process(
-    visitor: &Visitor,
-    Upload { form, files }: &Upload,
+    visitor: &ConsoleVisitor,
+    UploadForm { form, files }: &UploadForm,
     progress: Sender<String>,
-) -> Result<Markup, Problem> {
+) -> Result<Markup, ConsoleError> {
     let mut files: Vec<_> = files.iter().map(|(name, bytes)| InputFile::in_memory(name, bytes.clone())).collect();
     for (file, time) in files.iter_mut().zip(form.get("saved").split(',')) {
         file.saved_at = time.parse().ok();
@@ -104,7 +108,7 @@ async fn process(
     let fingerprint =
         [&InputFile::import_name(&files).map_err(ImportOpenError::from)?, form.get("encoding"), form.get("sheet")]
             .concat();
-    let blank = Address::of("import");
+    let blank = PageUrl::new("import");
     let choices = if form.get("fingerprint") == fingerprint { form } else { &blank };
     let import = ContactImport::open(&files, &settings(form, choices).map_err(ImportOpenError::Refused)?, LIMITS)?;
     let documents = visitor.api.documents("").await?;
@@ -119,14 +123,14 @@ async fn process(
         match run(visitor, &import, choices, dry_run, progress).await {
             Ok(results) if !dry_run => return Ok(view::results(&import, &results, false)),
             Ok(results) => view::results(&import, &results, true),
-            Err(problem) if dry_run => problem.told(),
-            Err(problem) => problem.after("The import has stopped, and it is safe to repeat it").told(),
+            Err(problem) if dry_run => problem.alert(),
+            Err(problem) => problem.with_progress("The import has stopped, and it is safe to repeat it").alert(),
         }
     };
     Ok(view::choices(&import, choices, &fingerprint, &documents, &side))
 }
 
-fn settings(form: &Address, choices: &Address) -> Result<ContactSettings, String> {
+fn settings(form: &PageUrl, choices: &PageUrl) -> Result<ContactSettings, String> {
     let mut settings = ContactSettings {
         status: choices.get("permission").parse::<ContactStatus>().ok(),
         day_order: match form.get("dates") {
@@ -156,17 +160,17 @@ fn input_name(kind: &str, subject: &str) -> String {
 }
 
 async fn run(
-    visitor: &Visitor,
+    visitor: &ConsoleVisitor,
     import: &ContactImport,
-    choices: &Address,
+    choices: &PageUrl,
     dry_run: bool,
     mut progress: Sender<String>,
-) -> Result<Results, Problem> {
-    let chosen = |name| Vec::from_iter(Some(choices.owned(name)).filter(|id| !id.is_empty()));
+) -> Result<ImportResults, ConsoleError> {
+    let chosen = |name| Vec::from_iter(Some(choices.get_owned(name)).filter(|id| !id.is_empty()));
     let request = pb::ImportContactsRequest {
         purposes: chosen("purpose"),
         topics: chosen("topic"),
-        source: choices.owned("source"),
+        source: choices.get_owned("source"),
         dry_run,
         by: visitor.name.clone(),
         ..Default::default()
@@ -175,11 +179,11 @@ async fn run(
     let send = async |request| {
         // An import continues if its tab is closed.
         if dry_run && browser.is_closed() {
-            return Err(Problem::new(StatusCode::GONE, "the check was cancelled"));
+            return Err(ConsoleError::new(StatusCode::GONE, "the check was cancelled"));
         }
-        Ok(visitor.api.contacts().import(within(BATCH_TIME_MAX, request)).await?.into_inner())
+        Ok(visitor.api.contacts().import(with_timeout(BATCH_TIME_MAX, request)).await?.into_inner())
     };
-    let mut results = Results::default();
+    let mut results = ImportResults::default();
     let mut skipped = SkippedRows::new(import, Vec::new()).map_err(ImportOpenError::from)?;
     let mut done = 0_u64;
     let observe = |row: &SourceRow, outcome, problem: &str| {
@@ -209,10 +213,10 @@ async fn run(
         }
     };
     let report = import.run(&request, send, observe).await?;
-    Ok(Results { report, download: skipped.output().clone(), ..results })
+    Ok(ImportResults { report, download: skipped.output().clone(), ..results })
 }
 
-impl From<ImportOpenError> for Problem {
+impl From<ImportOpenError> for ConsoleError {
     fn from(error: ImportOpenError) -> Self {
         Self::new(StatusCode::BAD_REQUEST, &error.to_string())
     }

@@ -6,21 +6,22 @@ use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
 use super::proposals::summary;
-use super::{Page, Section};
-use crate::address::Address;
-use crate::parts::clock::Clock;
-use crate::parts::earnings::{by_journey, cost, in_currency, interval, money, tiles};
-use crate::parts::forms::{Forms, choice, plain};
-use crate::parts::scan::table_with_numbers;
-use crate::parts::text::{counted, number, real};
-use crate::problem::Problem;
+use super::{ConsolePage, NavSection};
+use crate::components::clock::TimeFormatter;
+use crate::components::earnings::{by_journey, cost, in_currency, interval, money, tiles};
+use crate::components::forms::{PageContext, filter_select, id_options};
+use crate::components::scan::table_with_numbers;
+use crate::components::text::{count_with_noun, number, to_f64};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
 /// The periods to choose from, by their days. The first is the default.
 const PERIODS: [(&str, &str); 4] =
     [("91", "Last 13 weeks"), ("28", "Last 4 weeks"), ("364", "Last 52 weeks"), ("0", "All time")];
 
-/// The same for attribution.
-const MODELS: [(&str, &str); 3] = [("last", "Last touch"), ("first", "First touch"), ("equal", "Equal shares")];
+/// The attribution models to choose from. The first is the default.
+const ATTRIBUTION_MODELS: [(&str, &str); 3] =
+    [("last", "Last touch"), ("first", "First touch"), ("equal", "Equal shares")];
 
 /// The most open proposals that are shown.
 const PROPOSALS_MAX: usize = 5;
@@ -33,8 +34,8 @@ const PROPOSALS_WAIT: Duration = Duration::from_secs(2);
 
 const WEEK_SECONDS: i64 = 7 * 86_400;
 
-/// What an address asks for.
-pub(crate) fn request(page: &Address) -> pb::GetInsightsRequest {
+/// Builds the API request from the page's query parameters.
+pub(crate) fn request(page: &PageUrl) -> pb::GetInsightsRequest {
     let attribution = match page.get("credit") {
         "first" => pb::Attribution::FirstTouch,
         "equal" => pb::Attribution::EqualShares,
@@ -46,14 +47,14 @@ pub(crate) fn request(page: &Address) -> pb::GetInsightsRequest {
         workspace: 0,
         days: if page.get("from").is_empty() { days } else { 0 },
         attribution: attribution.into(),
-        segment: page.owned("segment"),
-        first_day: page.owned("from"),
-        last_day: page.owned("until"),
+        segment: page.get_owned("segment"),
+        first_day: page.get_owned("from"),
+        last_day: page.get_owned("until"),
         month: String::new(),
     }
 }
 
-pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Problem> {
+pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
     let documents = visitor.api.documents("Journey").await?;
     let api = &visitor.api;
     let request = request(page);
@@ -67,12 +68,12 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
     let select = |name: &str, label: &str, options: &[(&str, &str)]| {
         html! { label { (label) select name=(name) { @for (value, text) in options { option value=(value) selected[*value == page.get(name)] { (text) } } } } }
     };
-    let export = page.fields().fold(Address::of("insights.csv"), |export, (name, value)| export.with(name, value));
+    let export = page.fields().fold(PageUrl::new("insights.csv"), |export, (name, value)| export.with(name, value));
     let body = html! {
-        form.filters action=(Address::of("insights")) {
+        form.filters action=(PageUrl::new("insights")) {
             (select("days", "Period", &PERIODS))
             label { "Or from" input type="date" name="from" value=(page.get("from")); }
-            label { "Until" input type="date" name="until" value=(page.get("until")); } (select("credit", "Credit", &MODELS)) (choice(page, "segment", "Customers", plain(&segments)))
+            label { "Until" input type="date" name="until" value=(page.get("until")); } (select("credit", "Credit", &ATTRIBUTION_MODELS)) (filter_select(page, "segment", "Customers", id_options(&segments)))
             button { "Show" } a.button href=(export) download { "Export CSV" }
         }
         @if insights.journeys.is_empty() {
@@ -89,7 +90,7 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
         }
         div.halves {
             section.sheet {
-                div.apart { h2 { "Open proposals" } a href=(Address::of("proposals")) { "All proposals" } }
+                div.apart { h2 { "Open proposals" } a href=(PageUrl::new("proposals")) { "All proposals" } }
                 @for proposal in proposals.iter().take(PROPOSALS_MAX) { (summary(proposal)) }
                 @if proposals.is_empty() { p.soft { "None. The daily review adds one when it finds something." } }
             }
@@ -104,7 +105,7 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
         }
     };
     let about = "Credited value followed a message. Caused value is the lift over a hold-out.";
-    Ok(Page::new(Section::Insights, "Insights", body).about(about))
+    Ok(ConsolePage::new(NavSection::Insights, "Insights", body).subtitle(about))
 }
 
 fn totals(pb::Insights { journeys, shared_holdouts, currency, .. }: &pb::Insights) -> Markup {
@@ -137,24 +138,24 @@ fn totals(pb::Insights { journeys, shared_holdouts, currency, .. }: &pb::Insight
         (
             "Net value",
             if_measured(measured.iter().map(|(_, net)| net.estimate).sum()),
-            format!("After margin and cost, from {}", counted(measured.len() as u64, "hold-out")),
+            format!("After margin and cost, from {}", count_with_noun(measured.len() as u64, "hold-out")),
         ),
     ])
 }
 
-/// With where it ends if spending continues at the same rate.
+/// Renders a budget, with a forecast that assumes that spending continues at the same rate.
 fn budget(budget: &pb::BudgetUse, insights: &pb::Insights) -> Markup {
     let now = insights.time.unwrap_or_default().seconds;
     let start = budget.start_time.unwrap_or_default();
-    let elapsed = real((now - start.seconds).unsigned_abs().max(1));
+    let elapsed = to_f64((now - start.seconds).unsigned_abs().max(1));
     let projected =
-        budget.end_time.map(|end| budget.used * real((end.seconds - start.seconds).unsigned_abs()) / elapsed);
+        budget.end_time.map(|end| budget.used * to_f64((end.seconds - start.seconds).unsigned_abs()) / elapsed);
     let is_short = budget.waiting > 0 || projected.is_some_and(|projected| projected > budget.amount);
     html! { div.item {
-        p.apart { a href=(Address::journey(&budget.journey)) { bdi { (budget.journey) } } span { b { (money(budget.used)) } " of " (money(budget.amount)) span.soft { " · " (budget.period) } } }
+        p.apart { a href=(PageUrl::journey(&budget.journey)) { bdi { (budget.journey) } } span { b { (money(budget.used)) } " of " (money(budget.amount)) span.soft { " · " (budget.period) } } }
         progress.full[is_short] value=(budget.used) max=(budget.amount.max(f64::MIN_POSITIVE)) aria-label={ "Used part of the budget of " (budget.journey) } {}
         p.soft {
-            @if budget.waiting > 0 { "Used up: " (counted(budget.waiting, "message")) " waiting" }
+            @if budget.waiting > 0 { "Used up: " (count_with_noun(budget.waiting, "message")) " waiting" }
             @else if let Some(projected) = projected { "On course for about " (money(projected)) @if is_short { ", so messages would have to wait" } }
         }
     } }
@@ -173,11 +174,11 @@ fn channels(channels: &[pb::ChannelInsight], currency: &str) -> Markup {
     }
 }
 
-/// Each month links to its own figures.
-fn months(page: &Address, insights: &pb::Insights) -> Markup {
+/// Renders the months, each with a link to its own statistics.
+fn months(page: &PageUrl, insights: &pb::Insights) -> Markup {
     let link = |month: &str| {
         let first: jiff::civil::Date = format!("{month}-01").parse().ok()?;
-        let kept = Address::of("insights").with("credit", page.get("credit")).with("segment", page.get("segment"));
+        let kept = PageUrl::new("insights").with("credit", page.get("credit")).with("segment", page.get("segment"));
         Some(kept.with("from", &first.to_string()).with("until", &first.last_of_month().to_string()))
     };
     let rows = html! {
@@ -188,11 +189,11 @@ fn months(page: &Address, insights: &pb::Insights) -> Markup {
     table_with_numbers(&["Month", &in_currency("Credited value", &insights.currency)], 1..2, &rows)
 }
 
-/// Weeks of seven days, of which the last ends now.
+/// Renders the chart of seven-day periods, the last of which ends now.
 fn weeks(insights: &pb::Insights, days: u32) -> Markup {
     let count = i64::from(if days == 0 { WEEKS_MAX } else { days.div_ceil(7).min(WEEKS_MAX) });
     let now = insights.time.unwrap_or_default();
-    let clock = Clock::in_zone(&insights.zone);
+    let clock = TimeFormatter::in_zone(&insights.zone);
     let week = |back: i64| {
         let days = insights
             .days

@@ -3,18 +3,18 @@
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::{Page, Section};
-use crate::address::Address;
-use crate::parts::clock::Clock;
-use crate::parts::figures::strip;
-use crate::parts::forms::Forms;
-use crate::parts::text::{counted, decimal, length, number, prose, spaced};
-use crate::problem::Problem;
+use super::{ConsolePage, NavSection};
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::PageContext;
+use crate::components::stats::headline_row;
+use crate::components::text::{count_with_noun, decimal, format_duration, number, prose, spaced};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
-/// As many as the API has of a provider.
+/// The most errors shown for a source. The API returns as many for a provider.
 const ERRORS_MAX: usize = 5;
 
-pub(super) async fn show(Forms { visitor, .. }: Forms<'_>) -> Result<Page, Problem> {
+pub(super) async fn show(PageContext { visitor, .. }: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
     let list = async |source: &str| {
         let request = pb::ListSourcesRequest { workspace: 0, source: source.to_owned() };
         visitor.api.sources().list(request).await.map(tonic::Response::into_inner)
@@ -36,24 +36,24 @@ pub(super) async fn show(Forms { visitor, .. }: Forms<'_>) -> Result<Page, Probl
             @match providers.map(|listed| listed.into_inner().providers) {
                 Ok(all) if all.is_empty() => p.sheet.soft { "No provider is configured. Add one under " code { "delivery.providers" } "." },
                 Ok(all) => @for one in &all { (provider(one)) },
-                Err(status) => (Problem::from(status).told()),
+                Err(status) => (ConsoleError::from(status).alert()),
             }
         }
         section {
             h2 { "Sources" }
-            @if !missing_nodes.is_empty() { p.note.wait { (counted(missing_nodes.len() as u64, "node")) " did not respond, so the counts are incomplete." } }
+            @if !missing_nodes.is_empty() { p.note.wait { (count_with_noun(missing_nodes.len() as u64, "node")) " did not respond, so the counts are incomplete." } }
             @if sources.is_empty() { p.sheet.soft { "No source is published. Events that are sent to the API need none." } }
             @for one in &sources { (source(one)) }
             h2 { "Syncs" }
             @match syncs.map(|listed| listed.into_inner().syncs) {
                 Ok(all) if all.is_empty() => p.sheet.soft { "No sync is published. A sync keeps an ad audience or a CRM list equal to a segment." },
                 Ok(all) => @for one in &all { (sync(one)) },
-                Err(status) => (Problem::from(status).told()),
+                Err(status) => (ConsoleError::from(status).alert()),
             }
         }
     } };
-    Ok(Page::new(Section::Integrations, "Integrations", body)
-        .about("Providers and webhooks are counted since each node started.")
+    Ok(ConsolePage::new(NavSection::Integrations, "Integrations", body)
+        .subtitle("Providers and webhooks are counted since each node started.")
         .live())
 }
 
@@ -61,16 +61,16 @@ fn provider(provider: &pb::ProviderStatus) -> Markup {
     let queue = if provider.waiting == 0 {
         "queued".to_owned()
     } else {
-        format!("queued for up to {}", length(provider.waiting_seconds))
+        format!("queued for up to {}", format_duration(provider.waiting_seconds))
     };
     html! { article.sheet.fields {
         div.apart {
             h3 { bdi { (provider.name) } " " bdi.hint { (provider.channels.join(", ")) } }
             (state(provider.failing_since_time.is_some(), provider.attempts, provider.failures))
         }
-        @if provider.failing_since_time.is_some() { p.finding.bad { "Its attempts have failed since " (Clock::UTC.full(provider.failing_since_time)) "." } }
-        (strip(&[(number(provider.attempts), "attempts"), (number(provider.failures), "failed"), (number(provider.waiting), &queue), latency(provider.latency_ms)]))
-        @for error in &provider.errors { p.hint { (Clock::UTC.full(error.time)) " · " (spaced(&error.outcome)) " " bdi { (error.answer) } } }
+        @if provider.failing_since_time.is_some() { p.finding.bad { "Its attempts have failed since " (TimeFormatter::UTC.full(provider.failing_since_time)) "." } }
+        (headline_row(&[(number(provider.attempts), "attempts"), (number(provider.failures), "failed"), (number(provider.waiting), &queue), latency(provider.latency_ms)]))
+        @for error in &provider.errors { p.hint { (TimeFormatter::UTC.full(error.time)) " · " (spaced(&error.outcome)) " " bdi { (error.answer) } } }
     } }
 }
 
@@ -80,36 +80,36 @@ fn source(source: &pb::SourceStatus) -> Markup {
     let failures = source.set_aside + source.refused;
     html! { article.sheet.fields {
         div.apart {
-            h3 { a href=(Address::editor("Source", &source.id)) { bdi { (source.id) } } " " bdi.hint { (source.origin) } }
+            h3 { a href=(PageUrl::editor("Source", &source.id)) { bdi { (source.id) } } " " bdi.hint { (source.origin) } }
             @if source.paused { span.pill.wait { "paused" } } @else { (state(!source.problems.is_empty(), source.events + failures, failures)) }
         }
         @for problem in &source.problems { p.finding.bad { (prose(problem)) } }
-        (strip(&[(number(source.events), "events"), (number(failures), "failed"), (number(lag), "queued"), latency(source.latency_ms)]))
+        (headline_row(&[(number(source.events), "events"), (number(failures), "failed"), (number(lag), "queued"), latency(source.latency_ms)]))
         @if !source.last_refusal.is_empty() { p.hint { "Latest refusal: " (prose(&source.last_refusal)) } }
         @for error in source.leftovers.iter().rev().filter(|leftover| leftover.set_aside).take(ERRORS_MAX) {
-            p.hint { (Clock::UTC.full(error.time)) " · " (prose(&error.reason)) }
+            p.hint { (TimeFormatter::UTC.full(error.time)) " · " (prose(&error.reason)) }
         }
     } }
 }
 
 fn sync(sync: &pb::SyncStatus) -> Markup {
-    let lag = if sync.lag_seconds == 0 { "none".to_owned() } else { length(sync.lag_seconds) };
+    let lag = if sync.lag_seconds == 0 { "none".to_owned() } else { format_duration(sync.lag_seconds) };
     html! { article.sheet.fields {
         div.apart {
             h3 {
-                @if sync.segment.is_empty() { bdi { (sync.id) } } @else { a href=(Address::editor("Sync", &sync.id)) { bdi { (sync.id) } } }
+                @if sync.segment.is_empty() { bdi { (sync.id) } } @else { a href=(PageUrl::editor("Sync", &sync.id)) { bdi { (sync.id) } } }
                 " " bdi.hint { (sync.provider) " · " (sync.list) }
             }
             span.pill.good[sync.state == "synced"].bad[["failing", "braked"].contains(&sync.state.as_str())] { (sync.state) }
         }
         @if !sync.error.is_empty() { p.finding.bad { (prose(&sync.error)) } }
-        (strip(&[(number(sync.size), "on the list"), (number(sync.pending), "queued"), (number(sync.refused), "refused"), (lag, "lag")]))
+        (headline_row(&[(number(sync.size), "on the list"), (number(sync.pending), "queued"), (number(sync.refused), "refused"), (lag, "lag")]))
         p.hint {
             @if sync.segment.is_empty() { "No sync uses this list any more, so its members are being removed." } @else {
-                "Segment " a href=(Address::editor("Segment", &sync.segment)) { bdi { (sync.segment) } }
+                "Segment " a href=(PageUrl::editor("Segment", &sync.segment)) { bdi { (sync.segment) } }
                 ", except " (number(sync.without_consent)) " without consent and " (number(sync.invalid)) " with invalid fields."
             }
-            @if sync.check_time.is_some() { " Checked " (Clock::UTC.full(sync.check_time)) "." }
+            @if sync.check_time.is_some() { " Checked " (TimeFormatter::UTC.full(sync.check_time)) "." }
         }
     } }
 }

@@ -9,31 +9,30 @@ use futures::future::join_all;
 use maud::{Markup, html};
 
 use super::journey::{broadcast_line, broadcast_text, sending, state};
-use super::{Page, Section, library, proposals};
-use crate::address::Address;
-use crate::api::{Api, display_name};
-use crate::parts::chart::Axis;
-use crate::parts::figures::caveat;
-use crate::parts::forms::Forms;
-use crate::parts::scan::table_with_numbers;
-use crate::parts::text::{number, percent};
-use crate::problem::Problem;
+use super::{ConsolePage, NavSection, library, proposals};
+use crate::api::{ConsoleApi, display_name};
+use crate::components::chart::TimeAxis;
+use crate::components::forms::PageContext;
+use crate::components::scan::table_with_numbers;
+use crate::components::stats::availability_notice;
+use crate::components::text::{number, percent};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
-/// The days of the trend.
-const DAYS: u32 = 14;
+const TREND_DAYS: u32 = 14;
 
-/// Each takes a call, so broadcasts that have ended are shown with their time and audience only in this many rows.
+/// Ended broadcasts show their time and audience only within this many rows, because each takes an API call.
 const DESCRIBED_MAX: usize = 30;
 
-/// The list does without proposals if they take longer.
+/// The list is shown without proposals if they take longer than this.
 const PROPOSALS_WAIT_MAX: Duration = Duration::from_secs(1);
 
-pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Problem> {
+pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
     let api = &visitor.api;
     let mut journeys = visitor.api.journeys();
-    let by_day = pb::StatsRequest { days: DAYS, by: vec![pb::Dimension::Day.into()], ..Default::default() };
+    let by_day = pb::StatsRequest { days: TREND_DAYS, by: vec![pb::Dimension::Day.into()], ..Default::default() };
     let kind = if page.page == "broadcasts" { "Broadcast" } else { "Journey" };
-    let section = Section::of_kind(kind);
+    let section = NavSection::for_kind(kind);
     let (drafts, listed, totals, days) = futures::join!(
         library::drafts(visitor, section),
         journeys.list(pb::ListJourneysRequest::default()),
@@ -45,24 +44,24 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
     let nothing = pb::Figures::default();
     let by_id: BTreeMap<_, _> = totals.iter().flat_map(|totals| &totals.rows).map(|row| (&row.journey, row)).collect();
     let archived: Vec<_> = by_id.keys().filter(|id| listed.iter().all(|journey| journey.id != ***id)).collect();
-    listed.retain(|journey| journey.is_broadcast == (section == Section::Broadcasts));
-    if section == Section::Broadcasts {
+    listed.retain(|journey| journey.is_broadcast == (section == NavSection::Broadcasts));
+    if section == NavSection::Broadcasts {
         listed.sort_by_key(|journey| (journey.state == "ended", Reverse(journey.version)));
     } else {
-        // Those that nobody has entered come last.
+        // Journeys that no customer has entered come last.
         listed.sort_by_key(|journey| by_id.get(&journey.id).is_none_or(|row| row.entered + row.waiting == 0));
     }
     let described = listed.iter().filter(|journey| journey.state != "ended").count().max(DESCRIBED_MAX);
     let texts = join_all(listed.iter().take(described).map(|journey| broadcast_text(api, journey)));
-    let (texts, pending) = futures::join!(texts, pending(api, kind, &listed));
-    let sending = if section == Section::Broadcasts { sending::list(api, "").await } else { Vec::new() };
+    let (texts, pending) = futures::join!(texts, pending_proposals(api, kind, &listed));
+    let sending = if section == NavSection::Broadcasts { sending::list(api, "").await } else { Vec::new() };
     let documents = api.documents("Journey").await?;
-    let axis = Axis::days(&days, DAYS);
+    let axis = TimeAxis::days(&days, TREND_DAYS);
     let rows = html! { @for (index, journey) in listed.iter().enumerate() {
         @let text = texts.get(index).map_or("", String::as_str);
         @let all = by_id.get(&journey.id).copied().unwrap_or(&nothing);
         tr {
-            td { a href=(Address::journey(&journey.id)) { b { bdi { (display_name(&documents, "Journey", &journey.id)) } } } br; span.soft { bdi { (broadcast_line(text).as_ref().unwrap_or(&journey.entry)) } @if !journey.owner.is_empty() { " · " bdi { (journey.owner) } } } }
+            td { a href=(PageUrl::journey(&journey.id)) { b { bdi { (display_name(&documents, "Journey", &journey.id)) } } } br; span.soft { bdi { (broadcast_line(text).as_ref().unwrap_or(&journey.entry)) } @if !journey.owner.is_empty() { " · " bdi { (journey.owner) } } } }
             td { (state(journey, sending.iter().find(|it| it.id == journey.id))) @if all.stuck > 0 { " " span.pill.bad { (number(all.stuck)) " stuck" } } }
             td.num { (number(all.entered)) }
             td.num { (number(all.waiting)) }
@@ -72,26 +71,27 @@ pub(super) async fn show(Forms { visitor, page }: Forms<'_>) -> Result<Page, Pro
         }
     } };
     let body = html! {
-        (caveat(&totals))
+        (availability_notice(&totals))
         (drafts)
         (pending)
         div.sheet {
             @if listed.is_empty() {
                 (library::empty(kind))
             } @else {
-                (table_with_numbers(&[kind, "State", "Entered", "Waiting", "Sent", "Conversion", &format!("Entries in {DAYS} days")], 2..6, &rows))
+                (table_with_numbers(&[kind, "State", "Entered", "Waiting", "Sent", "Conversion", &format!("Entries in {TREND_DAYS} days")], 2..6, &rows))
             }
         }
         @if !archived.is_empty() { details.sheet {
             summary.count { span { "Archived journeys and broadcasts" } span.num { (archived.len()) } }
-            ul.some { @for id in archived { li { a href=(Address::journey(id)) { bdi { (id) } } } } }
+            ul.some { @for id in archived { li { a href=(PageUrl::journey(id)) { bdi { (id) } } } } }
         } }
     };
-    Ok(library::page(visitor, kind, body).about("Conversion is the share of enrolments that have reached the goal."))
+    Ok(library::page(visitor, kind, body).subtitle("Conversion is the share of enrolments that have reached the goal."))
 }
 
-/// People's open proposals that change one of the listed journeys, or whose title names their kind, as the editor's do.
-async fn pending(api: &Api, kind: &str, listed: &[pb::Journey]) -> Markup {
+/// Renders users' open proposals that change one of the listed journeys, or whose title names `kind`, as proposals from
+/// the editor do.
+async fn pending_proposals(api: &ConsoleApi, kind: &str, listed: &[pb::Journey]) -> Markup {
     let mut open = api.open_proposals(PROPOSALS_WAIT_MAX).await.unwrap_or_default();
     let of_kind = format!(" the {} ", kind.to_lowercase());
     let is_listed = |name: &String| listed.iter().any(|journey| name.strip_prefix("Journey/") == Some(&journey.id));

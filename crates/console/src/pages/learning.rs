@@ -6,63 +6,63 @@ use baton_wire::summary::model_state;
 use maud::{Markup, html};
 
 use super::journey::experiments;
-use super::publish::PUBLISH_MAX;
-use super::{Page, Section, proposals};
-use crate::acts::Act;
-use crate::address::Address;
-use crate::api::within;
-use crate::parts::clock::Clock;
-use crate::parts::forms::Forms;
-use crate::parts::scan::table_with_numbers;
-use crate::parts::text::{decimal, number, prose};
-use crate::problem::Problem;
-use crate::visitor::Visitor;
+use super::publish::PUBLISH_TIMEOUT;
+use super::{ConsolePage, NavSection, proposals};
+use crate::actions::FormAction;
+use crate::api::with_timeout;
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::PageContext;
+use crate::components::scan::table_with_numbers;
+use crate::components::text::{decimal, number, prose};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
+use crate::visitor::ConsoleVisitor;
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let api = &forms.visitor.api;
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let api = &context.visitor.api;
     let models = api.models().list(pb::ListModelsRequest::default()).await?.into_inner().models;
     let trials = api.insights().get_trials(pb::GetTrialsRequest::default()).await?.into_inner().trials;
     let body = html! {
-        @for model in &models { section.sheet { (describe(forms, model)) } }
+        @for model in &models { section.sheet { (describe(context, model)) } }
         @for trial in &trials { section.sheet { h2 { (experiments::title(trial)) } (experiments::results(trial)) } }
         @if models.is_empty() && trials.is_empty() { section.sheet { div.empty {
             h2 { "Nothing is being learned" }
             p { "Add " code { "learn" } " to a split, " code { "send_time" } " to a message, " code { "predicts" } " to a score, or " code { "trial" } " to a policy." }
         } } }
     };
-    Ok(Page::new(Section::Learning, "Learning", body)
-        .about("What Baton has learned, and whether that beats doing without."))
+    Ok(ConsolePage::new(NavSection::Learning, "Learning", body)
+        .subtitle("What Baton has learned, and whether that beats doing without."))
 }
 
 /// Fits a model, or restores a fit.
-pub(crate) async fn act(visitor: &Visitor, form: &Address, act: Act) -> Result<(), Problem> {
+pub(crate) async fn perform(visitor: &ConsoleVisitor, form: &PageUrl, action: FormAction) -> Result<(), ConsoleError> {
     let mut models = visitor.api.models();
-    let id = form.owned("id");
-    let response = if act == Act::Fit {
-        models.fit(within(PUBLISH_MAX, pb::FitModelRequest { workspace: 0, id })).await?
+    let id = form.get_owned("id");
+    let response = if action == FormAction::Fit {
+        models.fit(with_timeout(PUBLISH_TIMEOUT, pb::FitModelRequest { workspace: 0, id })).await?
     } else {
         let request =
             pb::RestoreFitRequest { workspace: 0, id, number: form.number("number"), by: visitor.name.clone() };
-        models.restore(within(PUBLISH_MAX, request)).await?
+        models.restore(with_timeout(PUBLISH_TIMEOUT, request)).await?
     };
     let pb::FitModelResponse { result, detail, .. } = response.into_inner();
-    if result == "too_little_data" { Err(Problem::new(StatusCode::CONFLICT, &detail)) } else { Ok(()) }
+    if result == "too_little_data" { Err(ConsoleError::new(StatusCode::CONFLICT, &detail)) } else { Ok(()) }
 }
 
-fn describe(forms: Forms<'_>, model: &pb::Model) -> Markup {
+fn describe(context: PageContext<'_>, model: &pb::Model) -> Markup {
     html! {
         div.apart {
             h2 {
                 @match model.kind.as_str() {
                     "engagement" => "Send times and channels",
-                    "split" => { "Split " a href=(Address::journey(&model.journey)) { bdi { (model.id) } } },
+                    "split" => { "Split " a href=(PageUrl::journey(&model.journey)) { bdi { (model.id) } } },
                     "score" => { "Score " bdi { (model.id) } },
                     "classifier" => { "Classifier " bdi { (model.id) } },
                     _ => { "Recommender " bdi { (model.id) } },
                 }
             }
             @if model.kind == "classifier" { code { "baton model upload " (model.id) " FILE" } }
-            @else { (forms.button(Act::Fit, &[("id", &model.id)], "Fit now")) }
+            @else { (context.button(FormAction::Fit, &[("id", &model.id)], "Fit now")) }
         }
         p {
             (prose(&model_state(model)))
@@ -73,7 +73,7 @@ fn describe(forms: Forms<'_>, model: &pb::Model) -> Markup {
         @if !model.signals.is_empty() { (signals(&model.signals)) }
         @if let Some(fit) = model.fits.first() {
             div.item { (quality(&fit.quality)) }
-            details.before.onward { summary { "Latest fits" } (history(forms, model)) }
+            details.before.onward { summary { "Latest fits" } (history(context, model)) }
         }
     }
 }
@@ -141,12 +141,12 @@ fn quality(all: &[pb::FitQuality]) -> Markup {
     }
 }
 
-fn history(forms: Forms<'_>, model: &pb::Model) -> Markup {
+fn history(context: PageContext<'_>, model: &pb::Model) -> Markup {
     let rows = html! { @for (place, fit) in model.fits.iter().enumerate() { tr {
         td { "Fit " (fit.number) }
-        td { (Clock::UTC.full(fit.publish_time)) }
+        td { (TimeFormatter::UTC.full(fit.publish_time)) }
         td.num { (number(fit.observations)) }
-        td { @if place > 0 { (forms.button(Act::RestoreFit, &[("id", &model.id), ("number", &fit.number.to_string())], "Restore")) } }
+        td { @if place > 0 { (context.button(FormAction::RestoreFit, &[("id", &model.id), ("number", &fit.number.to_string())], "Restore")) } }
     } } };
     table_with_numbers(&["Fit", "Published", "Observations", "Action"], 2..3, &rows)
 }

@@ -1,25 +1,25 @@
-//! One message: why it went out or did not, what it said, who was asked; and sending it again.
+//! One message: why it was or was not sent, its content, its delivery attempts, and the forms that send it again.
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::explain_request::Subject;
 use maud::{Markup, html};
 use tonic::Status;
 
-use super::why::decisions;
-use super::{Page, Section};
-use crate::acts::Act;
-use crate::address::Address;
-use crate::parts::clock::Clock;
-use crate::parts::fate;
-use crate::parts::forms::Forms;
-use crate::parts::scan::who;
-use crate::parts::text::{fields, object, prose, spaced};
-use crate::problem::Problem;
+use super::explain::decisions;
+use super::{ConsolePage, NavSection};
+use crate::actions::FormAction;
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::PageContext;
+use crate::components::message_status;
+use crate::components::scan::customer_link;
+use crate::components::text::{fields, object, prose, spaced};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let api = &forms.visitor.api;
-    let customer_id = forms.page.owned("customer");
-    let id = forms.page.owned("id");
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let api = &context.visitor.api;
+    let customer_id = context.page.get_owned("customer");
+    let id = context.page.get_owned("id");
     let mut customers = api.customers();
     let mut texts = api.messages();
     let mut sends = api.messages();
@@ -37,56 +37,56 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     let customer = customer?;
     let explained = explained?.into_inner();
     let others = others?.into_inner().messages;
-    let clock = Clock::of(&customer);
+    let clock = TimeFormatter::for_customer(&customer);
     let message = explained.message.as_ref();
     let body = html! {
         div #fate data-region {
             p.lead { (prose(&explained.sentence)) }
-            @if let Some(message) = message { (acts(forms, message, &others)) }
+            @if let Some(message) = message { (action_forms(context, message, &others)) }
         }
         div.with-side {
             div {
-                section #text.sheet data-region { (text(forms.page, content.as_ref().map(tonic::Response::get_ref))) }
+                section #text.sheet data-region { (text(context.page, content.as_ref().map(tonic::Response::get_ref))) }
                 div #decisions data-region { (decisions(&customer_id, &explained.records, &clock)) }
             }
-            aside #facts data-region aria-label="Details" { @if let Some(message) = message { (facts(message, &others, &clock)) } }
+            aside #facts data-region aria-label="Details" { @if let Some(message) = message { (render_details(message, &others, &clock)) } }
         }
     };
-    let about = html! { p.soft { @if let Some(message) = message { (fate::pill(message)) " " } "to " (who(&customer_id, &customer.name)) " · times in " (customer.zone) } };
+    let about = html! { p.soft { @if let Some(message) = message { (message_status::pill(message)) " " } "to " (customer_link(&customer_id, &customer.name)) " · times in " (customer.zone) } };
     let title =
         message.map_or_else(|| "Message".to_owned(), |message| format!("{} by {}", message.template, message.channel));
-    Ok(Page { about, is_live: true, ..Page::new(Section::Messages, &title, body) })
+    Ok(ConsolePage { subtitle: about, is_live: true, ..ConsolePage::new(NavSection::Messages, &title, body) })
 }
 
-fn acts(forms: Forms<'_>, message: &pb::Message, others: &[pb::Message]) -> Markup {
-    // The same wish until another message was asked for: a second click sends nothing.
+fn action_forms(context: PageContext<'_>, message: &pb::Message, others: &[pb::Message]) -> Markup {
+    // The request id changes only once there is a newer resend, so a second click sends nothing.
     let request = format!(
         "console after {}",
         others.iter().find(|other| !other.resend_of.is_empty()).map_or("", |newest| &newest.id)
     );
     let about = [("customer", message.customer_id.as_str()), ("id", &message.id), ("request", &request)];
     let retry = others.iter().find(|other| other.id == message.id).map_or("", |listed| &listed.retried_as);
-    let is_retried = others.iter().any(|other| other.id == retry && fate::may_arrive(other));
+    let is_retried = others.iter().any(|other| other.id == retry && message_status::may_arrive(other));
     let terms = html! { p.soft {
         "The message is sent to the customer’s current address. Consent and quiet hours apply; frequency caps do not."
     } };
     html! {
         div.acts {
             @match message.state.as_str() {
-                "accepted" | "unknown" => (forms.with_reason(Act::Resend, &about, "Resend", &terms)),
-                "dead" => { (forms.with_reason(Act::Retry, &about, "Retry", &html! {})) (forms.button(Act::Drop, &about, "Drop")) },
+                "accepted" | "unknown" => (context.with_reason(FormAction::Resend, &about, "Resend", &terms)),
+                "dead" => { (context.with_reason(FormAction::Retry, &about, "Retry", &html! {})) (context.button(FormAction::Drop, &about, "Drop")) },
                 "failed" | "render_error" if !is_retried => {
-                    (forms.with_reason(Act::Retry, &about, "Retry", &html! {}))
+                    (context.with_reason(FormAction::Retry, &about, "Retry", &html! {}))
                     p.soft { "A retry uses the customer’s current address and the published template, and runs all checks again." }
                 },
                 _ => {},
             }
-            @if matches!(fate::of(message).0, "bounced" | "undelivered" | "failed") { a.button href=(Address::contact(&message.customer_id)) { "Check the address" } }
+            @if matches!(message_status::name_and_tone(message).0, "bounced" | "undelivered" | "failed") { a.button href=(PageUrl::contact(&message.customer_id)) { "Check the address" } }
         }
     }
 }
 
-fn text(page: &Address, content: Result<&pb::MessageContent, &Status>) -> Markup {
+fn text(page: &PageUrl, content: Result<&pb::MessageContent, &Status>) -> Markup {
     let content = match content {
         Ok(content) => content,
         Err(status) => {
@@ -96,7 +96,7 @@ fn text(page: &Address, content: Result<&pb::MessageContent, &Status>) -> Markup
     };
     let heads =
         [("From", &content.from), ("Reply to", &content.reply_to), ("To", &content.to), ("Subject", &content.subject)];
-    let mail = Address::of("mail").with("customer", page.get("customer")).with("id", page.get("id"));
+    let mail = PageUrl::new("mail").with("customer", page.get("customer")).with("id", page.get("id"));
     html! {
         h2 { (if content.attempt_time.is_some() { "Content" } else { "Preview with current data" }) }
         dl.heads {
@@ -112,7 +112,7 @@ fn text(page: &Address, content: Result<&pb::MessageContent, &Status>) -> Markup
     }
 }
 
-fn facts(message: &pb::Message, others: &[pb::Message], clock: &Clock) -> Markup {
+fn render_details(message: &pb::Message, others: &[pb::Message], clock: &TimeFormatter) -> Markup {
     let times = [
         ("decided", message.decide_time),
         ("delivered", message.deliver_time),
@@ -125,19 +125,19 @@ fn facts(message: &pb::Message, others: &[pb::Message], clock: &Clock) -> Markup
         ("complained", message.complaint_time),
     ];
     let customer = message.customer_id.as_str();
-    let why = Address::of("why").with("customer", &message.customer_id);
+    let why = PageUrl::new("why").with("customer", &message.customer_id);
     let first = others.iter().find(|other| other.id == message.id).map_or("", |listed| &listed.resend_of);
     html! {
         section.sheet {
             h2 { "Message" }
             dl {
                 dt { "journey" } dd { a href=(why.with("journey", &message.journey)) { bdi { (message.journey) } } }
-                dt { "step" } dd { a href=(Address::journey(&message.journey).with("step", &message.step)) { bdi { (message.step) } } }
+                dt { "step" } dd { a href=(PageUrl::journey(&message.journey).with("step", &message.step)) { bdi { (message.step) } } }
                 dt { "category" } dd { (message.category) }
                 @for (name, at) in times { @if at.is_some() { dt { (name) } dd { (clock.full(at)) } } }
-                @if !first.is_empty() { dt { "resend of" } dd { a href=(Address::message(customer, first)) { "the original message" } } }
+                @if !first.is_empty() { dt { "resend of" } dd { a href=(PageUrl::message(customer, first)) { "the original message" } } }
                 @for again in others.iter().filter(|other| other.resend_of == message.id) {
-                    dt { "resent" } dd { a href=(Address::message(customer, &again.id)) { (clock.full(again.decide_time)) } }
+                    dt { "resent" } dd { a href=(PageUrl::message(customer, &again.id)) { (clock.full(again.decide_time)) } }
                 }
                 dt { "id" } dd { code { (message.id) } }
             }

@@ -8,22 +8,22 @@ use jiff::tz::Offset;
 use maud::{Markup, html};
 use tonic::Status;
 
-use super::{Page, Section, retry_all};
-use crate::acts::Act;
-use crate::address::Address;
-use crate::parts::clock::Clock;
-use crate::parts::fate;
-use crate::parts::forms::{Forms, choice, plain};
-use crate::parts::scan::{ROWS, Scan, table, who};
-use crate::parts::text::spaced;
-use crate::problem::Problem;
+use super::{ConsolePage, NavSection, retry_all};
+use crate::actions::FormAction;
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::{PageContext, filter_select, id_options};
+use crate::components::message_status;
+use crate::components::scan::{CustomerSearchPage, ROWS_MAX, customer_link, table};
+use crate::components::text::spaced;
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
 const HEADING: [&str; 5] = ["Message", "Customer", "Journey", "State", "Decided"];
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let api = &forms.visitor.api;
-    let page = forms.page;
-    let customer = forms.page.get("customer");
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let api = &context.visitor.api;
+    let page = context.page;
+    let customer = context.page.get("customer");
     let failure = match page.page.as_str() {
         "dead" => Some("dead"),
         "unrendered" => Some("render_error"),
@@ -31,8 +31,8 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
     };
     let is_failure = failure.is_some();
     let state = failure.unwrap_or(page.get("state")).to_owned();
-    let journey = page.owned("journey");
-    let channel = page.owned("channel");
+    let journey = page.get_owned("journey");
+    let channel = page.get_owned("channel");
     let nothing = if failure == Some("render_error") {
         html! { h2 { "No render errors" } p { "A message appears here if its template lacks a value for the customer." } }
     } else if is_failure {
@@ -47,111 +47,123 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         }
     };
     let list = if customer.is_empty() {
-        of_all(
-            forms,
+        search_all_customers(
+            context,
             pb::MessageSearch { journey, channel, state, newest: !is_failure, ..Default::default() },
             &nothing,
         )
         .await?
     } else {
         let customer_id = customer.to_owned();
-        let page_token = page.owned("from");
+        let page_token = page.get_owned("from");
         let request =
             pb::ListMessagesRequest { customer_id, journey, channel, state, page_token, ..Default::default() };
         let pb::ListMessagesResponse { messages, next_page_token } = api.messages().list(request).await?.into_inner();
         html! {
             div.sheet {
                 @if messages.is_empty() { div.empty { (nothing) } }
-                @else { (table(&HEADING, &html! { @for message in &messages { (row(forms, message, "")) } })) }
+                @else { (table(&HEADING, &html! { @for message in &messages { (row(context, message, "")) } })) }
                 @if !next_page_token.is_empty() { a.button href=(page.clone().with("from", &next_page_token)) { "Earlier" } }
             }
         }
     };
     let (journeys, channels) = futures::try_join!(api.ids("Journey"), api.ids("Channel"))?;
-    let labels = fate::STATES.map(|(state, ..)| (state, spaced(state)));
+    let labels = message_status::STATES.map(|(state, ..)| (state, spaced(state)));
     let states = labels.iter().map(|(state, label)| (*state, label.as_str()));
     let body = html! {
-        form.filters action=(Address::of(&page.page)) {
-            @if !is_failure { (choice(page, "state", "State", states.chain(fate::REPORTS))) }
-            (choice(page, "journey", "Journey", plain(&journeys)))
-            (choice(page, "channel", "Channel", plain(&channels)))
+        form.filters action=(PageUrl::new(&page.page)) {
+            @if !is_failure { (filter_select(page, "state", "State", states.chain(message_status::REPORTS))) }
+            (filter_select(page, "journey", "Journey", id_options(&journeys)))
+            (filter_select(page, "channel", "Channel", id_options(&channels)))
             @if !is_failure && customer.is_empty() { label { "Before (UTC)" input type="datetime-local" name="before" value=[page.get("before").get(..16)]; } }
             label { "Customer id" input name="customer" value=(customer); }
             button { "Show" }
         }
-        @if is_failure { (forms.unless_allowed(Act::Retry, "You need the approver or operator role to retry or drop.")) }
-        @if let Some(state) = failure.filter(|_| customer.is_empty()) { (retry_all::form(forms, state)) }
+        @if is_failure { (context.unless_allowed(FormAction::Retry, "You need the approver or operator role to retry or drop.")) }
+        @if let Some(state) = failure.filter(|_| customer.is_empty()) { (retry_all::form(context, state)) }
         (list)
     };
     Ok(if is_failure {
-        super::parked::failures(page, body).about(if failure == Some("dead") {
+        super::parked::failures(page, body).subtitle(if failure == Some("dead") {
             "Messages that have run out of delivery attempts. Their journeys wait until you retry or drop them."
         } else {
             "Messages that could not be rendered. Correct the template or the customer’s data, and then retry them."
         })
     } else {
-        Page::new(Section::Messages, "Messages", body).about("Newest first.")
+        ConsolePage::new(NavSection::Messages, "Messages", body).subtitle("Newest first.")
     })
 }
 
-/// There is no index by time. So each page has the newest messages of the customers that it examined, and the script merges the pages.
-async fn of_all(forms: Forms<'_>, search: pb::MessageSearch, nothing: &Markup) -> Result<Markup, Problem> {
-    let page = forms.page;
+/// Lists the messages of all customers. There is no index by time, so each page has the newest messages of the
+/// customers that it examined, and the browser script merges the pages.
+async fn search_all_customers(
+    context: PageContext<'_>,
+    search: pb::MessageSearch,
+    nothing: &Markup,
+) -> Result<Markup, ConsoleError> {
+    let page = context.page;
     let is_sorted = search.newest;
     let before =
         Some(page.get("before")).filter(|text| !text.is_empty()).map(|text| Offset::UTC.to_timestamp(text.parse()?));
     let before =
         before.transpose().map_err(|_| Status::invalid_argument("expected a time such as `2026-03-31T09:30`"))?;
     let search = pb::MessageSearch {
-        id: page.owned("id"),
+        id: page.get_owned("id"),
         before_time: before.map(instant::to_pb),
-        before_id: page.owned("below"),
+        before_id: page.get_owned("below"),
         ..search
     };
-    let scan =
-        Scan::of(&forms.visitor.api, page, pb::SearchCustomersRequest { messages: Some(search), ..Default::default() })
-            .await?;
+    let scan = CustomerSearchPage::run(
+        &context.visitor.api,
+        page,
+        pb::SearchCustomersRequest { messages: Some(search), ..Default::default() },
+    )
+    .await?;
     let mut all: Vec<_> =
         scan.found.iter().flat_map(|found| found.messages.iter().map(|message| (message, &found.name))).collect();
     all.retain(|(message, _)| is_sorted || message.retried_as.is_empty());
     if is_sorted {
-        all.sort_by_cached_key(|(message, _)| Reverse((decided(message), &message.id)));
-        all.truncate(ROWS);
+        all.sort_by_cached_key(|(message, _)| Reverse((sortable_decide_time(message), &message.id)));
+        all.truncate(ROWS_MAX);
     }
     Ok(html! {
-        (scan.table(page, &HEADING, &html! { @for (message, name) in &all { (row(forms, message, name)) } }, nothing))
-        @if is_sorted { a #earlier.button hidden[all.len() < ROWS] href=[all.last().map(|(last, _)| earlier(page, last))] { "Earlier" } }
+        (scan.table(page, &HEADING, &html! { @for (message, name) in &all { (row(context, message, name)) } }, nothing))
+        @if is_sorted { a #earlier.button hidden[all.len() < ROWS_MAX] href=[all.last().map(|(last, _)| next_page_url(page, last))] { "Earlier" } }
     })
 }
 
-/// In UTC and with a fixed length, so that it sorts as a string.
-fn decided(message: &pb::Message) -> String {
+/// Formats the decision time in UTC and with a fixed length, so that it sorts as a string.
+fn sortable_decide_time(message: &pb::Message) -> String {
     format!(
         "{:.9}",
         Offset::UTC.to_datetime(instant::from_pb(message.decide_time.unwrap_or_default()).unwrap_or_default())
     )
 }
 
-/// The list that continues after a message. The script sorts rows by it.
-fn earlier(page: &Address, message: &pb::Message) -> Address {
-    page.clone().with("done", "").with("from", "").with("before", &decided(message)).with("below", &message.id)
+/// Returns the URL of the list that continues after a message. The browser script sorts rows by this URL.
+fn next_page_url(page: &PageUrl, message: &pb::Message) -> PageUrl {
+    page.clone()
+        .with("done", "")
+        .with("from", "")
+        .with("before", &sortable_decide_time(message))
+        .with("below", &message.id)
 }
 
-fn row(forms: Forms<'_>, message: &pb::Message, name: &str) -> Markup {
+fn row(context: PageContext<'_>, message: &pb::Message, name: &str) -> Markup {
     let about = [("customer", message.customer_id.as_str()), ("id", &message.id)];
     html! {
-        tr data-earlier=(earlier(forms.page, message)) {
-            td { a href=(Address::message(&message.customer_id, &message.id)) { bdi { (message.channel) } " " bdi { (message.template) } } }
-            td { (who(&message.customer_id, name)) }
+        tr data-earlier=(next_page_url(context.page, message)) {
+            td { a href=(PageUrl::message(&message.customer_id, &message.id)) { bdi { (message.channel) } " " bdi { (message.template) } } }
+            td { (customer_link(&message.customer_id, name)) }
             td { bdi { (message.journey) } }
             td {
-                (fate::pill(message)) " " span.soft { (fate::reason(message)) }
+                (message_status::pill(message)) " " span.soft { (message_status::reason(message)) }
                 @if message.state == "render_error" && message.retried_as.is_empty() {
-                    (forms.with_reason(Act::Retry, &about, "Retry", &html! {}))
+                    (context.with_reason(FormAction::Retry, &about, "Retry", &html! {}))
                 }
-                @if message.state == "dead" { div.acts { (forms.with_reason(Act::Retry, &about, "Retry", &html! {})) (forms.button(Act::Drop, &about, "Drop")) } }
+                @if message.state == "dead" { div.acts { (context.with_reason(FormAction::Retry, &about, "Retry", &html! {})) (context.button(FormAction::Drop, &about, "Drop")) } }
             }
-            td.soft { (Clock::UTC.full(message.decide_time)) }
+            td.soft { (TimeFormatter::UTC.full(message.decide_time)) }
         }
     }
 }

@@ -1,27 +1,30 @@
-//! The customers about whom nothing is decided any more.
+//! Lists the parked customers, whose processing is suspended because several of their decisions failed.
 
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::{Page, Section};
-use crate::acts::Act;
-use crate::address::Address;
+use super::{ConsolePage, NavSection};
+use crate::actions::FormAction;
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::PageContext;
+use crate::components::scan::{CustomerSearchPage, customer_link};
+use crate::error::ConsoleError;
 use crate::frame;
-use crate::parts::clock::Clock;
-use crate::parts::forms::Forms;
-use crate::parts::scan::{Scan, who};
-use crate::problem::Problem;
+use crate::page_url::PageUrl;
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let scan =
-        Scan::of(&forms.visitor.api, forms.page, pb::SearchCustomersRequest { parked: true, ..Default::default() })
-            .await?;
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let scan = CustomerSearchPage::run(
+        &context.visitor.api,
+        context.page,
+        pb::SearchCustomersRequest { parked: true, ..Default::default() },
+    )
+    .await?;
     let rows = html! {
         @for found in &scan.found { @if let Some(parking) = &found.parking {
             tr {
-                td { (who(&found.customer_id, &found.name)) }
-                td { code { (parking.dead_letter) } (forms.button(Act::Resume, &[("customer", &found.customer_id)], "Try again")) }
-                td.soft { (Clock::UTC.full(parking.since)) ", documents version " (parking.definitions_version) }
+                td { (customer_link(&found.customer_id, &found.name)) }
+                td { code { (parking.dead_letter) } (context.button(FormAction::Resume, &[("customer", &found.customer_id)], "Try again")) }
+                td.soft { (TimeFormatter::UTC.full(parking.since)) ", documents version " (parking.definitions_version) }
             }
         } }
     };
@@ -30,16 +33,16 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         p { "A customer is parked when processing fails for them three times within a minute." }
     };
     let body = html! {
-        (forms.unless_allowed(Act::Resume, "You need the approver or operator role to try again."))
-        (scan.table(forms.page, &["Customer", "Failure id in the logs", "Since"], &rows, &nothing))
+        (context.unless_allowed(FormAction::Resume, "You need the approver or operator role to try again."))
+        (scan.table(context.page, &["Customer", "Failure id in the logs", "Since"], &rows, &nothing))
     };
     let about = "Processing failed for these customers and has stopped. Publishing fixed documents retries them all.";
-    Ok(failures(forms.page, body).about(about))
+    Ok(failures(context.page, body).subtitle(about))
 }
 
-/// One of the two tabs of failures.
-pub(super) fn failures(page: &Address, body: Markup) -> Page {
+/// Wraps `body` as one of the tabs of the "Failures" section.
+pub(super) fn failures(page: &PageUrl, body: Markup) -> ConsolePage {
     let tabs = [("Failed deliveries", "dead"), ("Render errors", "unrendered"), ("Parked customers", "parked")]
-        .map(|(label, name)| (label, Address::of(name), page.page == name));
-    Page { tabs: frame::tabs(tabs), ..Page::new(Section::Failures, "Failures", body) }
+        .map(|(label, name)| (label, PageUrl::new(name), page.page == name));
+    ConsolePage { tabs: frame::tabs(tabs), ..ConsolePage::new(NavSection::Failures, "Failures", body) }
 }

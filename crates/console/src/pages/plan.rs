@@ -1,26 +1,31 @@
-//! What would make the cluster safe and even. It is applied as it is shown, or not at all.
+//! The plan of replica moves that would make the cluster safe and balanced. It is applied exactly as shown, or not at
+//! all.
 
 use baton_wire::pb::admin::v1 as admin;
 use maud::{Markup, html};
 
-use super::{Page, Section};
-use crate::acts::Act;
-use crate::parts::forms::Forms;
-use crate::parts::scan::table_with_numbers;
-use crate::parts::text::{bytes, length};
-use crate::problem::Problem;
+use super::{ConsolePage, NavSection};
+use crate::actions::FormAction;
+use crate::components::forms::PageContext;
+use crate::components::scan::table_with_numbers;
+use crate::components::text::{bytes, format_duration};
+use crate::error::ConsoleError;
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let body = if forms.visitor.may(Act::ApplyPlan.method()) {
-        of(forms, forms.visitor.api.cluster().plan_rebalance(admin::PlanRebalanceRequest::default()).await?.get_ref())
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let body = if context.visitor.may_call(FormAction::ApplyPlan.method()) {
+        render_plan(
+            context,
+            context.visitor.api.cluster().plan_rebalance(admin::PlanRebalanceRequest::default()).await?.get_ref(),
+        )
     } else {
         html! { p.note.now { "You need the operator role to plan a rebalance." } }
     };
-    Ok(Page::new(Section::Cluster, "Rebalance plan", body)
-        .about("The steps that would fully replicate and balance the cluster. Nothing moves until you apply the plan."))
+    Ok(ConsolePage::new(NavSection::Cluster, "Rebalance plan", body).subtitle(
+        "The steps that would fully replicate and balance the cluster. Nothing moves until you apply the plan.",
+    ))
 }
 
-fn of(forms: Forms<'_>, plan: &admin::Plan) -> Markup {
+fn render_plan(context: PageContext<'_>, plan: &admin::Plan) -> Markup {
     let change = |[now, after]: [String; 2]| html! { td.num { (now) @if after != now { " → " b { (after) } } } };
     let rows = html! { @for node in &plan.nodes { tr { td { "Node " (node.node) } @for figure in baton_wire::plan::figures(node) { (change(figure)) } } } };
     html! {
@@ -38,8 +43,8 @@ fn of(forms: Forms<'_>, plan: &admin::Plan) -> Markup {
                         } }
                         @for one in &plan.leads { li.apart { span { "Node " (one.node) " becomes leader of shard " (one.shard) } span.soft { (one.reason) } } }
                     }
-                    @if plan.duration_seconds > 0 { p.soft { "The moves take at least " (length(plan.duration_seconds)) "." } }
-                    div.onward { (forms.of(Act::ApplyPlan, &[("id", &plan.version.to_string())], &html! { button.primary { "Apply" } })) }
+                    @if plan.duration_seconds > 0 { p.soft { "The moves take at least " (format_duration(plan.duration_seconds)) "." } }
+                    div.onward { (context.form(FormAction::ApplyPlan, &[("id", &plan.version.to_string())], &html! { button.primary { "Apply" } })) }
                 }
             }
             aside.sheet aria-label="Nodes" { (table_with_numbers(&["Node", "Replicas", "Leaders", "GiB", "Disk %", "Load %"], 1..6, &rows)) }

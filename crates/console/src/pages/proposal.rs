@@ -7,25 +7,25 @@ use maud::{Markup, html};
 
 use super::journey::experiments;
 use super::proposals::{address, state};
-use super::publish::review::customers;
-use super::{Page, Section};
-use crate::acts::Act;
-use crate::address::Address;
+use super::publish::review::effect_on_customers;
+use super::{ConsolePage, NavSection};
+use crate::actions::FormAction;
+use crate::components::clock::TimeFormatter;
+use crate::components::diff::side_by_side;
+use crate::components::earnings::{by_journey, interval, money, tiles};
+use crate::components::forms::PageContext;
+use crate::components::text::{decimal, number, prose};
 use crate::editor::{broadcast, panels, proposed};
-use crate::parts::clock::Clock;
-use crate::parts::diff::side_by_side;
-use crate::parts::earnings::{by_journey, interval, money, tiles};
-use crate::parts::forms::Forms;
-use crate::parts::text::{decimal, number, prose};
-use crate::problem::Problem;
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let mut proposal = forms.visitor.api.proposal(forms.page.number("id")).await?;
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let mut proposal = context.visitor.api.proposal(context.page.number("id")).await?;
     let details = proposal.details.take().unwrap_or_default();
     let is_pending = proposal.state == OPEN && details.errors.is_empty();
-    let api = &forms.visitor.api;
+    let api = &context.visitor.api;
     let pending = if is_pending { proposed::with_broadcasts(api, &details).await? } else { Vec::new() };
-    let broadcasts = proposed::broadcasts(api, forms.page, &pending).await;
+    let broadcasts = proposed::broadcasts(api, context.page, &pending).await;
     let body = html! { div.with-side {
         div {
             section.sheet {
@@ -39,8 +39,8 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
                     "as of version " (proposal.base_version)
                 }
             }
-            @if broadcasts.0.is_empty() { (figures(&proposal, &details)) } @else { (broadcasts) }
-                (panels::of_messages(&Address::of("panel").with("proposal", forms.page.get("id")), &details.messages))
+            @if broadcasts.0.is_empty() { (headline_stats(&proposal, &details)) } @else { (broadcasts) }
+                (panels::recipient_panels(&PageUrl::new("panel").with("proposal", context.page.get("id")), &details.messages))
             @if proposal.state == APPROVED && !details.insights_since.is_empty() { section.sheet {
                 h2 { "Since its approval" }
                 (results(&details.insights_since, &details.experiments_since))
@@ -58,21 +58,21 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
                 @if details.evidence.is_empty() && details.insights.is_empty() { p.soft { "None was given, and there are no statistics yet." } }
             } }
             @if is_editable(&proposal) { section.sheet {
-                div.apart { h2 { "Who is affected at once" } span.soft { "counted on " (Clock::UTC.full(proposal.create_time)) } }
-                @if let Some(preview) = &details.preview { (customers(Ok(preview), &details.changes)) }
+                div.apart { h2 { "Who is affected at once" } span.soft { "counted on " (TimeFormatter::UTC.full(proposal.create_time)) } }
+                @if let Some(preview) = &details.preview { (effect_on_customers(Ok(preview), &details.changes)) }
                 @else { p.soft { "The customers could not be counted in time." } }
             } }
         }
         aside aria-label="Review" {
-            @if [OPEN, OUTDATED].contains(&proposal.state.as_str()) { section.sheet { h2 { "Your review" } (review(forms, &proposal, &details)) } }
+            @if [OPEN, OUTDATED].contains(&proposal.state.as_str()) { section.sheet { h2 { "Your review" } (review(context, &proposal, &details)) } }
             section.sheet { h2 { "Activity" } (activity(&proposal)) }
         }
     } };
     let about = html! { p.soft {
         (state(&proposal)) " Proposal " (proposal.number)
-        @if is_editable(&proposal) { " · " a href=(Address::of("patch").with("id", &proposal.number.to_string())) download { "Download patch" } }
+        @if is_editable(&proposal) { " · " a href=(PageUrl::new("patch").with("id", &proposal.number.to_string())) download { "Download patch" } }
     } };
-    Ok(Page { about, ..Page::new(Section::Proposals, &proposal.title, body) })
+    Ok(ConsolePage { subtitle: about, ..ConsolePage::new(NavSection::Proposals, &proposal.title, body) })
 }
 
 /// Whether the time of one of its broadcasts has passed in any time zone. The API only warns of that.
@@ -84,7 +84,7 @@ pub(crate) fn is_late(details: &pb::ProposalDetails) -> bool {
         || (lacks_codes && has_broadcast())
 }
 
-/// Whether it changes documents that people write.
+/// Whether the proposal changes documents that users write, unlike a note or a learned fit.
 fn is_editable(proposal: &pb::Proposal) -> bool {
     !proposal.is_note && !is_fit(proposal)
 }
@@ -92,14 +92,14 @@ fn is_editable(proposal: &pb::Proposal) -> bool {
 fn document(name: &str) -> Markup {
     let (kind, id) = name.split_once('/').unwrap_or_default();
     let target = match kind {
-        "Journey" => Address::journey(id),
-        "Fit" => Address::of("learning"),
-        _ => Address::of("publish").with("kind", kind).with("id", id),
+        "Journey" => PageUrl::journey(id),
+        "Fit" => PageUrl::new("learning"),
+        _ => PageUrl::new("publish").with("kind", kind).with("id", id),
     };
     html! { a href=(target) { bdi { (name) } } }
 }
 
-fn figures(proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Markup {
+fn headline_stats(proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Markup {
     let gain = proposal.finding.as_ref().and_then(|finding| finding.monthly_gain);
     let mut all = Vec::new();
     all.extend(gain.map(|it| {
@@ -153,16 +153,16 @@ fn lift(experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> Markup {
     } }
 }
 
-fn review(forms: Forms<'_>, proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Markup {
+fn review(context: PageContext<'_>, proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Markup {
     let id = proposal.number.to_string();
     let is_open = proposal.state == OPEN;
     let can_approve = is_open && !proposal.is_note && details.errors.is_empty();
     let inputs = html! { div.stacked {
         label { "Comment" textarea name="comment" rows="3" maxlength="1000" placeholder=[(!proposal.is_note).then_some("Needed if you reject")] {} }
         @if can_approve && is_late(details) { label.tick { input type="checkbox" name="late" value="1"; "Approve although its time has passed" } }
-        @if can_approve { button.primary formaction=(Address::of(Act::ApproveProposal.name())) { "Approve and publish" } }
+        @if can_approve { button.primary formaction=(PageUrl::new(FormAction::ApproveProposal.name())) { "Approve and publish" } }
         div.acts {
-            @if is_editable(proposal) { button formaction=(Address::of(Act::Create.name())) name="proposal" value=(id) { "Edit as a draft" } }
+            @if is_editable(proposal) { button formaction=(PageUrl::new(FormAction::CreateDraft.name())) name="proposal" value=(id) { "Edit as a draft" } }
             button { @if proposal.is_note { "Dismiss" } @else { "Reject" } }
         }
         @if can_approve { p.soft { "Publishes exactly what you see." } }
@@ -174,19 +174,19 @@ fn review(forms: Forms<'_>, proposal: &pb::Proposal, details: &pb::ProposalDetai
         @for warning in &details.warning_details { p.note.wait { (prose(&warning.message)) } }
         @for warning in details.warnings.iter().skip(details.warning_details.len()) { p.note.wait { (prose(warning)) } }
         @for other in &details.competing { p.note.wait { a href=(address(*other)) { "Proposal " (other) } " changes the same document, and would be outdated." } }
-        (forms.of(Act::RejectProposal, &[("id", &id)], &inputs))
-        (forms.unless_allowed(Act::ApproveProposal, "You need the author role to approve or reject a proposal."))
+        (context.form(FormAction::RejectProposal, &[("id", &id)], &inputs))
+        (context.unless_allowed(FormAction::ApproveProposal, "You need the author role to approve or reject a proposal."))
     }
 }
 
 fn activity(proposal: &pb::Proposal) -> Markup {
     html! {
-        p.item { b { bdi { (proposal.author) } } " made it" br; span.soft { (Clock::UTC.full(proposal.create_time)) } }
+        p.item { b { bdi { (proposal.author) } } " made it" br; span.soft { (TimeFormatter::UTC.full(proposal.create_time)) } }
         @if !proposal.reviewer.is_empty() { p.item {
             b { bdi { (proposal.reviewer) } } " " (proposal.state) " it"
             @if proposal.published_version > 0 { ", as version " (proposal.published_version) }
             @if !proposal.comment.is_empty() { ": “" bdi.typed { (proposal.comment) } "”" }
-            br; span.soft { (Clock::UTC.full(proposal.review_time)) }
+            br; span.soft { (TimeFormatter::UTC.full(proposal.review_time)) }
         } }
     }
 }

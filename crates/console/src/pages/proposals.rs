@@ -4,19 +4,19 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::{APPROVED, OPEN, OUTDATED};
 use maud::{Markup, html};
 
-use super::{Page, Section};
-use crate::acts::Act;
-use crate::address::Address;
-use crate::parts::clock::Clock;
-use crate::parts::earnings::money;
-use crate::parts::forms::Forms;
-use crate::problem::Problem;
+use super::{ConsolePage, NavSection};
+use crate::actions::FormAction;
+use crate::components::clock::TimeFormatter;
+use crate::components::earnings::money;
+use crate::components::forms::PageContext;
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let all = forms.visitor.api.proposals().list(pb::ListProposalsRequest::default()).await?.into_inner().proposals;
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let all = context.visitor.api.proposals().list(pb::ListProposalsRequest::default()).await?.into_inner().proposals;
     let (open, closed): (Vec<_>, Vec<_>) = all.iter().partition(|proposal| proposal.state == OPEN);
     let body = html! {
-        div.filters { (forms.button(Act::Review, &[], "Run the review now")) }
+        div.filters { (context.button(FormAction::Review, &[], "Run the review now")) }
         section.sheet {
             @if open.is_empty() {
                 div.empty {
@@ -27,11 +27,12 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         }
         @if !closed.is_empty() { section.sheet { h2 { "Closed" } @for proposal in closed { (summary(proposal)) } } }
     };
-    Ok(Page::new(Section::Proposals, "Proposals", body).about("Changes that wait for another person's approval."))
+    Ok(ConsolePage::new(NavSection::Proposals, "Proposals", body)
+        .subtitle("Changes that wait for another person's approval."))
 }
 
-pub(super) fn address(number: u64) -> Address {
-    Address::of("proposal").with("id", &number.to_string())
+pub(super) fn address(number: u64) -> PageUrl {
+    PageUrl::new("proposal").with("id", &number.to_string())
 }
 
 /// A proposal in a list.
@@ -40,7 +41,7 @@ pub(super) fn summary(proposal: &pb::Proposal) -> Markup {
     html! { div.item.apart {
         p {
             a href=(address(proposal.number)) { b { bdi { (proposal.title) } } } br;
-            span.soft { "Proposal " (proposal.number) " · " bdi { (proposal.author) } " · " (Clock::UTC.full(proposal.create_time)) }
+            span.soft { "Proposal " (proposal.number) " · " bdi { (proposal.author) } " · " (TimeFormatter::UTC.full(proposal.create_time)) }
         }
         @if let Some(gain) = gain { span.pill.good { "+" (money(gain.estimate)) " a month" } } @else { (state(proposal)) }
     } }

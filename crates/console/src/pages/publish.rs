@@ -1,7 +1,8 @@
-//! Editing documents and publishing them. A draft lives in its form: each check sends it, and gets it back with what was found.
+//! Edits and publishes documents as YAML. The draft is not stored: each check submits it, and the response contains it
+//! again with the results.
 
 mod draft;
-mod faults;
+mod errors;
 pub(crate) mod review;
 
 use std::time::Duration;
@@ -11,24 +12,24 @@ use baton_wire::proposal::new_file;
 use maud::{Markup, html};
 use tonic::Code;
 
-use super::{Page, Section, Shown};
-use crate::acts::Act;
-use crate::address::Address;
-use crate::api::within;
-use crate::parts::clock::Clock;
-use crate::parts::forms::Forms;
-use crate::parts::text::prose;
-use crate::problem::Problem;
-use draft::Draft;
+use super::{ConsolePage, NavSection, PageResponse};
+use crate::actions::FormAction;
+use crate::api::with_timeout;
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::PageContext;
+use crate::components::text::prose;
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
+use draft::YamlDraft;
 
-/// A publish waits for every shard to take it over.
-pub(crate) const PUBLISH_MAX: Duration = Duration::from_secs(30);
+/// A publish waits until every shard has adopted the new version.
+pub(crate) const PUBLISH_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let api = &forms.visitor.api;
-    let kind = forms.page.get("kind");
-    let id = forms.page.get("id");
-    // Before the document: what is published in between then counts as somebody else's change.
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let api = &context.visitor.api;
+    let kind = context.page.get("kind");
+    let id = context.page.get("id");
+    // Read the version before the document, so that a publish in between counts as a concurrent change.
     let edited = api.version().await?;
     let all = api.documents("").await?;
     let document = if id.is_empty() { None } else { Some(api.document(kind, id, 0).await?) };
@@ -36,52 +37,51 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         name: format!("{id}.{}.yaml", kind.to_lowercase()),
         text: document.text.clone(),
     };
-    let mut draft = Draft { files: document.iter().map(file).collect(), edited };
-    if let number @ 1.. = forms.page.number("proposal") {
+    let mut draft = YamlDraft { files: document.iter().map(file).collect(), base_version: edited };
+    if let number @ 1.. = context.page.number("proposal") {
         let pb::Proposal { details, base_version, .. } = api.proposal(number).await?;
         let file = |change: pb::DocumentChange| pb::DocumentFile { name: new_file(&change.name), text: change.text };
-        draft =
-            Draft { files: details.unwrap_or_default().changes.into_iter().map(file).collect(), edited: base_version };
+        draft = YamlDraft { files: details.unwrap_or_default().changes.into_iter().map(file).collect(), base_version };
     }
-    let drafts = super::library::drafts(forms.visitor, Section::Documents).await;
+    let drafts = super::library::drafts(context.visitor, NavSection::Documents).await;
     let body = html! { div.with-side {
         div {
-            @if forms.visitor.may(Act::Publish.method()) { (draft.form(forms, &html! {})) } @else {
+            @if context.visitor.may_call(FormAction::Publish.method()) { (draft.form(context, &html! {})) } @else {
                 p.note.now { "You need the author role to publish." }
-                @for file in &draft.files { div.sheet { (faults::copy(0, &file.text, &[])) } }
+                @for file in &draft.files { div.sheet { (errors::annotated_listing(0, &file.text, &[])) } }
             }
         }
-        aside aria-label="Published documents" { (drafts) (published(&all, forms.page)) }
+        aside aria-label="Published documents" { (drafts) (published(&all, context.page)) }
     } };
     let about = html! { p.soft {
         @if let Some(document) = &document {
-            "Published in version " (document.version) " on " (Clock::UTC.full(document.publish_time))
-            @if kind == "Journey" { " · " a href=(Address::journey(id)) { "View statistics" } }
+            "Published in version " (document.version) " on " (TimeFormatter::UTC.full(document.publish_time))
+            @if kind == "Journey" { " · " a href=(PageUrl::journey(id)) { "View statistics" } }
         } @else { "Add files or write a document, check it, then publish. Other documents are not affected." }
     } };
     let title = if id.is_empty() { "Documents".to_owned() } else { format!("{kind} {id}") };
-    Ok(Page { about, ..Page::new(Section::Documents, &title, body) })
+    Ok(ConsolePage { subtitle: about, ..ConsolePage::new(NavSection::Documents, &title, body) })
 }
 
 /// Checks a draft, or publishes it if it is the one that was checked.
-pub(crate) async fn submit(forms: Forms<'_>, form: &Address) -> Result<Shown, Problem> {
-    let mut draft = Draft::of(form);
-    let api = &forms.visitor.api;
+pub(crate) async fn submit(context: PageContext<'_>, form: &PageUrl) -> Result<PageResponse, ConsoleError> {
+    let mut draft = YamlDraft::from_form(form);
+    let api = &context.visitor.api;
     let mut note = html! {};
     if !form.get("publish").is_empty() && form.get("publish") != draft.digest() {
         note = html! { p.note.wait role="alert" {
             "Not published: the draft has changed since it was checked. Review the new results below."
         } };
     } else if !form.get("publish").is_empty() {
-        draft.edited = draft.edited.max(form.number("seen"));
+        draft.base_version = draft.base_version.max(form.number("seen"));
         let request = pb::ApplyRequest {
             files: draft.files.clone(),
-            by: forms.visitor.name.clone(),
-            edited_version: Some(draft.edited),
+            by: context.visitor.name.clone(),
+            edited_version: Some(draft.base_version),
             ..Default::default()
         };
-        match api.definitions().apply(within(PUBLISH_MAX, request)).await {
-            Ok(_) => return Ok(Shown::Elsewhere(forms.page.clone().with("done", Act::Publish.name()))),
+        match api.definitions().apply(with_timeout(PUBLISH_TIMEOUT, request)).await {
+            Ok(_) => return Ok(PageResponse::Redirect(context.page.clone().with("done", FormAction::Publish.name()))),
             Err(status) => {
                 let is_refused =
                     matches!(status.code(), Code::InvalidArgument | Code::FailedPrecondition | Code::PermissionDenied);
@@ -91,19 +91,19 @@ pub(crate) async fn submit(forms: Forms<'_>, form: &Address) -> Result<Shown, Pr
             }
         }
     }
-    // Whoever may check gets the draft back, whatever goes wrong.
-    let review = match review::of(api, &draft).await {
+    // A user who may check gets the draft back after any error.
+    let review = match review::render(api, &draft).await {
         Ok(review) => review,
         Err(status) if status.code() == Code::PermissionDenied => return Err(status.into()),
-        Err(status) => Problem::from(status).told(),
+        Err(status) => ConsoleError::from(status).alert(),
     };
-    let page = Page::new(Section::Documents, "Documents", draft.form(forms, &html! { (note) (review) }));
-    Ok(Shown::Page(
-        page.about(&format!("Draft based on version {}. Nothing changes until you publish it.", draft.edited)),
+    let page = ConsolePage::new(NavSection::Documents, "Documents", draft.form(context, &html! { (note) (review) }));
+    Ok(PageResponse::Page(
+        page.subtitle(&format!("Draft based on version {}. Nothing changes until you publish it.", draft.base_version)),
     ))
 }
 
-fn published(all: &[pb::Definition], page: &Address) -> Markup {
+fn published(all: &[pb::Definition], page: &PageUrl) -> Markup {
     html! { section.sheet {
         h2 { "Published" }
         @if all.is_empty() { p.soft { "Nothing yet. The " code { "journeys/" } " directory contains examples." } }
@@ -111,7 +111,7 @@ fn published(all: &[pb::Definition], page: &Address) -> Markup {
             @let kind = &documents[0].kind;
             details open[kind == page.get("kind")] {
                 summary.count { span { (kind) } span.num { (documents.len()) } }
-                ul.some { @for document in documents { li { a href=(Address::document(kind, &document.id)) { bdi { (document.id) } } } } }
+                ul.some { @for document in documents { li { a href=(PageUrl::document(kind, &document.id)) { bdi { (document.id) } } } } }
             }
         }
     } }

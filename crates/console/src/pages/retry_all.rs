@@ -9,41 +9,41 @@ use maud::{Markup, html};
 use tokio::time::Instant;
 use tonic::Code;
 
-use super::{Page, Section, Shown};
-use crate::acts::Act;
-use crate::address::Address;
-use crate::parts::forms::Forms;
-use crate::parts::scan::ROWS;
-use crate::parts::text::{counted, number, prose};
-use crate::problem::Problem;
+use super::{ConsolePage, NavSection, PageResponse};
+use crate::actions::FormAction;
+use crate::components::forms::PageContext;
+use crate::components::scan::ROWS_MAX;
+use crate::components::text::{count_with_noun, number, prose};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
 
-/// Proxies commonly give up after a minute.
+/// How long one request works. Proxies commonly give up after a minute.
 const WORK_MAX: Duration = Duration::from_secs(30);
 
 /// The messages of one page of the search, which are retried together.
 const PAGE_SIZE: i32 = 32;
 
 /// The button for the messages in `state` that match the page's filters.
-pub(super) fn form(forms: Forms<'_>, state: &str) -> Markup {
-    let about = [("state", state), ("journey", forms.page.get("journey")), ("channel", forms.page.get("channel"))];
+pub(super) fn form(context: PageContext<'_>, state: &str) -> Markup {
+    let about = [("state", state), ("journey", context.page.get("journey")), ("channel", context.page.get("channel"))];
     let terms =
         html! { p.soft { "Retries every message that matches these filters. Opt-outs and policies apply again." } };
-    html! { div.acts { (forms.with_reason(Act::RetryAll, &about, "Retry all", &terms)) } }
+    html! { div.acts { (context.with_reason(FormAction::RetryAll, &about, "Retry all", &terms)) } }
 }
 
-pub(crate) async fn submit(forms: Forms<'_>, form: &Address) -> Result<Shown, Problem> {
-    let api = &forms.visitor.api;
+pub(crate) async fn submit(context: PageContext<'_>, form: &PageUrl) -> Result<PageResponse, ConsoleError> {
+    let api = &context.visitor.api;
     let state = if form.get("state") == "dead" { "dead" } else { "render_error" };
     let search = pb::MessageSearch {
-        journey: form.owned("journey"),
-        channel: form.owned("channel"),
+        journey: form.get_owned("journey"),
+        channel: form.get_owned("channel"),
         state: state.to_owned(),
         ..Default::default()
     };
     let mut request = pb::SearchCustomersRequest {
         messages: Some(search),
         page_size: PAGE_SIZE,
-        page_token: form.owned("from"),
+        page_token: form.get_owned("from"),
         ..Default::default()
     };
     let retry = |message: pb::Message| {
@@ -51,8 +51,8 @@ pub(crate) async fn submit(forms: Forms<'_>, form: &Address) -> Result<Shown, Pr
             workspace: 0,
             customer_id: message.customer_id,
             message_id: message.id,
-            by: forms.visitor.name.clone(),
-            reason: form.owned("reason"),
+            by: context.visitor.name.clone(),
+            reason: form.get_owned("reason"),
         };
         async move { api.messages().retry(request).await }
     };
@@ -78,12 +78,12 @@ pub(crate) async fn submit(forms: Forms<'_>, form: &Address) -> Result<Shown, Pr
     let mut rest = ["state", "journey", "channel", "reason"].map(|name| (name, form.get(name))).to_vec();
     rest.push(("from", &request.page_token));
     let body = html! { section.sheet.fields {
-        p role="status" { (counted(retried, "message")) " will be retried." }
-        @for (reason, count) in refused.iter().take(ROWS) { p.note.wait { (number(*count)) " not retried: " (prose(reason)) } }
+        p role="status" { (count_with_noun(retried, "message")) " will be retried." }
+        @for (reason, count) in refused.iter().take(ROWS_MAX) { p.note.wait { (number(*count)) " not retried: " (prose(reason)) } }
         div.acts {
-            @if !request.page_token.is_empty() { (forms.button(Act::RetryAll, &rest, "Continue with the rest")) }
-            a.button href=(forms.page) { "Back to the list" }
+            @if !request.page_token.is_empty() { (context.button(FormAction::RetryAll, &rest, "Continue with the rest")) }
+            a.button href=(context.page) { "Back to the list" }
         }
     } };
-    Ok(Shown::Page(Page::new(Section::Failures, "Retry all", body)))
+    Ok(PageResponse::Page(ConsolePage::new(NavSection::Failures, "Retry all", body)))
 }

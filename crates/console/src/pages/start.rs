@@ -11,50 +11,55 @@ use jiff::SignedDuration;
 use maud::{Markup, html};
 use serde_json::Value;
 
-use super::{Page, Section, images};
-use crate::acts::Act;
-use crate::address::Address;
-use crate::api::within;
+use super::{ConsolePage, NavSection, images};
+use crate::actions::FormAction;
+use crate::api::with_timeout;
+use crate::components::forms::PageContext;
 use crate::editor::{preview, starters};
-use crate::parts::forms::Forms;
-use crate::problem::Problem;
-use crate::visitor::Caller;
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
+use crate::visitor::HttpCaller;
 
 /// The cookie that hides the steps.
-const HIDDEN: &str = "baton-first-steps";
+const HIDDEN_COOKIE: &str = "baton-first-steps";
 const HIDDEN_FOR: SignedDuration = SignedDuration::from_hours(365 * 24);
 
 /// If the statistics take longer, the overview is the home page.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
-pub(crate) async fn is_home(caller: &Caller) -> bool {
+pub(crate) async fn is_home(caller: &HttpCaller) -> bool {
     let Ok(visitor) = caller.admit() else { return false };
-    visitor.may(Act::SetUp.method())
-        && caller.open_cookie(HIDDEN, HIDDEN).is_none()
-        && visitor.api.stats(within(WAIT_MAX, pb::StatsRequest::default())).await.is_ok_and(|stats| !has_sent(&stats))
+    visitor.may_call(FormAction::SetUp.method())
+        && caller.open_cookie(HIDDEN_COOKIE, HIDDEN_COOKIE).is_none()
+        && visitor
+            .api
+            .stats(with_timeout(WAIT_MAX, pb::StatsRequest::default()))
+            .await
+            .is_ok_and(|stats| !has_sent(&stats))
 }
 
-pub(crate) fn hide(caller: &Caller) -> Response {
-    let cookie = caller.seal_cookie(HIDDEN, HIDDEN, "hidden", HIDDEN_FOR).map(|cookie| [(SET_COOKIE, cookie)]);
-    (cookie, Redirect::to(&Address::of("overview").to_string())).into_response()
+pub(crate) fn hide(caller: &HttpCaller) -> Response {
+    let cookie =
+        caller.seal_cookie(HIDDEN_COOKIE, HIDDEN_COOKIE, "hidden", HIDDEN_FOR).map(|cookie| [(SET_COOKIE, cookie)]);
+    (cookie, Redirect::to(&PageUrl::new("overview").to_string())).into_response()
 }
 
 pub(super) fn has_sent(stats: &pb::StatsResponse) -> bool {
     stats.rows.iter().any(|row| row.sent > 0)
 }
 
-pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let api = &forms.visitor.api;
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let api = &context.visitor.api;
     let version = api.version().await?.to_string();
     let stats = api.stats(pb::StatsRequest::default()).await?;
     let delivery = api.messages().list_providers(pb::ListProvidersRequest::default()).await?.into_inner();
-    let topic = api.parsed("Topic", save::TOPIC).await.unwrap_or_default();
-    let brand = api.parsed("Brand", "default").await.unwrap_or_default();
+    let topic = api.document_json("Topic", save::TOPIC).await.unwrap_or_default();
+    let brand = api.document_json("Brand", "default").await.unwrap_or_default();
     let form = |step, inputs: Markup| {
         let inputs = html! { div.fields { (inputs) p { button.primary { "Save and continue" } } } };
-        forms.of(Act::SetUp, &[("step", step), ("version", &version)], &inputs)
+        context.form(FormAction::SetUp, &[("step", step), ("version", &version)], &inputs)
     };
-    let import = html! { a.button.primary href=(Address::of("import")) { "Choose a file" } };
+    let import = html! { a.button.primary href=(PageUrl::new("import")) { "Choose a file" } };
     let steps = [
         ("Name your list", "By email, only for people who have agreed", !topic.is_null(), form("list", list(&topic))),
         (
@@ -67,7 +72,7 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
             "Add your brand",
             "Emails and the unsubscribe page get this look",
             brand["address"].is_string(),
-            form("brand", look(&brand)),
+            form("brand", appearance(&brand)),
         ),
         (
             "Import your subscribers",
@@ -79,14 +84,14 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
             "Write it, test it, send it",
             "Start from a layout in your colours",
             has_sent(&stats),
-            starters::form(forms, "Broadcast", "One story"),
+            starters::form(context, "Broadcast", "One story"),
         ),
     ];
     let next = steps.iter().position(|(_, _, is_done, _)| !is_done);
-    let starter = |name| Address::of("new").with("kind", "Journey").with("starter", name);
+    let starter = |name| PageUrl::new("new").with("kind", "Journey").with("starter", name);
     let body = html! {
         (notes(&delivery))
-        (forms.unless_allowed(Act::SetUp, "You need the author role for these steps."))
+        (context.unless_allowed(FormAction::SetUp, "You need the author role for these steps."))
         div.with-side {
             div { section.sheet aria-label="Steps" { @for (index, (title, hint, is_done, content)) in steps.iter().enumerate() {
                 details.task name="task" open[next == Some(index)] {
@@ -99,19 +104,19 @@ pub(super) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
                 }
             } } }
             aside aria-label="Preview and next steps" {
-                (preview::of_brand(None))
+                (preview::for_brand(None))
                 section.sheet.fields {
                     h2 { "After that" }
                     a href=(starter("Sign-up form")) { "Add a sign-up form" }
                     a href=(starter("Welcome")) { "Welcome new subscribers" }
-                    a href=(Address::editor("Revenue", "default")) { "Define revenue" }
-                    a href=(Address::of("new").with("kind", "Policy")) { "Limit when and how often you send" }
+                    a href=(PageUrl::editor("Revenue", "default")) { "Define revenue" }
+                    a href=(PageUrl::new("new").with("kind", "Policy")) { "Limit when and how often you send" }
                 }
             }
         }
     };
-    let actions = html! { form method="post" action=(Address::of("hide")) { button { "Hide these steps" } } };
-    Ok(Page { actions, ..Page::new(Section::Overview, "Send your first newsletter", body) })
+    let actions = html! { form method="post" action=(PageUrl::new("hide")) { button { "Hide these steps" } } };
+    Ok(ConsolePage { actions, ..ConsolePage::new(NavSection::Overview, "Send your first newsletter", body) })
 }
 
 fn notes(delivery: &pb::ListProvidersResponse) -> Markup {
@@ -122,7 +127,7 @@ fn notes(delivery: &pb::ListProvidersResponse) -> Markup {
             p.note.wait {
                 @if provider.is_some() {
                     b { "Practice mode: no email leaves this machine. " }
-                    "You can read what Baton would send under " a href=(Address::of("messages")) { "Messages" } ". "
+                    "You can read what Baton would send under " a href=(PageUrl::new("messages")) { "Messages" } ". "
                 }
                 "To send email, your operator connects a provider in the " code { "delivery" } " section of the configuration."
             }
@@ -154,7 +159,7 @@ fn sender(brand: &Value) -> Markup {
     }
 }
 
-fn look(brand: &Value) -> Markup {
+fn appearance(brand: &Value) -> Markup {
     let usual = baton_model::brand::Brand::default().palette();
     html! {
         label { "Company name" input name="name" value=[brand["name"].as_str()] required maxlength="100"; }

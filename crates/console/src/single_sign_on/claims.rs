@@ -6,14 +6,14 @@ use sha2::{Digest, Sha256};
 /// A longer id is replaced by its hash, so that it fits into records beside the name.
 const ID_BYTES_MAX: usize = 80;
 
-/// A personal Google account can have a verified address at a company, and keeps it after its owner has left. Only the claim `hd`
-/// shows that the company manages the account.
+/// A personal Google account can have a verified address at a company, and keeps it after its owner has left. Only the
+/// claim `hd` shows that the company manages the account.
 const GOOGLE: &str = "https://accounts.google.com";
 
 /// Verified claims, as a JSON object.
-pub(super) struct Claims(pub(super) Value);
+pub(super) struct OidcClaims(pub(super) Value);
 
-impl Claims {
+impl OidcClaims {
     /// Adds the claims of the user info endpoint.
     pub(super) fn with(mut self, info: Value) -> Self {
         if let (Value::Object(claims), Value::Object(info)) = (&mut self.0, info) {
@@ -77,7 +77,7 @@ impl Claims {
         if is_plain { id.to_owned() } else { format!("{:.32x}", Sha256::digest(id)) }
     }
 
-    /// Users can choose an unverified address freely.
+    /// Returns the email address only if it is verified, because users can choose an unverified one freely.
     fn verified_email(&self) -> Option<&str> {
         self.0["email"].as_str().filter(|_| self.0["email_verified"] == true)
     }
@@ -93,7 +93,7 @@ pub(super) fn is_by_email(grantee: &str, groups_claim: &str) -> bool {
     groups_claim == "email" || matches!(grantee.split_once(':'), Some(("email" | "domain", _)))
 }
 
-/// Names can contain dots themselves, as `https://shop.example/groups` does.
+/// Looks up a dotted path. Names can contain dots themselves, as `https://shop.example/groups` does.
 fn nested<'v>(value: &'v Value, path: &str) -> Option<&'v Value> {
     value
         .get(path)
@@ -108,28 +108,28 @@ mod tests {
 
     #[test]
     fn a_user_cannot_choose_their_id() {
-        assert_eq!(Claims(json!({"sub": "1", "email": "a@b.example", "email_verified": true})).id(), "a@b.example");
-        assert_eq!(Claims(json!({"sub": "1", "email": "a@b.example"})).id(), "1");
-        assert!(!Claims(json!({"sub": "1) (key admin"})).id().contains("key"));
+        assert_eq!(OidcClaims(json!({"sub": "1", "email": "a@b.example", "email_verified": true})).id(), "a@b.example");
+        assert_eq!(OidcClaims(json!({"sub": "1", "email": "a@b.example"})).id(), "1");
+        assert!(!OidcClaims(json!({"sub": "1) (key admin"})).id().contains("key"));
     }
 
     #[test]
     fn a_personal_google_account_is_not_in_the_domain_of_its_address() {
-        let personal = Claims(json!({"iss": GOOGLE, "email": "mara@shop.example", "email_verified": true}));
+        let personal = OidcClaims(json!({"iss": GOOGLE, "email": "mara@shop.example", "email_verified": true}));
         assert!(!personal.matches("domain:shop.example", "groups"));
         assert!(personal.with(json!({"hd": "shop.example"})).matches("domain:shop.example", "groups"));
     }
 
     #[test]
     fn a_verification_does_not_pass_to_another_address() {
-        let claims = Claims(json!({"email": "mara@shop.example", "email_verified": true}));
+        let claims = OidcClaims(json!({"email": "mara@shop.example", "email_verified": true}));
         assert!(claims.matches("Mara@shop.example", "email"));
         assert!(!claims.with(json!({"email": "sam@shop.example"})).matches("sam@shop.example", "email"));
     }
 
     #[test]
     fn names_in_a_path_can_have_dots() {
-        let claims = Claims(json!({"resource_access": {"baton.shop": {"roles": ["platform"]}}}));
+        let claims = OidcClaims(json!({"resource_access": {"baton.shop": {"roles": ["platform"]}}}));
         assert!(claims.matches("platform", "resource_access.baton.shop.roles"));
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_journey::document::Document;
-use baton_learning::Table;
+use baton_learning::FitTable;
 use baton_ports::errors::DefinitionsError;
 use baton_storage::records::fit_tables::{table, table_removals, table_writes};
 use baton_wire::proposal::{OPEN, is_fit};
@@ -25,13 +25,13 @@ const TABLES_KEPT: usize = 3;
 pub(super) struct FitTables {
     /// The tables of current fits that this node has used, by digest. The lock makes concurrent callers read a table
     /// only once.
-    in_memory: Mutex<BTreeMap<String, Arc<Table>>>,
+    in_memory: Mutex<BTreeMap<String, Arc<FitTable>>>,
     sweeping: Mutex<()>,
 }
 
 impl DefinitionStore {
     /// Returns the number and the table of a model's latest fit, or `None` if it has no fit with a table.
-    pub async fn table_in_effect(&self, model: &str) -> Result<Option<(u32, Arc<Table>)>, DefinitionsError> {
+    pub async fn table_in_effect(&self, model: &str) -> Result<Option<(u32, Arc<FitTable>)>, DefinitionsError> {
         let library = self.newest();
         let fits = &library.current().fits;
         let Some((number, digest)) = fits.get(model).and_then(|fit| Some((fit.number, fit.table.as_ref()?))) else {
@@ -49,11 +49,11 @@ impl DefinitionStore {
     }
 
     /// Reads a table. Returns `None` if it is missing or incomplete.
-    pub async fn stored_table(&self, digest: &str) -> Result<Option<Table>, DefinitionsError> {
+    pub async fn stored_table(&self, digest: &str) -> Result<Option<FitTable>, DefinitionsError> {
         let Ok(digest) = u128::from_str_radix(digest, 16) else { return Ok(None) };
         let stored =
             self.system.read(move |records| table(records, digest)).await.map_err(|error| unavailable(&error))?;
-        let decode = move || Table::decode(&stored).filter(|_| xxh3_128(&stored) == digest);
+        let decode = move || FitTable::decode(&stored).filter(|_| xxh3_128(&stored) == digest);
         tokio::task::spawn_blocking(decode).await.map_err(|error| unavailable(&error))
     }
 

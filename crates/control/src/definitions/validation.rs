@@ -225,7 +225,7 @@ fn keep_guardrail_stops(
                 deleted.iter().position(|(kind, id)| *kind == DocumentKind::Fit && id == fit.id.as_str())
         {
             deleted.remove(index);
-            sources.push(SourceText::new("fit.yaml", &fit.without_weights(before.version.0).text()));
+            sources.push(SourceText::new("fit.yaml", &fit.without_weights(before.version.0).to_yaml()));
         }
     }
     if sources.is_empty() { Ok(Vec::new()) } else { parse_all(&sources) }

@@ -15,7 +15,7 @@ use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::time::saturating_add;
 use baton_model::tracking::link_name;
-use baton_stats::{Amount, Measure};
+use baton_stats::{CounterKind, CounterValue};
 use jiff::{SignedDuration, Timestamp};
 
 use super::note_outcome;
@@ -122,7 +122,7 @@ fn count_click(turn: &mut Turn<'_>, send: SendId, url: &str) {
     let link = link_name(url, &ids).filter(|link| !turn.state.enrolments.analytics.has_clicked(send, link));
     let Some(link) = link.filter(|_| turn.environment.settings.format >= DataFormat::ANALYTICS) else { return };
     let sent_at = turn.state.ledger.get(send).and_then(|send| send.counted_at()).unwrap_or(turn.at);
-    turn.count_message(send, sent_at, Measure::Clicked(link.clone()), Amount::of(1));
+    turn.count_message(send, sent_at, CounterKind::Clicked(link.clone()), CounterValue::from_count(1));
     let clicks = &mut Arc::make_mut(&mut turn.state.enrolments).analytics.clicks;
     clicks.drain(..clicks.len().saturating_sub(AnalyticsState::CLICKS_MAX - 1));
     clicks.push((send, link));

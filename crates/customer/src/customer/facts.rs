@@ -15,7 +15,7 @@ use baton_model::decision::EnrolmentRef;
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::send::SendState;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, SegmentId, StepId};
-use baton_stats::{Amount, Fact, Figure, Measure, Scope, Subject};
+use baton_stats::{CounterDelta, CounterKey, CounterKind, CounterValue, StatsScope, StatsSubject};
 use jiff::Timestamp;
 
 use super::Customer;
@@ -70,12 +70,22 @@ impl Customer {
     }
 
     /// Returns the facts of the decision that was just applied.
-    pub fn facts(&self, before: &StatsBaseline, decision: &Decision, library: &DefinitionsLibrary) -> Vec<Fact> {
+    pub fn facts(
+        &self,
+        before: &StatsBaseline,
+        decision: &Decision,
+        library: &DefinitionsLibrary,
+    ) -> Vec<CounterDelta> {
         let mut facts = FactCollector { customer: &self.id, library, all: decision.counted.clone() };
         for SegmentMemberChange { segment, entered } in &decision.memberships {
-            let subject = Subject::unversioned(Scope::Segment(segment.clone()));
-            let figure = Figure::of(if *entered { Measure::Joined } else { Measure::Departed });
-            facts.all.push(Fact { subject, at: Some(decision.at), figure, amount: Amount::of(1) });
+            let subject = StatsSubject::unversioned(StatsScope::Segment(segment.clone()));
+            let figure = CounterKey::new(if *entered { CounterKind::Joined } else { CounterKind::Departed });
+            facts.all.push(CounterDelta {
+                subject,
+                at: Some(decision.at),
+                key: figure,
+                amount: CounterValue::from_count(1),
+            });
         }
         if matches!(decision.response, CommandResponse::Erased(_)) {
             enrolments::count_records(&mut facts, &decision.records, &before.enrolments, &before.enrolments);
@@ -93,7 +103,7 @@ impl Customer {
     }
 
     /// Returns the customer's contribution to gauges, such as the number of waiting enrolments.
-    pub fn gauges(&self, library: &DefinitionsLibrary) -> Vec<Fact> {
+    pub fn gauges(&self, library: &DefinitionsLibrary) -> Vec<CounterDelta> {
         let mut facts = FactCollector { customer: &self.id, library, all: Vec::new() };
         self.change_gauges(&mut facts, &StatsBaseline::default(), SectionSet::ALL);
         facts.all
@@ -130,12 +140,12 @@ impl Customer {
         if changed.contains(SectionSet::FAILURES) {
             for (failures, count) in [(&before.failures, -1), (&state.failures, 1)] {
                 if let Some(parked) = &failures.parked {
-                    facts.count_customers(parked.version, Measure::Parked, count);
+                    facts.count_customers(parked.version, CounterKind::Parked, count);
                 }
             }
         }
         if before.is_known == (self.is_erased() || self.is_alias()) {
-            facts.count_customers(DefinitionsVersion(0), Measure::Customers, if before.is_known { -1 } else { 1 });
+            facts.count_customers(DefinitionsVersion(0), CounterKind::Customers, if before.is_known { -1 } else { 1 });
         }
     }
 }
@@ -148,7 +158,7 @@ fn needs_attention(ledger: &SendLedger, failures: &DecisionFailures) -> bool {
 struct FactCollector<'f> {
     customer: &'f CustomerId,
     library: &'f DefinitionsLibrary,
-    all: Vec<Fact>,
+    all: Vec<CounterDelta>,
 }
 
 /// The dimensions under which a fact is counted.
@@ -173,7 +183,13 @@ impl<'p> FactDimensions<'p> {
 
 impl Turn<'_> {
     /// Adds to a statistic of an enrolment's journey, variants and segments.
-    pub(crate) fn count_enrolment(&mut self, enrolled: &EnrolmentRef, at: Timestamp, measure: Measure, amount: Amount) {
+    pub(crate) fn count_enrolment(
+        &mut self,
+        enrolled: &EnrolmentRef,
+        at: Timestamp,
+        measure: CounterKind,
+        amount: CounterValue,
+    ) {
         let variants: Vec<_> = enrolments::assignments(&self.state.enrolments, enrolled.enrolment).collect();
         let segments = self.state.enrolments.analytics.segments_of(enrolled.enrolment);
         let dimensions = FactDimensions {
@@ -191,7 +207,7 @@ impl Turn<'_> {
     }
 
     /// Adds to a statistic of a message's step and channel.
-    pub(crate) fn count_message(&mut self, send: SendId, at: Timestamp, measure: Measure, amount: Amount) {
+    pub(crate) fn count_message(&mut self, send: SendId, at: Timestamp, measure: CounterKind, amount: CounterValue) {
         let Some(send) = self.state.ledger.get(send) else { return };
         let library = self.environment.library;
         let enrolments = &self.state.enrolments;
@@ -208,36 +224,51 @@ impl Turn<'_> {
 
 impl FactCollector<'_> {
     /// Counts one occurrence at `at`, with this customer as its example.
-    fn count_occurrence(&mut self, dimensions: FactDimensions<'_>, at: Timestamp, measure: Measure, value: f64) {
-        self.add(dimensions, Some(at), measure, Amount { count: 1, value, last: Some(self.customer.clone()) });
+    fn count_occurrence(&mut self, dimensions: FactDimensions<'_>, at: Timestamp, measure: CounterKind, value: f64) {
+        self.add(
+            dimensions,
+            Some(at),
+            measure,
+            CounterValue { count: 1, value, last_customer: Some(self.customer.clone()) },
+        );
     }
 
-    fn add(&mut self, dimensions: FactDimensions<'_>, at: Option<Timestamp>, measure: Measure, amount: Amount) {
+    fn add(
+        &mut self,
+        dimensions: FactDimensions<'_>,
+        at: Option<Timestamp>,
+        measure: CounterKind,
+        amount: CounterValue,
+    ) {
         let subject = self.subject(dimensions.journey, dimensions.version);
         let (segments, channel) =
             if measure.is_gauge() { (&[][..], None) } else { (dimensions.segments, dimensions.channel) };
-        let figure = Figure { step: dimensions.step.cloned(), channel: channel.cloned(), ..Figure::of(measure) };
-        let fact = Fact { subject, at, figure, amount };
+        let figure =
+            CounterKey { step: dimensions.step.cloned(), channel: channel.cloned(), ..CounterKey::new(measure) };
+        let fact = CounterDelta { subject, at, key: figure, amount };
         for segment in segments {
             let mut copy = fact.clone();
-            copy.figure.segment = Some(segment.clone());
+            copy.key.segment = Some(segment.clone());
             self.all.push(copy);
         }
         for assignment in dimensions.variants {
             let mut copy = fact.clone();
-            copy.figure.variant = Some(assignment.variant.clone());
+            copy.key.variant = Some(assignment.variant.clone());
             self.all.push(copy);
         }
         self.all.push(fact);
     }
 
-    fn subject(&self, journey: &JourneyId, version: DefinitionsVersion) -> Subject {
-        Subject { scope: Scope::Journey(journey.clone()), version: self.library.last_changed(journey, version) }
+    fn subject(&self, journey: &JourneyId, version: DefinitionsVersion) -> StatsSubject {
+        StatsSubject {
+            scope: StatsScope::Journey(journey.clone()),
+            version: self.library.last_changed(journey, version),
+        }
     }
 
-    fn count_customers(&mut self, version: DefinitionsVersion, measure: Measure, count: i64) {
-        let subject = Subject { scope: Scope::Customers, version };
-        let figure = Figure::of(measure);
-        self.all.push(Fact { subject, at: None, figure, amount: Amount::of(count) });
+    fn count_customers(&mut self, version: DefinitionsVersion, measure: CounterKind, count: i64) {
+        let subject = StatsSubject { scope: StatsScope::Customers, version };
+        let figure = CounterKey::new(measure);
+        self.all.push(CounterDelta { subject, at: None, key: figure, amount: CounterValue::from_count(count) });
     }
 }

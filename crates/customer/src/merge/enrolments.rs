@@ -15,7 +15,7 @@ use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Category;
 use baton_model::text_id::{CorrelationKey, CustomerId};
-use baton_stats::Scope;
+use baton_stats::StatsScope;
 use jiff::Timestamp;
 
 use crate::phases::enrolments::in_priority_order;
@@ -221,13 +221,14 @@ fn merge_experiments(ours: &mut Enrolments, theirs: &Enrolments, secondary: &Cus
     let ExperimentState { holdouts, assignments, absorbed, participants, .. } = &mut ours.experiments;
     for (id, side) in &theirs.experiments.holdouts {
         if holdouts.contains_key(id) || holdouts.len() >= ExperimentState::HOLDOUTS_MAX {
-            absorbed.push((Scope::Journey(id.0.clone()), side.clone()));
+            absorbed.push((StatsScope::Journey(id.0.clone()), side.clone()));
         } else {
             holdouts.insert(id.clone(), side.clone());
         }
     }
-    absorbed
-        .extend(theirs.experiments.policies.iter().map(|((id, _), side)| (Scope::Policy(id.clone()), side.clone())));
+    absorbed.extend(
+        theirs.experiments.policies.iter().map(|((id, _), side)| (StatsScope::Policy(id.clone()), side.clone())),
+    );
     absorbed.extend(theirs.experiments.absorbed.iter().cloned());
     absorbed.retain(|(_, side)| side.trial.watch.until().is_some());
     absorbed.truncate(ExperimentState::HOLDOUTS_MAX);

@@ -9,7 +9,7 @@ use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::send::OutboundMessage;
-use baton_stats::{Amount, Attribution, Measure};
+use baton_stats::{AttributionModel, CounterKind, CounterValue};
 use jiff::Timestamp;
 
 use super::goals::ReachedGoal;
@@ -46,15 +46,19 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[Rea
     let (Some(first), Some(last), Ok(count)) = (touches.first(), touches.last(), u32::try_from(touches.len())) else {
         return;
     };
-    let conversion = if signal.is_refund() { 0 } else { Attribution::WHOLE };
-    let whole = |&(_, send, value): &(_, _, f64)| (send, Amount { value, ..Amount::of(conversion) });
-    let ends = [(Attribution::FirstTouch, whole(first)), (Attribution::LastTouch, whole(last))];
+    let conversion = if signal.is_refund() { 0 } else { AttributionModel::WHOLE };
+    let whole =
+        |&(_, send, value): &(_, _, f64)| (send, CounterValue { value, ..CounterValue::from_count(conversion) });
+    let ends = [(AttributionModel::FirstTouch, whole(first)), (AttributionModel::LastTouch, whole(last))];
     let shares = touches.iter().zip(0..).map(|(&(_, send, value), index)| {
         let share = (conversion + index) / i64::from(count);
-        (Attribution::EqualShares, (send, Amount { value: value / f64::from(count), ..Amount::of(share) }))
+        (
+            AttributionModel::EqualShares,
+            (send, CounterValue { value: value / f64::from(count), ..CounterValue::from_count(share) }),
+        )
     });
     for (attribution, (send, amount)) in ends.into_iter().chain(shares) {
-        turn.count_message(send, event.occurred_at, Measure::Credited(attribution), amount);
+        turn.count_message(send, event.occurred_at, CounterKind::Credited(attribution), amount);
     }
 }
 

@@ -15,7 +15,7 @@ use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, PolicyId, SegmentId};
 use baton_model::value::EncodedFields;
-use baton_stats::{Amount, Fact, Figure, Measure, Subject, Variant, Weighting};
+use baton_stats::{AssignmentWeighting, CounterDelta, CounterKey, CounterKind, CounterValue, StatsSubject, VariantRef};
 use jiff::Timestamp;
 
 use super::goals::{self, GoalConversion, GoalSignal, GoalWatcher};
@@ -75,7 +75,8 @@ pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId) {
     let zone = turn.state.zone.get().unwrap_or(&turn.environment.settings.fallback_zone);
     let held_out = design.waives(turn.id);
     let until = Some(design.within.after(turn.at, zone));
-    let weighting = Arc::new(Weighting::Trial { design: design.design_key(), waived: to_parts(design.share) });
+    let weighting =
+        Arc::new(AssignmentWeighting::Trial { design: design.design_key(), waived: to_parts(design.share) });
     let stratum = Some(TrialStratum { version: DefinitionsVersion(0), weighting, until });
     let trial = UnitTrial {
         stratum,
@@ -92,7 +93,12 @@ pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId) {
 
 /// Notes the variant of an enrolment, the first time that it passes the step. It is `counted` if its unit is new to the
 /// experiment.
-pub(crate) fn assign(turn: &mut Turn<'_>, id: EnrolmentId, variant: Variant, counted: Option<VariantAllocation<'_>>) {
+pub(crate) fn assign(
+    turn: &mut Turn<'_>,
+    id: EnrolmentId,
+    variant: VariantRef,
+    counted: Option<VariantAllocation<'_>>,
+) {
     let enrolments = Arc::clone(&turn.state.enrolments);
     let format = turn.environment.settings.format;
     let Some(enrolment) = enrolments.live.get(&id).filter(|_| format >= DataFormat::STATISTICS) else { return };
@@ -247,21 +253,27 @@ fn watch_goal(
 fn convert(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, value: f64, stays_open: bool) -> UnitTrial {
     let total = trial.value + value;
     let held_out = arm.held_out;
-    let converted = Amount { value, ..Amount::of((!trial.converted).into()) };
-    let squares = Amount { value: total * total - trial.value * trial.value, ..Amount::default() };
-    count(turn, arm, trial, &Measure::Converted { held_out }, &converted);
-    count(turn, arm, trial, &Measure::Squares { held_out }, &squares);
+    let converted = CounterValue { value, ..CounterValue::from_count((!trial.converted).into()) };
+    let squares = CounterValue { value: total * total - trial.value * trial.value, ..CounterValue::default() };
+    count(turn, arm, trial, &CounterKind::Converted { held_out }, &converted);
+    count(turn, arm, trial, &CounterKind::Squares { held_out }, &squares);
     let watch = if stays_open { trial.watch.clone() } else { ConversionWatch::Closed };
     UnitTrial { converted: true, value: total, watch, ..trial.clone() }
 }
 
 /// Counts a new unit. If the trial has a stratum, `chance` is the probability with which the unit got its arm.
 fn count_unit(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, chance: f64) {
-    count(turn, arm, trial, &Measure::Units { held_out: arm.held_out }, &Amount { value: chance, ..Amount::of(1) });
+    count(
+        turn,
+        arm,
+        trial,
+        &CounterKind::Units { held_out: arm.held_out },
+        &CounterValue { value: chance, ..CounterValue::from_count(1) },
+    );
 }
 
 /// Counts for the whole arm and for each of the trial's segments, on the day on which its window ends.
-fn count(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, measure: &Measure, amount: &Amount) {
+fn count(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, measure: &CounterKind, amount: &CounterValue) {
     let version = match (&trial.stratum, arm.owner) {
         (Some(stratum), _) => stratum.version,
         (None, ExperimentOwner::Journey(journey)) => turn.environment.library.last_changed(journey, trial.version),
@@ -269,10 +281,11 @@ fn count(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, measure: &Me
     };
     let at: Option<Timestamp> = trial.watch.until().filter(|_| turn.environment.settings.format >= DataFormat::TRIALS);
     for segment in [None].into_iter().chain(trial.segments.iter().cloned().map(Some)) {
-        let subject = Subject { scope: arm.scope(), version };
+        let subject = StatsSubject { scope: arm.scope(), version };
         let weighting = trial.stratum.as_ref().map(|stratum| Arc::clone(&stratum.weighting));
-        let figure = Figure { variant: arm.variant.cloned(), segment, weighting, ..Figure::of(measure.clone()) };
-        turn.output.counted.push(Fact { subject, at, figure, amount: amount.clone() });
+        let figure =
+            CounterKey { variant: arm.variant.cloned(), segment, weighting, ..CounterKey::new(measure.clone()) };
+        turn.output.counted.push(CounterDelta { subject, at, key: figure, amount: amount.clone() });
     }
 }
 

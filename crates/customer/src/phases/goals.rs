@@ -14,7 +14,7 @@ use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::text_id::CorrelationKey;
 use baton_model::value::{EncodedFields, Value};
 use baton_rules::Expression;
-use baton_stats::{Amount, Measure, Unvalued};
+use baton_stats::{CounterKind, CounterValue, UnvaluedReason};
 use jiff::Timestamp;
 
 use super::enrolments::in_priority_order;
@@ -88,7 +88,7 @@ pub(super) struct GoalConversion {
     /// The value to show in the decision record.
     pub value: Option<Value>,
     /// The numeric value, or why it is unknown. It is `None` if the goal defines no value, and negative for a refund.
-    pub amount: Option<Result<f64, Unvalued>>,
+    pub amount: Option<Result<f64, UnvaluedReason>>,
 }
 
 impl GoalConversion {
@@ -99,7 +99,7 @@ impl GoalConversion {
         view: EvaluationView<'_>,
     ) -> Self {
         let value = expression.and_then(|expression| turn.value(expression, view));
-        Self { amount: expression.map(|_| worth(value.as_ref()).ok_or(Unvalued::MissingValue)), value }
+        Self { amount: expression.map(|_| worth(value.as_ref()).ok_or(UnvaluedReason::MissingValue)), value }
     }
 }
 
@@ -325,12 +325,15 @@ fn count(
     };
     let at = signal.occurred_at(turn);
     let reached = (enrolled.enrolment, worth.and_then(Result::ok));
-    let amount =
-        Amount { count: (!is_reached).into(), value: reached.1.unwrap_or_default(), last: Some(turn.id.clone()) };
-    turn.count_enrolment(&enrolled, at, Measure::Goal, amount);
+    let amount = CounterValue {
+        count: (!is_reached).into(),
+        value: reached.1.unwrap_or_default(),
+        last_customer: Some(turn.id.clone()),
+    };
+    turn.count_enrolment(&enrolled, at, CounterKind::Goal, amount);
     let lacks_value = matches!(signal, GoalSignal::Refund(_, refunded) if refunded.lacks_value);
-    if let Some(reason) = worth.and_then(Result::err).or(lacks_value.then_some(Unvalued::MissingValue)) {
-        turn.count_enrolment(&enrolled, at, Measure::Unvalued(reason), Amount::of(1));
+    if let Some(reason) = worth.and_then(Result::err).or(lacks_value.then_some(UnvaluedReason::MissingValue)) {
+        turn.count_enrolment(&enrolled, at, CounterKind::Unvalued(reason), CounterValue::from_count(1));
     }
     if let Some(cause) = cause {
         experiments::convert_enrolment(turn, enrolled.enrolment);

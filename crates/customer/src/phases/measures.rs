@@ -10,7 +10,10 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::printable::one_line;
 use baton_model::text_id::{CorrelationKey, MeasureId};
 use baton_model::value::Value;
-use baton_stats::{Amount, Bound, DURATION_BOUNDS, Fact, Figure, Measure, NUMBER_BOUNDS, Scope, Subject};
+use baton_stats::{
+    BucketBound, CounterDelta, CounterKey, CounterKind, CounterValue, DURATION_BOUNDS, NUMBER_BOUNDS, StatsScope,
+    StatsSubject,
+};
 use jiff::Timestamp;
 
 use super::goals::worth;
@@ -52,7 +55,7 @@ pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent) {
             let known = turn.state.enrolments.analytics.stopwatches.get(&key);
             if known.is_none_or(|known| !measure.first && known.started_at <= at) {
                 store_stopwatch(turn, key, Stopwatch { started_at: at, is_completed: false });
-                count(turn, measure, at, Measure::Started, 0.0);
+                count(turn, measure, at, CounterKind::Started, 0.0);
             }
         }
     }
@@ -79,7 +82,7 @@ fn measure_quantity(
             let elapsed = Some(at.duration_since(started_at).as_secs_f64()).filter(|it| seconds.contains(it))?;
             if !is_completed {
                 store_stopwatch(turn, key.clone(), Stopwatch { started_at, is_completed: true });
-                count(turn, measure, started_at, Measure::Completed, 0.0);
+                count(turn, measure, started_at, CounterKind::Completed, 0.0);
             }
             return Some(elapsed);
         }
@@ -90,7 +93,7 @@ fn measure_quantity(
     Some(value)
 }
 
-fn histogram_bucket(turn: &mut Turn<'_>, measure: &EventMeasure, value: f64, view: EvaluationView<'_>) -> Measure {
+fn histogram_bucket(turn: &mut Turn<'_>, measure: &EventMeasure, value: f64, view: EvaluationView<'_>) -> CounterKind {
     let bounds: &[f64] = match &measure.quantity {
         _ if !measure.bounds.is_empty() => &measure.bounds,
         MeasuredQuantity::Count => &[],
@@ -102,7 +105,7 @@ fn histogram_bucket(turn: &mut Turn<'_>, measure: &EventMeasure, value: f64, vie
         Some(other @ (Value::Bool(_) | Value::Int(_) | Value::Double(_))) => other.to_string(),
         _ => String::new(),
     };
-    Measure::Observed { group, up_to: Bound::of(value, bounds) }
+    CounterKind::Observed { group, up_to: BucketBound::for_value(value, bounds) }
 }
 
 fn store_stopwatch(turn: &mut Turn<'_>, key: StopwatchKey, stopwatch: Stopwatch) {
@@ -115,10 +118,10 @@ fn store_stopwatch(turn: &mut Turn<'_>, key: StopwatchKey, stopwatch: Stopwatch)
     }
 }
 
-fn count(turn: &mut Turn<'_>, measure: &EventMeasure, at: Timestamp, statistic: Measure, value: f64) {
+fn count(turn: &mut Turn<'_>, measure: &EventMeasure, at: Timestamp, statistic: CounterKind, value: f64) {
     let version =
         if turn.environment.settings.format >= DataFormat::REVENUE { measure.edition } else { DefinitionsVersion(0) };
-    let subject = Subject { scope: Scope::Measure(measure.id.clone()), version };
-    let amount = Amount { value, ..Amount::of(1) };
-    turn.output.counted.push(Fact { subject, at: Some(at), figure: Figure::of(statistic), amount });
+    let subject = StatsSubject { scope: StatsScope::Measure(measure.id.clone()), version };
+    let amount = CounterValue { value, ..CounterValue::from_count(1) };
+    turn.output.counted.push(CounterDelta { subject, at: Some(at), key: CounterKey::new(statistic), amount });
 }

@@ -13,7 +13,9 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::CorrelationKey;
 use baton_model::value::EncodedFields;
-use baton_stats::{Amount, Cohort, Horizon, Statistic, Variant, Weighting};
+use baton_stats::{
+    AssignmentWeighting, CounterValue, ExperimentCohort, ObservationHorizon, ParticipantStat, VariantRef,
+};
 
 use super::experiments::{VariantAllocation, compared_segments, experiments_mut};
 use super::goals::{self, GoalConversion, GoalSignal, GoalWatcher};
@@ -35,7 +37,7 @@ pub(super) struct ExperimentEntry<'e> {
 /// How a customer has got an arm.
 struct ArmAllocation<'a> {
     version: DefinitionsVersion,
-    cohort: Cohort,
+    cohort: ExperimentCohort,
     arm: &'a str,
     kind: ParticipantKind,
     /// The probability of getting this arm, or 0 if it is no longer known.
@@ -55,7 +57,7 @@ pub(super) fn join_holdout(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, held
         let since = turn.environment.library.last_changed(&journey.id, version);
         let (arm, chance) =
             if held_out { (HELD_OUT, journey.holdout.share) } else { (ENTERED, 1.0 - journey.holdout.share) };
-        let cohort = Cohort { is_returning, ..cohort(design, since, None) };
+        let cohort = ExperimentCohort { is_returning, ..cohort(design, since, None) };
         join(turn, entry, ArmAllocation { version, cohort, arm, kind: ParticipantKind::Side, chance });
     }
 }
@@ -65,7 +67,7 @@ pub(super) fn join_holdout(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, held
 pub(super) fn join_split(
     turn: &mut Turn<'_>,
     id: EnrolmentId,
-    variant: &Variant,
+    variant: &VariantRef,
     counted: Option<&VariantAllocation<'_>>,
 ) -> Option<()> {
     let enrolments = Arc::clone(&turn.state.enrolments);
@@ -134,17 +136,24 @@ fn observe(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'_
     let mut count =
         |horizon, statistic, amount| turn.output.counted.extend(participant.facts(horizon, at, statistic, amount));
     if is_first && !participant.converted && !signal.is_refund() {
-        count(Horizon::FirstWindow, Statistic::Converted, Amount::of(1));
+        count(ObservationHorizon::FirstWindow, ParticipantStat::Converted, CounterValue::from_count(1));
         next.converted = true;
     }
     let Some(worth) = worth else { return Some(next) };
-    let first = is_first.then_some((Horizon::FirstWindow, &mut next.value));
-    for (horizon, total) in first.into_iter().chain(next.total.as_mut().map(|total| (Horizon::Continuous, total))) {
+    let first = is_first.then_some((ObservationHorizon::FirstWindow, &mut next.value));
+    for (horizon, total) in
+        first.into_iter().chain(next.total.as_mut().map(|total| (ObservationHorizon::Continuous, total)))
+    {
         if !signal.is_refund() {
-            count(horizon, if worth.is_ok() { Statistic::Valued } else { Statistic::Unvalued }, Amount::of(1));
+            count(
+                horizon,
+                if worth.is_ok() { ParticipantStat::Valued } else { ParticipantStat::Unvalued },
+                CounterValue::from_count(1),
+            );
         }
         let after = signal.add_to_total(*total, worth.unwrap_or_default());
-        Statistic::of_change(*total, after).for_each(|(statistic, amount)| count(horizon, statistic, amount));
+        ParticipantStat::deltas_for_change(*total, after)
+            .for_each(|(statistic, amount)| count(horizon, statistic, amount));
         *total = after;
     }
     Some(next)
@@ -175,9 +184,11 @@ fn join(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, allocation: ArmAllocati
         value: 0.0,
         total: (has_value && journey.allows_reentry() && kind != ParticipantKind::Enrolment).then_some(0.0),
     };
-    let unit = Amount { value: chance, ..Amount::of(1) };
-    for horizon in [Horizon::FirstWindow].into_iter().chain(participant.total.map(|_| Horizon::Continuous)) {
-        turn.output.counted.extend(participant.facts(horizon, turn.at, Statistic::Units, unit.clone()));
+    let unit = CounterValue { value: chance, ..CounterValue::from_count(1) };
+    for horizon in
+        [ObservationHorizon::FirstWindow].into_iter().chain(participant.total.map(|_| ObservationHorizon::Continuous))
+    {
+        turn.output.counted.extend(participant.facts(horizon, turn.at, ParticipantStat::Units, unit.clone()));
     }
     experiments_mut(turn).participants.push(participant);
     Some(())
@@ -195,10 +206,10 @@ fn reenter(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, design: u64) -> bool
         && participant.continues(turn.environment.library, turn.at)
     {
         turn.output.counted.extend(participant.facts(
-            Horizon::FirstWindow,
+            ObservationHorizon::FirstWindow,
             turn.at,
-            Statistic::Reentries,
-            Amount::of(1),
+            ParticipantStat::Reentries,
+            CounterValue::from_count(1),
         ));
     }
     if let Some(read) = goal_inputs(turn, entry).filter(|read| !participant.entries.contains(read)) {
@@ -221,7 +232,12 @@ fn goal_inputs(turn: &Turn<'_>, entry: ExperimentEntry<'_>) -> Option<(Option<Co
 }
 
 /// A customer who has kept a variant is compared with those who got theirs under the same weights.
-fn original_cohort(turn: &Turn<'_>, journey: &Journey, split: &SplitStep, variant: &Variant) -> Option<Cohort> {
+fn original_cohort(
+    turn: &Turn<'_>,
+    journey: &Journey,
+    split: &SplitStep,
+    variant: &VariantRef,
+) -> Option<ExperimentCohort> {
     let design = journey.design(Some(split));
     if matches!(split.unit, SplitUnit::Enrolment) || !turn.current.journeys.get(&journey.id)?.is_testing(design) {
         return None;
@@ -230,20 +246,20 @@ fn original_cohort(turn: &Turn<'_>, journey: &Journey, split: &SplitStep, varian
     let trial =
         assignments.filter(|it| it.journey == journey.id && it.variant == *variant).find_map(|it| it.trial.as_ref())?;
     let since = turn.environment.library.last_changed(&journey.id, trial.version);
-    Some(Cohort { is_returning: true, ..cohort(design, since, trial.stratum.as_ref()) })
+    Some(ExperimentCohort { is_returning: true, ..cohort(design, since, trial.stratum.as_ref()) })
 }
 
-fn cohort(design: u64, version: DefinitionsVersion, adapted: Option<&TrialStratum>) -> Cohort {
-    let fixed = Cohort { design, version, fit: None, group: None, is_returning: false };
+fn cohort(design: u64, version: DefinitionsVersion, adapted: Option<&TrialStratum>) -> ExperimentCohort {
+    let fixed = ExperimentCohort { design, version, fit: None, group: None, is_returning: false };
     match adapted.map(|stratum| (stratum.version, &*stratum.weighting)) {
-        Some((version, Weighting::Fit { number, group })) => {
-            Cohort { version, fit: Some(*number), group: group.clone(), ..fixed }
+        Some((version, AssignmentWeighting::Fit { number, group })) => {
+            ExperimentCohort { version, fit: Some(*number), group: group.clone(), ..fixed }
         }
         _ => fixed,
     }
 }
 
-fn split_of<'j>(journey: &'j Journey, variant: &Variant) -> Option<&'j SplitStep> {
+fn split_of<'j>(journey: &'j Journey, variant: &VariantRef) -> Option<&'j SplitStep> {
     journey.splits().find(|(step, _)| **step == variant.split).map(|(_, split)| split)
 }
 

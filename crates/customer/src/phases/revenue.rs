@@ -6,7 +6,7 @@ use baton_journey::revenue::{Refund, Revenue};
 use baton_model::history::StoredEvent;
 use baton_model::text_id::CorrelationKey;
 use baton_model::value::Value;
-use baton_stats::Unvalued;
+use baton_stats::UnvaluedReason;
 
 use super::goals::worth;
 use super::patterns::as_key;
@@ -27,7 +27,7 @@ pub(super) fn order_value(
     turn: &mut Turn<'_>,
     revenue: &Revenue,
     event: &StoredEvent,
-) -> Option<Result<f64, Unvalued>> {
+) -> Option<Result<f64, UnvaluedReason>> {
     let view = view(event);
     if event.name != revenue.orders.name
         || revenue.orders.filter.as_ref().is_some_and(|rule| !turn.evaluate(rule, view).value)
@@ -35,7 +35,7 @@ pub(super) fn order_value(
         return None;
     }
     let Some(amount) = worth(turn.value(&revenue.value, view).as_ref()) else {
-        return Some(Err(Unvalued::MissingValue));
+        return Some(Err(UnvaluedReason::MissingValue));
     };
     let currency = match &revenue.order_currency {
         Some(currency) => turn.value(currency, view),
@@ -48,7 +48,7 @@ pub(super) fn order_value(
     // A new rate also applies to the enrolments of earlier versions.
     let rates = &turn.current.revenue.as_deref().filter(|it| it.currency == revenue.currency).unwrap_or(revenue).rates;
     let rate = currency.and_then(|code| rates.get(&code.as_str()?.trim().to_ascii_uppercase()));
-    Some(rate.and_then(|rate| worth(Some(&Value::Double(amount * rate)))).ok_or(Unvalued::UnknownCurrency))
+    Some(rate.and_then(|rate| worth(Some(&Value::Double(amount * rate)))).ok_or(UnvaluedReason::UnknownCurrency))
 }
 
 /// The order that is refunded now that this event is known, and which share of it. The event is a refund, or an order

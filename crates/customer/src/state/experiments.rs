@@ -7,7 +7,7 @@ use std::sync::Arc;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, JourneyId, PolicyId, SegmentId};
 use baton_model::value::EncodedFields;
-use baton_stats::{Scope, Variant, Weighting};
+use baton_stats::{AssignmentWeighting, StatsScope, VariantRef};
 use jiff::Timestamp;
 
 use super::participant::Participant;
@@ -27,7 +27,7 @@ pub struct ExperimentState {
     /// The sides of policy trials, by policy and seed. A customer for whom the policy is waived is held out.
     pub policies: BTreeMap<(PolicyId, String), HoldoutSide>,
     /// The sides that merged ids had, for as long as they are observed.
-    pub absorbed: Vec<(Scope, HoldoutSide)>,
+    pub absorbed: Vec<(StatsScope, HoldoutSide)>,
     /// What the customer earns and costs in each arm.
     pub participants: Vec<Participant>,
 }
@@ -51,7 +51,7 @@ impl ExperimentState {
         let policies =
             self.policies.iter().map(|((policy, _), side)| (TrialArm::for_policy(policy, side.held_out), &side.trial));
         let absorbed = self.absorbed.iter().filter_map(|(scope, side)| match scope {
-            Scope::Policy(policy) => Some((TrialArm::for_policy(policy, side.held_out), &side.trial)),
+            StatsScope::Policy(policy) => Some((TrialArm::for_policy(policy, side.held_out), &side.trial)),
             other => Some((TrialArm::for_holdout(other.journey()?, side.held_out), &side.trial)),
         });
         sides.chain(policies).chain(absorbed).chain(
@@ -96,7 +96,7 @@ pub struct EnrolmentVariant {
     /// Its journey.
     pub journey: JourneyId,
     /// The split and the variant.
-    pub variant: Variant,
+    pub variant: VariantRef,
     /// When it was assigned.
     pub at: Timestamp,
     /// The conversions observed since. Only a unit's first exposure counts in the experiment, so later ones have
@@ -118,7 +118,7 @@ impl EnrolmentVariant {
 #[derive(Debug, Clone, Copy)]
 pub struct TrialArm<'a> {
     pub(crate) owner: ExperimentOwner<'a>,
-    pub(crate) variant: Option<&'a Variant>,
+    pub(crate) variant: Option<&'a VariantRef>,
     pub(crate) enrolment: Option<EnrolmentId>,
     pub(crate) held_out: bool,
 }
@@ -135,10 +135,10 @@ impl<'a> TrialArm<'a> {
         Self { owner: ExperimentOwner::Policy(policy), variant: None, enrolment: None, held_out }
     }
 
-    pub(crate) fn scope(self) -> Scope {
+    pub(crate) fn scope(self) -> StatsScope {
         match self.owner {
-            ExperimentOwner::Journey(journey) => Scope::Journey(journey.clone()),
-            ExperimentOwner::Policy(policy) => Scope::Policy(policy.clone()),
+            ExperimentOwner::Journey(journey) => StatsScope::Journey(journey.clone()),
+            ExperimentOwner::Policy(policy) => StatsScope::Policy(policy.clone()),
         }
     }
 
@@ -178,7 +178,7 @@ pub struct TrialStratum {
     /// The version under which they are counted.
     pub version: DefinitionsVersion,
     /// What else the weights depended on.
-    pub weighting: Arc<Weighting>,
+    pub weighting: Arc<AssignmentWeighting>,
     /// The end of this unit's window. Its costs count for that day, even after it has converted.
     pub until: Option<Timestamp>,
 }

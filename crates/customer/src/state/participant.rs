@@ -10,7 +10,10 @@ use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, JourneyId, SegmentId};
 use baton_model::value::EncodedFields;
-use baton_stats::{Amount, Cohort, Fact, Figure, Horizon, Measure, Scope, Statistic, Subject, Weighting};
+use baton_stats::{
+    AssignmentWeighting, CounterDelta, CounterKey, CounterKind, CounterValue, ExperimentCohort, ObservationHorizon,
+    ParticipantStat, StatsScope, StatsSubject,
+};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -23,7 +26,7 @@ pub struct Participant {
     /// The documents under which they joined.
     pub version: DefinitionsVersion,
     /// The group that got its arms under the same design and weights.
-    pub cohort: Cohort,
+    pub cohort: ExperimentCohort,
     /// The id of the variant, or the side of the hold-out.
     pub arm: String,
     /// What was given the arm.
@@ -83,19 +86,19 @@ impl Participant {
     /// segment.
     pub(crate) fn facts(
         &self,
-        horizon: Horizon,
+        horizon: ObservationHorizon,
         at: Timestamp,
-        statistic: Statistic,
-        amount: Amount,
-    ) -> impl Iterator<Item = Fact> {
-        let weighting = Arc::new(Weighting::Arm { cohort: self.cohort.clone(), name: self.arm.clone() });
-        [None].into_iter().chain(self.segments.iter().cloned().map(Some)).map(move |segment| Fact {
-            subject: Subject { scope: Scope::Journey(self.journey.clone()), version: self.cohort.version },
-            at: Some(if horizon == Horizon::Continuous { at } else { self.until }),
-            figure: Figure {
+        statistic: ParticipantStat,
+        amount: CounterValue,
+    ) -> impl Iterator<Item = CounterDelta> {
+        let weighting = Arc::new(AssignmentWeighting::Arm { cohort: self.cohort.clone(), name: self.arm.clone() });
+        [None].into_iter().chain(self.segments.iter().cloned().map(Some)).map(move |segment| CounterDelta {
+            subject: StatsSubject { scope: StatsScope::Journey(self.journey.clone()), version: self.cohort.version },
+            at: Some(if horizon == ObservationHorizon::Continuous { at } else { self.until }),
+            key: CounterKey {
                 segment,
                 weighting: Some(Arc::clone(&weighting)),
-                ..Figure::of(Measure::Participants(horizon, statistic))
+                ..CounterKey::new(CounterKind::Participants(horizon, statistic))
             },
             amount: amount.clone(),
         })

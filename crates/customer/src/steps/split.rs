@@ -10,7 +10,7 @@ use baton_learning::Fit;
 use baton_model::decision::CheckRecord;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{SegmentId, StepId};
-use baton_stats::{Variant, Weighting};
+use baton_stats::{AssignmentWeighting, VariantRef};
 
 use super::{StepOutcome, StepVisit, evaluate_to_string};
 use crate::phases::experiments::{self, VariantAllocation};
@@ -38,7 +38,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, split: &Spli
     let variant = chosen.unwrap_or(&split.variants[split.control]);
     let is_new = previous.is_none() && choice.is_exposed;
     let transition = Transition::to(variant.then, format!("variant {}", variant.id), step_visit.position.base);
-    let noted = Variant { split: step_visit.step.id.clone(), id: variant.id.clone() };
+    let noted = VariantRef { split: step_visit.step.id.clone(), id: variant.id.clone() };
     experiments::assign(turn, step_visit.id, noted, choice.counted.filter(|_| is_new));
     if is_new {
         let exposure_check = check("exposure", true, format!("{} unit {}", exposure.experiment, exposure.unit));
@@ -115,7 +115,7 @@ fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: VersionedSplit<'d>, unit: &str) -> V
     let (number, fitted) = fit.map_or((0, 0), |fit| (fit.number, fit.based_on + 1));
     let stratum = TrialStratum {
         version: turn.environment.library.last_changed(&journey.id, version).max(DefinitionsVersion(fitted)),
-        weighting: Arc::new(Weighting::Fit { number, group: group.cloned() }),
+        weighting: Arc::new(AssignmentWeighting::Fit { number, group: group.cloned() }),
         until: None,
     };
     let counted =

@@ -13,7 +13,7 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::StepId;
 use baton_rules::DecisionBudget;
 
-use baton_stats::{Amount, Measure};
+use baton_stats::{CounterKind, CounterValue};
 use jiff::Timestamp;
 
 use super::Turn;
@@ -89,7 +89,7 @@ impl Turn<'_> {
             }
             if let DecisionOutcome::Send { send, .. } = decided.verdict {
                 for journey in decided.blocked_by {
-                    self.count_message(send, self.at, Measure::HeldBy(journey), Amount::of(1));
+                    self.count_message(send, self.at, CounterKind::HeldBy(journey), CounterValue::from_count(1));
                 }
             }
             if let Some(OutboxChange::Release(send)) = decided.outbox {

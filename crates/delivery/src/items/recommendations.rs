@@ -5,7 +5,7 @@ use std::time::Duration;
 use baton_journey::catalog::Catalog;
 use baton_journey::definitions::Definitions;
 use baton_journey::recommender::RecommenderDefinition;
-use baton_learning::Table;
+use baton_learning::FitTable;
 use baton_model::text_id::{CatalogId, ItemId, RecommenderId};
 use baton_model::value::{Fields, Value};
 use baton_ports::items::ItemsError;
@@ -92,11 +92,11 @@ impl CatalogItems {
             .await
             .map_err(|error| ItemsError::Unavailable(error.to_string()))?;
         let (fit, picks) = match (table.as_ref().map(|(number, table)| (*number, &**table)), basis) {
-            (Some((fit, Table::Recommender(learned))), RecommendationBasis::Customer(own)) => {
+            (Some((fit, FitTable::Recommender(learned))), RecommendationBasis::Customer(own)) => {
                 (fit, learned.for_customer(own, CANDIDATES_MAX))
             }
-            (Some((fit, Table::Recommender(learned))), RecommendationBasis::Items(given)) => {
-                (fit, learned.like(given, CANDIDATES_MAX))
+            (Some((fit, FitTable::Recommender(learned))), RecommendationBasis::Items(given)) => {
+                (fit, learned.similar_to(given, CANDIDATES_MAX))
             }
             _ => (0, Vec::new()),
         };

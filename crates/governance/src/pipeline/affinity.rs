@@ -1,7 +1,7 @@
 //! `strategy: affinity`: how likely the customer is to interact with a message on each channel.
 
 use baton_learning::engagement::hits_on;
-use baton_learning::{real, to_share};
+use baton_learning::{to_f64, to_share};
 use baton_model::decision::CheckRecord;
 use baton_model::text_id::ChannelId;
 use jiff::Timestamp;
@@ -20,7 +20,7 @@ pub(super) fn chances<'w>(ledger: &SendLedger, context: &PolicyContext<'w>) -> i
     let fit = context.engagement;
     move |channel| {
         let (hits, sent) = hits_on(channel, &history);
-        fit.map_or_else(|| real(hits + 1) / real(sent + 2), |(_, fit)| to_share(fit.chance_on(channel, &history)))
+        fit.map_or_else(|| to_f64(hits + 1) / to_f64(sent + 2), |(_, fit)| to_share(fit.chance_on(channel, &history)))
     }
 }
 

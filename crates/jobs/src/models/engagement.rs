@@ -7,7 +7,7 @@ use baton_governance::ChannelStrategy;
 use baton_journey::definitions::Definitions;
 use baton_journey::step::StepKind;
 use baton_learning::Fit;
-use baton_learning::engagement::{Counts, Engagement, INTERACTIONS_MIN, Test};
+use baton_learning::engagement::{EngagementCounts, EngagementEvaluation, EngagementFit, INTERACTIONS_MIN};
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::JourneyId;
 use baton_model::time::saturating_add;
@@ -16,7 +16,7 @@ use baton_rpc::deadline::CallDeadline;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
 use baton_rpc::status::RpcError;
-use baton_stats::Calendar;
+use baton_stats::StatsCalendar;
 use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::model_service_client::ModelServiceClient;
@@ -66,7 +66,12 @@ impl ModelFitter {
             .await?;
         let pair = |sums: Vec<f64>| sums.try_into().unwrap_or_default();
         let pb::EngagementCounts { hour_cases, hour_hits, channel_cases, channel_errors, .. } = tested;
-        let test = Test { hour_cases, hour_hits: pair(hour_hits), channel_cases, channel_errors: pair(channel_errors) };
+        let test = EngagementEvaluation {
+            hour_cases,
+            hour_hits: pair(hour_hits),
+            channel_cases,
+            channel_errors: pair(channel_errors),
+        };
         let engagement = all.fit();
         let is_different = model.definitions.engagement().is_none_or(|(_, current)| differ(current, &engagement));
         let fit = Fit {
@@ -97,12 +102,12 @@ impl ModelFitter {
 
 fn scan(
     records: &dyn Records,
-    candidate: Option<&Engagement>,
-    calendar: &Calendar,
+    candidate: Option<&EngagementFit>,
+    calendar: &StatsCalendar,
 ) -> Result<pb::EngagementCounts, ReadRowError> {
-    let mut all = Counts::default();
-    let mut earlier = Counts::default();
-    let mut test = Test::default();
+    let mut all = EngagementCounts::default();
+    let mut earlier = EngagementCounts::default();
+    let mut test = EngagementEvaluation::default();
     let mut recipients = 0;
     let sent_by = saturating_add(calendar.now, -SETTLED_AFTER);
     for customer in CustomerScan::new(records, None, ScanDetail::History) {
@@ -112,7 +117,7 @@ fn scan(
             continue;
         }
         all.add(&history);
-        earlier.add(&history.earlier());
+        earlier.add(&history.without_latest());
         if let Some(candidate) = candidate {
             test.add(candidate, &history);
         }
@@ -156,7 +161,7 @@ fn sum(parts: Vec<pb::EngagementCounts>) -> pb::EngagementCounts {
     sum
 }
 
-fn to_pb(counts: &Counts) -> pb::InteractionCounts {
+fn to_pb(counts: &EngagementCounts) -> pb::InteractionCounts {
     let channels = || counts.channels.iter().map(|(channel, counts)| (channel.to_string(), *counts));
     pb::InteractionCounts {
         hours: counts.hours.into(),
@@ -166,17 +171,17 @@ fn to_pb(counts: &Counts) -> pb::InteractionCounts {
 }
 
 /// The counts may come from a caller, so each is limited to keep their sums in range.
-fn from_pb(counts: &pb::InteractionCounts) -> Counts {
+fn from_pb(counts: &pb::InteractionCounts) -> EngagementCounts {
     let channel = |(id, sent): (&String, &u64)| {
         Some((id.parse().ok()?, (counts.interacted.get(id).copied().unwrap_or(0), *sent)))
     };
-    Counts {
+    EngagementCounts {
         hours: std::array::from_fn(|hour| counts.hours.get(hour).map_or(0, |count| (*count).min(u64::MAX / 24))),
         channels: counts.sent.iter().filter_map(channel).collect::<BTreeMap<_, _>>(),
     }
 }
 
-fn differ(one: &Engagement, other: &Engagement) -> bool {
+fn differ(one: &EngagementFit, other: &EngagementFit) -> bool {
     let mut shares = one.hours.iter().zip(&other.hours).chain(one.channels.values().zip(other.channels.values()));
     !one.channels.keys().eq(other.channels.keys()) || shares.any(|(one, other)| one.abs_diff(*other) >= CHANGE_MIN)
 }

@@ -151,7 +151,7 @@ impl ModelFitter {
 fn approval_reason(model: &LearnedModel<'_>, fit: &Fit) -> Option<String> {
     let is_poor = fit.quality.first().is_none_or(|ranking| ranking.fit <= ranking.baseline);
     match model.learner {
-        ModelKind::Classifier(_) => classifier::doubt(&fit.quality),
+        ModelKind::Classifier(_) => classifier::review_reason(&fit.quality),
         ModelKind::Score(_) | ModelKind::Recommender(_) if is_poor => Some("is no better than its baseline".to_owned()),
         _ => fit.quality.iter().find(|it| it.metric == SHORT_HISTORY).map(|days| {
             format!("has only {} of the {} days of history that its signals need", days.fit, days.baseline)
@@ -165,7 +165,7 @@ pub fn proposals_of<'p>(model: &LearnedModel<'_>, all: &'p [pb::Proposal]) -> Ve
 }
 
 fn request(fit: &Fit) -> ApplyRequest {
-    let sources = vec![pb::DocumentFile { name: format!("Fit/{}", fit.id), text: fit.text() }];
+    let sources = vec![pb::DocumentFile { name: format!("Fit/{}", fit.id), text: fit.to_yaml() }];
     ApplyRequest {
         sources,
         base_version: Some(DefinitionsVersion(fit.based_on)),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use baton_journey::recommender::RecommenderDefinition;
 use baton_learning::recommender::{self, Basket, CUSTOMERS_MIN, LATEST_MAX};
-use baton_learning::{Fit, Table};
+use baton_learning::{Fit, FitTable};
 use baton_model::text_id::RecommenderId;
 use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
@@ -47,8 +47,8 @@ impl ModelFitter {
             )));
         }
         let learn = move || {
-            let (learned, quality) = recommender::Recommender::learn(&baskets);
-            (Table::Recommender(learned).encode(), quality.into_iter().collect())
+            let (learned, quality) = recommender::ItemSimilarityModel::learn(&baskets);
+            (FitTable::Recommender(learned).encode(), quality.into_iter().collect())
         };
         let (table, quality) = blocking(learn).await?;
         Ok(FitOutcome::WithTable { fit: Box::new(Fit { observations, quality, ..model.next_fit() }), table })

@@ -12,7 +12,7 @@ use baton_model::text_id::FitId;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline, SCAN_TIMEOUT_MAX};
 use baton_rpc::status::RpcError;
-use baton_stats::Calendar;
+use baton_stats::StatsCalendar;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::{LEARNING, OPEN};
@@ -84,7 +84,7 @@ impl ModelFitter {
     async fn fit_if_due(
         &self,
         id: &FitId,
-        calendar: &Calendar,
+        calendar: &StatsCalendar,
         attempts: &mut BTreeMap<FitId, Timestamp>,
     ) -> Result<(), RpcError> {
         let library = self.store().newest();

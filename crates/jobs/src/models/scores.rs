@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use baton_journey::score::ScorePrediction;
 use baton_learning::Fit;
-use baton_learning::fit::Quality;
-use baton_learning::score::{self, CASES_MIN, Learned, Pattern};
+use baton_learning::fit::FitQuality;
+use baton_learning::score::{self, CASES_MIN, LearnedScore, SignalPattern};
 use baton_model::bucket::HashVersion;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CallDeadline;
@@ -51,7 +51,7 @@ impl ModelFitter {
         let request = pb::CountSignalsRequest { workspace: 0, id, digest };
         let pb::SignalCounts { patterns: counted, history_days } =
             self.count_patterns(&self.forwarder, deadline, &request).await?;
-        let pattern = |pb::SignalPattern { signals, is_test, customers, outcomes }| Pattern {
+        let pattern = |pb::SignalPattern { signals, is_test, customers, outcomes }| SignalPattern {
             signals,
             is_test,
             customers,
@@ -65,7 +65,7 @@ impl ModelFitter {
             let names: Vec<_> = rule.signals.iter().map(|signal| signal.name.as_str()).collect();
             score::learn(&patterns, &names, &request.digest, previous.as_ref())
         };
-        let Some(Learned { fit, mut quality, change }) = blocking(learn).await? else {
+        let Some(LearnedScore { fit, mut quality, change }) = blocking(learn).await? else {
             return Ok(FitOutcome::TooLittleData(format!(
                 "it needs {CASES_MIN} customers for whom the prediction came true and {CASES_MIN} for whom it did not, but those \
                  with events from over {} ago are {outcomes} and {}",
@@ -73,7 +73,7 @@ impl ModelFitter {
                 customers - outcomes
             )));
         };
-        quality.extend((f64::from(history_days) < prediction.days_needed).then(|| Quality {
+        quality.extend((f64::from(history_days) < prediction.days_needed).then(|| FitQuality {
             metric: SHORT_HISTORY.to_owned(),
             fit: history_days.into(),
             baseline: prediction.days_needed,

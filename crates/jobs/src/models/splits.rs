@@ -1,9 +1,9 @@
 //! Fits the weights of a split to the results of its experiment, and stops the variants that exceed a guardrail.
 
 use baton_journey::step::split::SplitStep;
-use baton_learning::guardrail::Stop;
-use baton_learning::split::{self, GOALS_MIN, Period, SplitFit, Tally, UNITS_MIN};
-use baton_learning::{Fit, real};
+use baton_learning::guardrail::StoppedVariant;
+use baton_learning::split::{self, GOALS_MIN, PeriodTallies, SplitFit, UNITS_MIN, VariantTally};
+use baton_learning::{Fit, to_f64};
 use baton_model::send::MessageStatus;
 use baton_model::text_id::SegmentId;
 use baton_rpc::audit_actor::AuditActor;
@@ -52,7 +52,7 @@ impl ModelFitter {
             return Ok(FitOutcome::TooLittleData(advice));
         }
         let (metric, periods) = tallies(&experiment, split);
-        let chosen = |is_wanted: &dyn Fn(&pb::ExperimentPeriod) -> bool| -> Vec<&Period> {
+        let chosen = |is_wanted: &dyn Fn(&pb::ExperimentPeriod) -> bool| -> Vec<&PeriodTallies> {
             periods.iter().filter(|(period, _)| is_wanted(period)).map(|(_, tallies)| tallies).collect()
         };
 
@@ -60,7 +60,7 @@ impl ModelFitter {
         let stops = split.stops(current);
         let is_stopped = |id: &str| stops.iter().any(|stop| stop.variant == id);
         let variants: Vec<_> = split.variants.iter().map(|it| (it.id.as_str(), is_stopped(&it.id))).collect();
-        let learned = |periods: Vec<&Period>, segment| split::learn(&periods, &variants, learn.floor, segment);
+        let learned = |periods: Vec<&PeriodTallies>, segment| split::learn(&periods, &variants, learn.floor, segment);
         let Some(of_all) = learned(chosen(&|_| true), None) else {
             return Ok(FitOutcome::TooLittleData(describe_missing_data(&chosen(&|_| true), &variants)));
         };
@@ -99,7 +99,7 @@ impl ModelFitter {
         let request =
             pb::StatsRequest { journey: adaptive.journey.id.to_string(), days: GUARDED_DAYS, by, ..Default::default() };
         let mut exceeded = exceeded(&self.backend.stats(deadline, &request).await?.rows, adaptive);
-        let mut stopped: Vec<Stop> = split.stops(current).into_iter().cloned().collect();
+        let mut stopped: Vec<StoppedVariant> = split.stops(current).into_iter().cloned().collect();
         exceeded.retain(|stop| stopped.iter().all(|known| known.variant != stop.variant));
         let before = stopped.len();
         let proposals = if exceeded.is_empty() { Vec::new() } else { self.store().proposals().await? };
@@ -139,11 +139,13 @@ impl ModelFitter {
 fn tallies<'e>(
     experiment: &'e pb::Experiment,
     split: &SplitStep,
-) -> (&'static str, Vec<(&'e pb::ExperimentPeriod, Period)>) {
+) -> (&'static str, Vec<(&'e pb::ExperimentPeriod, PeriodTallies)>) {
     let margin = experiment.basis.as_ref().and_then(|basis| basis.profit_margin);
     let tally = |&pb::ArmCounts { units, goals, value, value_squares, cost, .. }: &pb::ArmCounts| match margin {
-        Some(margin) => Tally { units, goals, sum: margin * value, squares: margin * margin * value_squares, cost },
-        None => Tally { units, goals, sum: real(goals), squares: real(goals), cost: 0.0 },
+        Some(margin) => {
+            VariantTally { units, goals, sum: margin * value, squares: margin * margin * value_squares, cost }
+        }
+        None => VariantTally { units, goals, sum: to_f64(goals), squares: to_f64(goals), cost: 0.0 },
     };
     let tallies = |period: &pb::ExperimentPeriod| {
         let arms = split.variants.iter().map(|variant| period.arms.iter().find(|arm| arm.name == variant.id));
@@ -155,9 +157,10 @@ fn tallies<'e>(
 }
 
 /// Describes how much data a split has, and how much it needs to learn.
-fn describe_missing_data(periods: &[&Period], variants: &[(&str, bool)]) -> String {
+fn describe_missing_data(periods: &[&PeriodTallies], variants: &[(&str, bool)]) -> String {
     let running = || variants.iter().enumerate().filter(|(_, (_, is_stopped))| !is_stopped);
-    let total = |index: usize, of: fn(&Tally) -> u64| periods.iter().map(|period| of(&period[index])).sum::<u64>();
+    let total =
+        |index: usize, of: fn(&VariantTally) -> u64| periods.iter().map(|period| of(&period[index])).sum::<u64>();
     let units: Vec<_> = running().map(|(index, (id, _))| format!("{id} has {}", total(index, |it| it.units))).collect();
     let goals: u64 = running().map(|(index, _)| total(index, |it| it.goals)).sum();
     format!(
@@ -167,7 +170,10 @@ fn describe_missing_data(periods: &[&Period], variants: &[(&str, bool)]) -> Stri
 }
 
 /// A stop for each variant that exceeds a guardrail, the worst first.
-fn exceeded(rows: &[pb::Figures], AdaptiveSplit { step, split, adaptation, .. }: AdaptiveSplit<'_>) -> Vec<Stop> {
+fn exceeded(
+    rows: &[pb::Figures],
+    AdaptiveSplit { step, split, adaptation, .. }: AdaptiveSplit<'_>,
+) -> Vec<StoppedVariant> {
     let is_variant =
         |row: &&pb::Figures| row.split == step.as_str() && split.variants.iter().any(|it| it.id == row.variant);
     let stop = |row: &pb::Figures| {
@@ -181,7 +187,7 @@ fn exceeded(rows: &[pb::Figures], AdaptiveSplit { step, split, adaptation, .. }:
         })
     };
     let mut stops: Vec<_> = rows.iter().filter(is_variant).filter_map(stop).collect();
-    let excess = |stop: &Stop| real(stop.count) / real(stop.sent) / f64::from(stop.limit);
+    let excess = |stop: &StoppedVariant| to_f64(stop.count) / to_f64(stop.sent) / f64::from(stop.limit);
     stops.sort_by(|one, other| excess(other).total_cmp(&excess(one)));
     stops
 }
@@ -189,7 +195,7 @@ fn exceeded(rows: &[pb::Figures], AdaptiveSplit { step, split, adaptation, .. }:
 fn guardrail_note(
     model: &LearnedModel<'_>,
     AdaptiveSplit { journey, .. }: AdaptiveSplit<'_>,
-    stop: &Stop,
+    stop: &StoppedVariant,
     is_last: bool,
 ) -> pb::Proposal {
     let variant = &stop.variant;

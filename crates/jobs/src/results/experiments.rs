@@ -11,7 +11,10 @@ use baton_journey::journey::Journey;
 use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{PolicyId, SegmentId};
-use baton_stats::{Arm, Counts, Experiment, Figure, Measure, Outcome, Query, Variant, Weighting};
+use baton_stats::{
+    ArmTotals, AssignmentWeighting, CounterKey, CounterKind, CounterMap, ExperimentMetric, StatsQuery,
+    StratifiedExperiment, VariantRef,
+};
 use baton_wire::pb::v1 as pb;
 
 use super::participants::ParticipantCounts;
@@ -25,7 +28,7 @@ const TRIAL_ARMS: [&str; 2] = ["waived", "enforced"];
 pub fn experiments(
     library: &DefinitionsLibrary,
     (version, journey): (DefinitionsVersion, &Journey),
-    query: &Query,
+    query: &StatsQuery,
     participants: &ParticipantCounts,
 ) -> Vec<pb::Experiment> {
     let compared = journey.compare.iter().filter(|_| query.by.segment && query.segment.is_none());
@@ -43,7 +46,7 @@ pub fn experiments(
                 ..outline(journey, &experiment, &strata[0])
             };
             let split = experiment.splits.first().map(|(_, split)| *split);
-            let evidence = participants.evidence.about(journey.design(split), *segment);
+            let evidence = participants.evidence.for_design(journey.design(split), *segment);
             verdicts::prepare(&mut counted, library, (version, journey), split, &evidence);
             all.push(counted);
         }
@@ -83,29 +86,29 @@ fn outline(
 fn period(
     stratum: &ExperimentStratum,
     segment: Option<&SegmentId>,
-    weighting: Option<&Arc<Weighting>>,
+    weighting: Option<&Arc<AssignmentWeighting>>,
     participants: &ParticipantCounts,
 ) -> pb::ExperimentPeriod {
-    let arms = |counted: &BTreeMap<DefinitionsVersion, Counts>| {
+    let arms = |counted: &BTreeMap<DefinitionsVersion, CounterMap>| {
         let arm = |(name, share): &(String, f64)| {
             let places = stratum.versions.iter().filter_map(|(version, step)| {
-                let units = Figure {
-                    variant: step.clone().map(|split| Variant { split, id: name.clone() }),
+                let units = CounterKey {
+                    variant: step.clone().map(|split| VariantRef { split, id: name.clone() }),
                     segment: segment.cloned(),
                     weighting: weighting.cloned(),
-                    ..Figure::of(Measure::Units { held_out: step.is_none() && name == HELD_OUT })
+                    ..CounterKey::new(CounterKind::Units { held_out: step.is_none() && name == HELD_OUT })
                 };
-                Some(Arm::counted(counted.get(version)?, &units))
+                Some(ArmTotals::from_counts(counted.get(version)?, &units))
             });
             let share = if weighting.is_some() { 0.0 } else { *share };
-            to_pb(name.clone(), places.fold(Arm { share, ..Arm::default() }, Arm::plus))
+            to_pb(name.clone(), places.fold(ArmTotals { share, ..ArmTotals::default() }, ArmTotals::plus))
         };
         stratum.arms.iter().map(arm).collect()
     };
     let (fit, group) = match weighting.map(Arc::as_ref) {
-        None | Some(Weighting::Arm { .. }) => (None, String::new()),
-        Some(Weighting::Fit { number, group }) => (Some(*number), string_or_empty(group.as_ref())),
-        Some(Weighting::Trial { waived, .. }) => (None, baton_learning::to_share(*waived).to_string()),
+        None | Some(AssignmentWeighting::Arm { .. }) => (None, String::new()),
+        Some(AssignmentWeighting::Fit { number, group }) => (Some(*number), string_or_empty(group.as_ref())),
+        Some(AssignmentWeighting::Trial { waived, .. }) => (None, baton_learning::to_share(*waived).to_string()),
     };
     pb::ExperimentPeriod {
         since_version: stratum.versions.last().map_or(0, |(version, _)| version.0),
@@ -143,9 +146,8 @@ pub fn trial(policy: &PolicyId, trial: &PolicyTrial, participants: &ParticipantC
     let stratum =
         ExperimentStratum { arms, has_value: trial.value.is_some(), versions: vec![(DefinitionsVersion(0), None)] };
     let design = trial.design_key();
-    let figures = participants.all.values().flat_map(Counts::keys);
-    let is_current =
-        |it: &&Arc<Weighting>| matches!(&***it, Weighting::Trial { design: known, .. } if *known == design);
+    let figures = participants.all.values().flat_map(CounterMap::keys);
+    let is_current = |it: &&Arc<AssignmentWeighting>| matches!(&***it, AssignmentWeighting::Trial { design: known, .. } if *known == design);
     let weightings: BTreeSet<_> = figures.filter_map(|figure| figure.weighting.as_ref()).filter(is_current).collect();
     let mut periods: Vec<_> = weightings.into_iter().map(|it| period(&stratum, None, Some(it), participants)).collect();
     for arms in periods.iter_mut().flat_map(|period| [&mut period.arms, &mut period.open]) {
@@ -168,11 +170,11 @@ pub fn trial(policy: &PolicyId, trial: &PolicyTrial, participants: &ParticipantC
     }
 }
 
-fn arm_from_pb(&pb::ArmCounts { share, units, goals, value, value_squares, cost, .. }: &pb::ArmCounts) -> Arm {
-    Arm { share, units, goals, value, squares: value_squares, cost }
+fn arm_from_pb(&pb::ArmCounts { share, units, goals, value, value_squares, cost, .. }: &pb::ArmCounts) -> ArmTotals {
+    ArmTotals { share, units, goals, value, squares: value_squares, cost }
 }
 
-pub(super) fn to_pb(name: String, Arm { share, units, goals, value, squares, cost }: Arm) -> pb::ArmCounts {
+pub(super) fn to_pb(name: String, ArmTotals { share, units, goals, value, squares, cost }: ArmTotals) -> pb::ArmCounts {
     pb::ArmCounts { name, share, units, goals, value, value_squares: squares, cost }
 }
 
@@ -219,7 +221,7 @@ pub fn total(experiment: &mut pb::Experiment) {
                 .iter()
                 .filter_map(|period| of(period).get(place))
                 .map(arm_from_pb)
-                .fold(Arm::default(), Arm::plus)
+                .fold(ArmTotals::default(), ArmTotals::plus)
         };
         let all = sum(|period| &period.arms);
         let open = sum(|period| &period.open);
@@ -242,12 +244,12 @@ pub fn judge(experiment: &mut pb::Experiment) {
     let stratum = |period: &pb::ExperimentPeriod| {
         period.arms.iter().zip(&period.open).map(|(all, open)| arm_from_pb(all).minus(arm_from_pb(open))).collect()
     };
-    let [by_conversion, by_value] = [Outcome::Conversion, Outcome::Value].map(|outcome| {
-        let strata = periods.iter().filter(|period| period.has_value || outcome == Outcome::Conversion);
-        Experiment { arms: arms.len(), strata: strata.map(stratum).collect() }.findings(outcome, looks)
+    let [by_conversion, by_value] = [ExperimentMetric::Conversion, ExperimentMetric::Value].map(|outcome| {
+        let strata = periods.iter().filter(|period| period.has_value || outcome == ExperimentMetric::Conversion);
+        StratifiedExperiment { arms: arms.len(), strata: strata.map(stratum).collect() }.findings(outcome, looks)
     });
     let strata = periods.iter().map(|period| period.arms.iter().map(arm_from_pb).collect()).collect();
-    let with_open = Experiment { arms: arms.len(), strata }.findings(Outcome::Conversion, looks);
+    let with_open = StratifiedExperiment { arms: arms.len(), strata }.findings(ExperimentMetric::Conversion, looks);
     for (((arm, provisional), conversion), value) in
         arms.iter_mut().skip(1).zip(with_open).zip(by_conversion).zip(by_value)
     {

@@ -5,7 +5,9 @@ use std::ops::Range;
 
 use baton_journey::journey::Journey;
 use baton_model::ids::DefinitionsVersion;
-use baton_stats::{Calendar, Counts, Depth, Evidence, Measure, Period, Scope, Selection};
+use baton_stats::{
+    CounterKind, CounterMap, DaySelection, ExperimentEvidence, StatsCalendar, StatsDepth, StatsPeriod, StatsScope,
+};
 use baton_storage::records::{ReadRowError, StatsReader, SubjectFilter};
 use jiff::ToSpan;
 use jiff::civil::Date;
@@ -14,16 +16,16 @@ use jiff::civil::Date;
 #[derive(Default)]
 pub struct ParticipantCounts {
     /// The counts of all participants, by version.
-    pub(super) all: BTreeMap<DefinitionsVersion, Counts>,
+    pub(super) all: BTreeMap<DefinitionsVersion, CounterMap>,
     /// The counts of the participants whose observation window has not ended.
-    pub(super) open: BTreeMap<DefinitionsVersion, Counts>,
-    pub(super) evidence: Evidence,
+    pub(super) open: BTreeMap<DefinitionsVersion, CounterMap>,
+    pub(super) evidence: ExperimentEvidence,
 }
 
 /// Selects what to collect for a journey, or for a policy if `journey` is `None`. Without `days`, it covers all time.
-pub fn selection(journey: Option<&Journey>, days: Option<Range<Date>>, calendar: &Calendar) -> Selection {
+pub fn selection(journey: Option<&Journey>, days: Option<Range<Date>>, calendar: &StatsCalendar) -> DaySelection {
     let (window, grace) = journey.map(window_and_grace).unwrap_or_default();
-    Selection {
+    DaySelection {
         days,
         window: i64::from(window).days(),
         open_from: calendar.day(calendar.now).saturating_sub(i64::from(grace).days()),
@@ -46,15 +48,15 @@ impl ParticipantCounts {
     /// Reads the counts of one shard.
     pub fn read(
         figures: &StatsReader<'_>,
-        scope: &Scope,
-        selection: &Selection,
-        calendar: &Calendar,
+        scope: &StatsScope,
+        selection: &DaySelection,
+        calendar: &StatsCalendar,
     ) -> Result<Self, ReadRowError> {
         let mut found = Self::default();
-        for (subject, counts) in figures.totals(Depth::Steps, SubjectFilter::Only(scope))? {
-            found.add_page(selection, subject.version, Period::Total, &counts);
+        for (subject, counts) in figures.totals(StatsDepth::Steps, SubjectFilter::Only(scope))? {
+            found.add_page(selection, subject.version, StatsPeriod::Total, &counts);
         }
-        for (page, counts) in figures.days(scope, &Calendar::from_day(selection.first_day()), calendar)? {
+        for (page, counts) in figures.days(scope, &StatsCalendar::from_day(selection.first_day()), calendar)? {
             found.add_page(selection, page.subject.version, page.period, &counts);
         }
         Ok(found)
@@ -63,22 +65,22 @@ impl ParticipantCounts {
     /// Adds the totals, or a day from the first one of the selection on.
     pub(crate) fn add_page(
         &mut self,
-        selection: &Selection,
+        selection: &DaySelection,
         version: DefinitionsVersion,
-        period: Period,
-        counts: &Counts,
+        period: StatsPeriod,
+        counts: &CounterMap,
     ) {
         self.evidence.add_page(selection, period, counts);
-        if let (Some(days), Period::Day(day)) = (&selection.days, period) {
+        if let (Some(days), StatsPeriod::Day(day)) = (&selection.days, period) {
             let is_later = days.end <= selection.open_from && days.end <= day.saturating_sub(selection.window);
             if day < days.start || is_later {
                 return;
             }
         }
-        if selection.days.is_none() == (period == Period::Total) {
+        if selection.days.is_none() == (period == StatsPeriod::Total) {
             add_counts(&mut self.all, version, counts);
         }
-        if period >= Period::Day(selection.open_from) {
+        if period >= StatsPeriod::Day(selection.open_from) {
             add_counts(&mut self.open, version, counts);
         }
     }
@@ -95,9 +97,9 @@ impl ParticipantCounts {
 }
 
 /// Adds the part of `counts` that is about trials.
-fn add_counts(sum: &mut BTreeMap<DefinitionsVersion, Counts>, version: DefinitionsVersion, counts: &Counts) {
+fn add_counts(sum: &mut BTreeMap<DefinitionsVersion, CounterMap>, version: DefinitionsVersion, counts: &CounterMap) {
     for (figure, amount) in counts {
-        if figure.measure.is_of_experiment() && !matches!(figure.measure, Measure::Participants(..)) {
+        if figure.measure.belongs_to_experiment() && !matches!(figure.measure, CounterKind::Participants(..)) {
             sum.entry(version).or_default().entry(figure.clone()).or_default().add(amount);
         }
     }

@@ -7,7 +7,10 @@ use baton_journey::journey::Journey;
 use baton_journey::library::DefinitionsLibrary;
 use baton_journey::step::split::SplitStep;
 use baton_model::ids::DefinitionsVersion;
-use baton_stats::{Analysis, Arm, Cohort, Evidence, Horizon, Terms, Verdict};
+use baton_stats::{
+    AnalysisOptions, ArmTotals, ArmVerdict, ExperimentAnalysis, ExperimentCohort, ExperimentEvidence,
+    ObservationHorizon,
+};
 use baton_storage::records::{decode_evidence, encode_evidence};
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -23,7 +26,7 @@ pub(super) fn prepare(
     library: &DefinitionsLibrary,
     (version, journey): (DefinitionsVersion, &Journey),
     split: Option<&SplitStep>,
-    evidence: &Evidence,
+    evidence: &ExperimentEvidence,
 ) {
     let current = library.current();
     let forms = library.revisions(&journey.id, DefinitionsVersion(0), version);
@@ -62,9 +65,9 @@ pub(super) fn add(basis: &mut pb::VerdictBasis, more: &pb::VerdictBasis) {
 pub(super) fn judge(experiment: &mut pb::Experiment, looks: usize) {
     let pb::Experiment { arms, basis: Some(basis), split, .. } = experiment else { return };
     let names = arms.iter().map(|arm| arm.name.as_str()).collect();
-    let terms = Terms { arms: names, margin: basis.profit_margin, is_holdout: split.is_empty(), looks };
-    let analysis = Analysis::of(&evidence(basis), &terms);
-    let period = |(cohort, counts): (Cohort, Vec<Arm>)| pb::ExperimentPeriod {
+    let terms = AnalysisOptions { arms: names, margin: basis.profit_margin, is_holdout: split.is_empty(), looks };
+    let analysis = ExperimentAnalysis::from_evidence(&evidence(basis), &terms);
+    let period = |(cohort, counts): (ExperimentCohort, Vec<ArmTotals>)| pb::ExperimentPeriod {
         since_version: cohort.version.0,
         has_value: terms.margin.is_some(),
         arms: arms.iter().zip(counts).map(|(arm, counts)| to_pb(arm.name.clone(), counts)).collect(),
@@ -74,7 +77,7 @@ pub(super) fn judge(experiment: &mut pb::Experiment, looks: usize) {
     };
     basis.partial_counts.clear();
     basis.periods = analysis.strata.into_iter().map(period).collect();
-    basis.is_continuous = analysis.horizon == Horizon::Continuous;
+    basis.is_continuous = analysis.horizon == ObservationHorizon::Continuous;
     basis.value_cap = analysis.cap;
     basis.conversions = analysis.conversions;
     basis.unvalued = analysis.unvalued;
@@ -111,12 +114,12 @@ pub fn check_tracking(
     }
 }
 
-fn evidence(basis: &pb::VerdictBasis) -> Evidence {
+fn evidence(basis: &pb::VerdictBasis) -> ExperimentEvidence {
     decode_evidence(&basis.partial_counts).unwrap_or_default()
 }
 
-fn verdict_to_pb(verdict: Verdict, is_capped: bool) -> pb::Verdict {
-    let Verdict { conclusion, units, conversion, value, uncapped_value, cost, net } = verdict;
+fn verdict_to_pb(verdict: ArmVerdict, is_capped: bool) -> pb::Verdict {
+    let ArmVerdict { conclusion, units, conversion, value, uncapped_value, cost, net } = verdict;
     pb::Verdict {
         finding: conclusion.name().to_owned(),
         units,

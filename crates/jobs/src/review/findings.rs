@@ -9,7 +9,7 @@ use baton_journey::changes;
 use baton_journey::journey::Journey;
 use baton_model::money::Money;
 use baton_model::send::Category;
-use baton_stats::Calendar;
+use baton_stats::StatsCalendar;
 use baton_wire::pb::v1 as pb;
 use baton_wire::summary::verdict_in_words;
 use baton_wire::summary::{verdict_lift, verdict_name};
@@ -71,7 +71,7 @@ pub(super) struct ProposedFinding {
 pub(super) fn find(
     journeys: &[JourneyResults],
     held_back: &[pb::HeldBack],
-    calendar: &Calendar,
+    calendar: &StatsCalendar,
 ) -> Vec<ProposedFinding> {
     let mut all = Vec::new();
     for observed in journeys.iter().filter(|it| it.journey.entry.broadcast().is_none() || it.all_time.waiting > 0) {
@@ -142,7 +142,7 @@ impl JourneyResults {
         self.holdout().and_then(caused).is_some_and(|whole| poor.any(|part| part < whole))
     }
 
-    fn unprofitable_journey(&self, calendar: &Calendar) -> Option<ProposedFinding> {
+    fn unprofitable_journey(&self, calendar: &StatsCalendar) -> Option<ProposedFinding> {
         let id = self.id();
         let holdout = self.holdout()?;
         let entered = losing_side(holdout).filter(|_| !self.has_poor_segment())?;

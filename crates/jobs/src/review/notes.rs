@@ -1,7 +1,7 @@
 //! What the daily review says where evidence is missing or conflicting. A note says what to check, and changes nothing.
 
 use baton_model::plural::counted;
-use baton_stats::Calendar;
+use baton_stats::StatsCalendar;
 use baton_wire::pb::v1 as pb;
 use baton_wire::summary::{verdict_in_words, verdict_name, what_to_check};
 use jiff::SignedDuration;
@@ -10,7 +10,7 @@ use super::findings::{JourneyResults, ProposedFinding, UNUSED_DAYS, review_findi
 use crate::results::earnings::shared_with;
 
 impl JourneyResults {
-    pub(super) fn notes(&self, calendar: &Calendar) -> Vec<ProposedFinding> {
+    pub(super) fn notes(&self, calendar: &StatsCalendar) -> Vec<ProposedFinding> {
         let experiments = self.experiments.iter().filter(|it| it.segment.is_empty() && it.winner.is_empty());
         let doubts = experiments.filter_map(|it| it.arms.iter().find_map(|arm| self.evidence_note(it, arm)));
         doubts.chain(self.inactivity_note(calendar)).chain(self.missing_values_note()).collect()
@@ -57,7 +57,7 @@ impl JourneyResults {
         })
     }
 
-    fn inactivity_note(&self, calendar: &Calendar) -> Option<ProposedFinding> {
+    fn inactivity_note(&self, calendar: &StatsCalendar) -> Option<ProposedFinding> {
         if self.awaits_fit || self.journey.entry.schedule.is_some() {
             return None;
         }

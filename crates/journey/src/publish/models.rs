@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_learning::classifier::embedding::{Descriptions, ORDINARY_TEXTS};
-use baton_learning::classifier::{ABSTAIN_MAX, Labelling, words};
+use baton_learning::classifier::embedding::{LabelDescriptions, ORDINARY_TEXTS};
+use baton_learning::classifier::{ABSTAIN_MAX, LabellingConfig, words};
 use baton_learning::to_parts;
 use baton_model::format::DataFormat;
 use baton_model::span::CalendarSpan;
@@ -134,13 +134,13 @@ fn classifier(body: &ClassifierDocument, reporter: &mut DocumentReporter<'_>) ->
     ClassifierDefinition {
         events: body.events.clone(),
         text: text.flatten().collect(),
-        labelling: Labelling { phrases, is_exclusive: body.exclusive, abstain, descriptions },
+        labelling: LabellingConfig { phrases, is_exclusive: body.exclusive, abstain, descriptions },
         is_automatic: body.approve == FitApproval::Automatic,
     }
 }
 
 /// `None` for a classifier that uses no embeddings.
-fn descriptions(body: &ClassifierDocument, reporter: &mut DocumentReporter<'_>) -> Option<Descriptions> {
+fn descriptions(body: &ClassifierDocument, reporter: &mut DocumentReporter<'_>) -> Option<LabelDescriptions> {
     let root = DocumentPath::root();
     reporter.require_format(DataFormat::CONVERSATIONS, &root, &["otherwise", "embeddings"]);
     let mut labels = BTreeMap::new();
@@ -161,7 +161,7 @@ fn descriptions(body: &ClassifierDocument, reporter: &mut DocumentReporter<'_>) 
     } else {
         body.otherwise.clone()
     };
-    body.embeddings.unwrap_or(!labels.is_empty()).then_some(Descriptions {
+    body.embeddings.unwrap_or(!labels.is_empty()).then_some(LabelDescriptions {
         labels,
         otherwise,
         is_required: body.embeddings.is_some(),

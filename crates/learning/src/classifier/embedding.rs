@@ -1,6 +1,7 @@
 //! Labels for a text from its embedding: the nearest mean of each label's description and examples.
 //!
-//! Similarities differ between models, so there is no fixed threshold. A label must be nearer than the texts that have no label.
+//! Similarities differ between models, so there is no fixed threshold. A label must be nearer than the texts that have
+//! no label.
 
 mod training;
 
@@ -9,9 +10,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use self::training::{sample, train};
-use super::{Given, Labelling, words};
+use super::{AssignedLabel, LabellingConfig, words};
 
-/// A description counts as so many examples.
+/// A description weighs as much as this many examples.
 const DESCRIPTION_WEIGHT: f32 = 3.0;
 
 /// If a text can have several labels, each must be nearer than the texts without it by this share of their distance.
@@ -20,8 +21,8 @@ const MARGIN: f32 = 0.02;
 /// Two embeddings of one text are at least this similar if one model made them, however it was quantised.
 const SAME_MODEL_SIMILARITY: f32 = 0.98;
 
-/// The default of [`Descriptions::otherwise`] if a text can have several labels. They name no subject, such as an order, or they would
-/// attract the complaints about it.
+/// The default of [`LabelDescriptions::otherwise`] if a text can have several labels. They name no subject, such as an
+/// order, or they would attract the complaints about it.
 pub const ORDINARY_TEXTS: [&str; 6] = [
     "Thank you, that is great. I am very happy with it.",
     "I have a question, and would like some information.",
@@ -36,25 +37,25 @@ pub type Embedding = Vec<f32>;
 
 /// The sentences that define the labels.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Descriptions {
-    /// By label.
+pub struct LabelDescriptions {
+    /// The description of each label.
     pub labels: BTreeMap<String, String>,
-    /// Of texts without a label.
+    /// Descriptions of texts that should get no label.
     pub otherwise: Vec<String>,
     /// Whether embeddings are used even if words do better on the examples.
     pub is_required: bool,
 }
 
-/// Identifies a model. Some servers answer under any name, so it includes the embedding of a fixed text.
+/// Identifies an embedding model. Some servers accept any model name, so this includes the embedding of a fixed text.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub struct ModelIdentity {
-    /// What the endpoint calls it.
+    /// The model's name at the endpoint.
     pub name: String,
     /// The embedding of [`ModelIdentity::PROBE`].
     pub probe: Embedding,
 }
 
-/// What is kept of the examples.
+/// The sums of the examples' embeddings, which are stored instead of the examples.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub struct ExampleSums {
     /// The model that embedded them.
@@ -63,24 +64,24 @@ pub struct ExampleSums {
     pub labels: BTreeMap<String, (u64, Vec<f32>)>,
     unlabelled: Vec<f32>,
     all: Vec<f32>,
-    /// The least similarity of the best label, by the per cent of the examples that get no label with it.
+    /// The minimum similarity of the best label, indexed by the percentage of examples that it leaves unlabelled.
     floors: Vec<f32>,
 }
 
 /// Why an embedding gives a label.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Similarity {
+pub struct LabelSimilarity {
     /// The cosine between the text and the label.
     pub value: f64,
     /// The nearest alternative. Empty if that is to give no label.
     pub runner_up: String,
-    /// The cosine between the text and that.
+    /// The cosine between the text and the runner-up.
     pub runner_up_value: f64,
 }
 
 /// The means with which texts are compared.
 pub struct Centroids<'c> {
-    labelling: &'c Labelling,
+    labelling: &'c LabellingConfig,
     examples: &'c ExampleSums,
     labels: Vec<LabelCentroid<'c>>,
     /// The texts without any label.
@@ -94,7 +95,7 @@ struct LabelCentroid<'c> {
     others: Vec<Embedding>,
 }
 
-impl Descriptions {
+impl LabelDescriptions {
     /// All sentences.
     pub fn texts(&self) -> impl Iterator<Item = &String> {
         self.labels.values().chain(&self.otherwise)
@@ -112,8 +113,12 @@ impl ModelIdentity {
 }
 
 impl<'c> Centroids<'c> {
-    /// `described` has the embeddings of the descriptions, by their texts.
-    pub fn new(labelling: &'c Labelling, described: &BTreeMap<String, Embedding>, examples: &'c ExampleSums) -> Self {
+    /// Computes the centroids. `described` maps the text of each description to its embedding.
+    pub fn new(
+        labelling: &'c LabellingConfig,
+        described: &BTreeMap<String, Embedding>,
+        examples: &'c ExampleSums,
+    ) -> Self {
         let descriptions = labelling.descriptions.as_ref();
         let mean = |description: Option<&String>, sum: &[f32]| {
             let mut sum = sum.to_vec();
@@ -151,20 +156,24 @@ impl<'c> Centroids<'c> {
         }
     }
 
-    /// The labels of a text. Word lists also give theirs, and come first.
-    pub fn label(&self, text: &str, embedding: &[f32]) -> Vec<Given> {
+    /// Returns the labels of a text. Labels from matching phrases come first.
+    pub fn label(&self, text: &str, embedding: &[f32]) -> Vec<AssignedLabel> {
         let mut given: Vec<_> = self.labelling.by_phrases(&words(text)).collect();
         for (label, similarity) in self.nearest(embedding) {
             match given.iter_mut().find(|known| known.label == label) {
                 Some(known) => known.similarity = Some(similarity),
-                None => given.push(Given { label: label.to_owned(), words: Vec::new(), similarity: Some(similarity) }),
+                None => given.push(AssignedLabel {
+                    label: label.to_owned(),
+                    words: Vec::new(),
+                    similarity: Some(similarity),
+                }),
             }
         }
         given.truncate(if self.labelling.is_exclusive { 1 } else { usize::MAX });
         given
     }
 
-    fn nearest(&self, embedding: &[f32]) -> Vec<(&str, Similarity)> {
+    fn nearest(&self, embedding: &[f32]) -> Vec<(&str, LabelSimilarity)> {
         let best_of = |means: &[Embedding]| means.iter().map(|mean| dot(mean, embedding)).fold(-1.0, f32::max);
         let mut ranked: Vec<_> = self.labels.iter().map(|label| (label, dot(&label.mean, embedding))).collect();
         ranked.sort_by(|one, other| other.1.total_cmp(&one.1));
@@ -182,7 +191,7 @@ impl<'c> Centroids<'c> {
             (*value > (other + margin * (1.0 - other)).max(floor)).then(|| {
                 (
                     label.name,
-                    Similarity {
+                    LabelSimilarity {
                         value: crate::rounded((*value).into()),
                         runner_up: runner_up.to_owned(),
                         runner_up_value: crate::rounded(other.into()),
@@ -204,7 +213,7 @@ fn dot(one: &[f32], other: &[f32]) -> f32 {
     one.iter().zip(other).map(|(one, other)| one * other).sum()
 }
 
-/// An empty vector counts as zero.
+/// Adds `weight` times `vector` to `sum`. An empty vector counts as zero.
 fn add(sum: &mut Vec<f32>, vector: &[f32], weight: f32) {
     sum.resize(sum.len().max(vector.len()), 0.0);
     sum.iter_mut().zip(vector).for_each(|(total, value)| *total += weight * value);

@@ -1,30 +1,32 @@
-//! A text as a sparse vector: TF-IDF of its words, word pairs, and runs of three to five characters. Stored tables depend on all of this.
+//! A text as a sparse vector: TF-IDF of its words, word pairs, and runs of three to five characters. Stored tables
+//! depend on all of this.
 
 use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Only so many characters of a text are read.
+/// Characters beyond this limit are ignored.
 const CHARS_MAX: usize = 2_000;
 
 /// A longer word is cut off.
 const WORD_CHARS_MAX: usize = 40;
 
-/// A feature needs so many examples, so that nothing is kept that only one person wrote.
+/// A feature must occur in this many examples, so that nothing is stored that only one person wrote.
 const EXAMPLES_MIN: usize = 2;
 
-/// The known features of a text by their numbers, in ascending order.
-pub(super) type Vector = Vec<(u32, f32)>;
+/// The `(index, weight)` of each known feature of a text, in ascending order.
+pub(super) type SparseVector = Vec<(u32, f32)>;
 
 /// The features that examples have.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(super) struct Vocabulary {
-    /// In ascending order. The lowest bit is set for runs of characters.
+pub(super) struct FeatureVocabulary {
+    /// The hash of each feature, in ascending order. The lowest bit is set for runs of characters.
     hashes: Vec<u32>,
-    /// The inverse document frequency of each.
+    /// The inverse document frequency of each feature.
     rarities: Vec<f32>,
-    /// That of all other features. They count towards the length of a vector, so a text on another subject gets small margins.
+    /// The inverse document frequency of unknown features. They count towards the length of a vector, so a text on
+    /// another subject gets small margins.
     unknown: f32,
 }
 
@@ -48,17 +50,17 @@ pub fn words(text: &str) -> Vec<String> {
     words
 }
 
-/// The hash of each feature that occurs, with the place of its word.
+/// Returns the hash of each occurring feature, with the index of its word.
 pub(super) fn occurrences(words: &[String]) -> Vec<(u32, usize)> {
     let hash = |text: &str, is_run: bool| xxh3_64(text.as_bytes()) as u32 & !1 | u32::from(is_run);
     let mut all = Vec::new();
-    for (place, word) in words.iter().enumerate() {
-        all.push((hash(word, false), place));
-        all.extend(words.get(place + 1).map(|next| (hash(&format!("{word} {next}"), false), place)));
+    for (index, word) in words.iter().enumerate() {
+        all.push((hash(word, false), index));
+        all.extend(words.get(index + 1).map(|next| (hash(&format!("{word} {next}"), false), index)));
         let padded = format!(" {word} ");
         let starts: Vec<_> = padded.char_indices().map(|(start, _)| start).chain([padded.len()]).collect();
         for length in 3..=5 {
-            all.extend(starts.windows(length + 1).map(|run| (hash(&padded[run[0]..run[length]], true), place)));
+            all.extend(starts.windows(length + 1).map(|run| (hash(&padded[run[0]..run[length]], true), index)));
         }
     }
     all
@@ -71,15 +73,15 @@ fn counts(words: &[String]) -> Vec<(u32, usize)> {
     hashes.chunk_by(|one, other| one == other).map(|same| (same[0], same.len())).collect()
 }
 
-impl Vocabulary {
-    /// The `most` features that most of the texts have.
-    pub(super) fn of(texts: &[&[String]], most: usize) -> Self {
+impl FeatureVocabulary {
+    /// Selects the `features_max` features that occur in the most texts.
+    pub(super) fn from_texts(texts: &[&[String]], features_max: usize) -> Self {
         let mut all: Vec<_> = texts.iter().flat_map(|words| counts(words)).map(|(hash, _)| hash).collect();
         all.sort_unstable();
         let frequent = all.chunk_by(|one, other| one == other).filter(|same| same.len() >= EXAMPLES_MIN);
         let mut frequent: Vec<_> = frequent.map(|same| (same[0], same.len())).collect();
         frequent.sort_by_key(|(_, texts)| Reverse(*texts));
-        frequent.truncate(most);
+        frequent.truncate(features_max);
         frequent.sort_unstable();
         let rarity = |with: usize| ((1 + texts.len()) as f32 / (1 + with) as f32).ln() + 1.0;
         let (hashes, rarities) = frequent.into_iter().map(|(hash, with)| (hash, rarity(with))).unzip();
@@ -91,11 +93,11 @@ impl Vocabulary {
     }
 
     pub(super) fn find(&self, hash: u32) -> Option<u32> {
-        self.hashes.binary_search(&hash).ok().map(|place| place as u32)
+        self.hashes.binary_search(&hash).ok().map(|index| index as u32)
     }
 
-    /// The words and the runs of characters each have the length 1.
-    pub(super) fn vector(&self, words: &[String]) -> Vector {
+    /// Returns the TF-IDF vector. Its word features and its character features are each normalised to length 1.
+    pub(super) fn vector(&self, words: &[String]) -> SparseVector {
         let mut known = Vec::new();
         let mut squares = [0.0_f32; 2];
         for (hash, count) in counts(words) {

@@ -1,28 +1,28 @@
-//! Word lists, and what examples add to them.
+//! Tests labelling by phrase lists, and by classifiers that are trained on small generated examples.
 
 use super::*;
 
-fn examples() -> Vec<Example> {
+fn examples() -> Vec<TrainingExample> {
     let subjects = [
         ("refund", "I want my money back for the"),
         ("delivery", "when will you ship the"),
         ("", "thanks for the lovely"),
     ];
     let things = ["record", "poster", "shirt", "book", "mug", "lamp", "scarf", "cable", "radio", "chair"];
-    let example = |label: &str, start: &str, thing: &str| Example {
+    let example = |label: &str, start: &str, thing: &str| TrainingExample {
         labels: Some(label.to_owned()).filter(|label| !label.is_empty()).into_iter().collect(),
         text: format!("{start} {thing}"),
     };
     subjects.iter().flat_map(|(label, start)| things.map(|thing| example(label, start, thing))).collect()
 }
 
-fn labelling(is_exclusive: bool) -> Labelling {
+fn labelling(is_exclusive: bool) -> LabellingConfig {
     let lists = [("delivery", vec![]), ("refund", vec!["lovely"]), ("urgent", vec!["ASAP", "doesn't work"])];
     let phrases = lists.map(|(label, phrases)| (label.to_owned(), phrases.into_iter().map(words).collect()));
-    Labelling { phrases: phrases.into(), is_exclusive, abstain: 0, descriptions: None }
+    LabellingConfig { phrases: phrases.into(), is_exclusive, abstain: 0, descriptions: None }
 }
 
-fn labels(labelling: &Labelling, learned: Option<&Classifier>, text: &str) -> String {
+fn labels(labelling: &LabellingConfig, learned: Option<&LinearClassifier>, text: &str) -> String {
     labelling.label(learned, text).into_iter().map(|given| given.label).collect::<Vec<_>>().join(" ")
 }
 
@@ -53,8 +53,8 @@ fn examples_replace_the_phrases_of_their_labels_only() {
         assert!(
             labelling.label(Some(&learned), "I want my money back for the hat")[0].words.contains(&"money".to_owned())
         );
-        let table = crate::Table::Classifier(learned);
-        assert_eq!(crate::Table::decode(&table.encode()), Some(table));
+        let table = crate::FitTable::Classifier(learned);
+        assert_eq!(crate::FitTable::decode(&table.encode()), Some(table));
     }
 }
 
@@ -65,7 +65,7 @@ fn a_classifier_that_abstains_refuses_other_subjects() {
     let (learned, _) = train(known, &labelling(true)).unwrap();
     let foreign = "what is the weather like in Lisbon";
     assert_ne!(labels(&labelling(true), Some(&learned), foreign), "");
-    assert_eq!(labels(&Labelling { abstain: 25, ..labelling(true) }, Some(&learned), foreign), "");
+    assert_eq!(labels(&LabellingConfig { abstain: 25, ..labelling(true) }, Some(&learned), foreign), "");
 }
 
 #[test]
@@ -75,11 +75,11 @@ fn a_label_with_too_few_examples_is_named() {
 }
 
 /// 500 texts of random words. `label` gets the number of each, and may add to the text.
-fn generated(seed: u64, label: impl Fn(u64, &mut String) -> Option<&'static str>) -> Vec<Example> {
+fn generated(seed: u64, label: impl Fn(u64, &mut String) -> Option<&'static str>) -> Vec<TrainingExample> {
     let word = |number: u64| format!("w{} ", xxhash_rust::xxh3::xxh3_64_with_seed(&number.to_be_bytes(), seed) % 200);
     let example = |number: u64| {
         let mut text = (6 * number..6 * number + 6).map(word).collect();
-        Example { labels: label(number, &mut text).map(str::to_owned).into_iter().collect(), text }
+        TrainingExample { labels: label(number, &mut text).map(str::to_owned).into_iter().collect(), text }
     };
     (0..500).map(example).collect()
 }
@@ -89,7 +89,11 @@ fn random_labels_do_not_beat_the_baseline() {
     for seed in 0..6 {
         let noise = generated(seed, |number, _| number.is_multiple_of(7).then_some("refund"));
         let (_, quality) = train(noise, &labelling(false)).unwrap();
-        assert_eq!(doubt(&quality).unwrap_or_default(), "is not clearly better than its baseline", "{quality:?}");
+        assert_eq!(
+            review_reason(&quality).unwrap_or_default(),
+            "is not clearly better than its baseline",
+            "{quality:?}"
+        );
     }
 }
 
@@ -110,5 +114,9 @@ fn a_good_label_does_not_hide_one_that_is_worse_than_its_word_list() {
     let mut labelling = labelling(false);
     labelling.phrases.insert("urgent".to_owned(), (0..500).map(|number| vec![rare(number)]).collect());
     let (_, quality) = train(examples, &labelling).unwrap();
-    assert_eq!(doubt(&quality).unwrap_or_default(), "has a lower F1 of urgent than the word list", "{quality:?}");
+    assert_eq!(
+        review_reason(&quality).unwrap_or_default(),
+        "has a lower F1 of urgent than the word list",
+        "{quality:?}"
+    );
 }

@@ -1,26 +1,28 @@
-//! Learns a classifier. Each label is a linear support vector machine with the squared hinge loss, solved by dual coordinate descent
-//! (Hsieh and others, 2008). That takes a few passes over sparse vectors, and has no learning rate to choose.
+//! Learns a classifier. Each label is a linear support vector machine with the squared hinge loss, solved by dual
+//! coordinate descent (Hsieh and others, 2008). That takes a few passes over sparse vectors, and has no learning rate
+//! to choose.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::features::{Vector, Vocabulary, words};
-use super::{Classifier, Label, Labelling};
-use crate::fit::Quality;
-use crate::{real, rounded};
+use super::features::{FeatureVocabulary, SparseVector, words};
+use super::{LabellingConfig, LearnedLabel, LinearClassifier};
+use crate::fit::FitQuality;
+use crate::{rounded, to_f64};
 
-/// The least examples of a label.
+/// The minimum number of examples for each label.
 pub const EXAMPLES_MIN: u64 = 5;
 
-/// The highest [`Labelling::abstain`].
+/// The highest [`LabellingConfig::abstain`].
 pub const ABSTAIN_MAX: usize = 50;
 
-/// The most weights of all labels together, and of one.
+/// The most weights of all labels together.
 const WEIGHTS_MAX: usize = 4_000_000;
+/// The most weights of one label.
 const FEATURES_MAX: usize = 200_000;
 
-/// One of so many examples is set aside to choose the thresholds and the cost, and to measure the quality.
+/// One in this many examples is set aside to choose the thresholds and the cost, and to measure the quality.
 const TEST_ONE_IN: usize = 5;
 
 /// The costs of an error that are tried: a low one suits noisy labels, and a high one clean labels.
@@ -33,7 +35,7 @@ const CONVERGED: f32 = 0.05;
 
 /// A text with its labels, which may be none.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Example {
+pub struct TrainingExample {
     /// Its labels.
     pub labels: BTreeSet<String>,
     /// The text.
@@ -41,16 +43,20 @@ pub struct Example {
 }
 
 /// An example and its words.
-type Case<'e> = (&'e Example, &'e [String]);
+type TokenisedExample<'e> = (&'e TrainingExample, &'e [String]);
 
-/// The classifier and its quality, the overall result first. The error says which examples are missing.
-pub fn train(mut examples: Vec<Example>, labelling: &Labelling) -> Result<(Classifier, Vec<Quality>), String> {
+/// Trains a classifier, and returns it with its quality, the overall result first. The error describes which examples
+/// are missing.
+pub fn train(
+    mut examples: Vec<TrainingExample>,
+    labelling: &LabellingConfig,
+) -> Result<(LinearClassifier, Vec<FitQuality>), String> {
     // This order gives each label its share of the test examples. A repeated example would be tested on itself.
     examples.sort_by_cached_key(|example| (example.labels.clone(), xxh3_64(example.text.as_bytes())));
     examples.dedup();
     let counts = counts(&examples)?;
     let texts: Vec<_> = examples.iter().map(|example| words(&example.text)).collect();
-    let all: Vec<Case<'_>> = examples.iter().zip(texts.iter().map(Vec::as_slice)).collect();
+    let all: Vec<TokenisedExample<'_>> = examples.iter().zip(texts.iter().map(Vec::as_slice)).collect();
     let part = |is_test| -> Vec<_> {
         all.iter()
             .enumerate()
@@ -61,18 +67,22 @@ pub fn train(mut examples: Vec<Example>, labelling: &Labelling) -> Result<(Class
     let training = part(false);
     let test = part(true);
     let [low, high] = COSTS.map(|cost| {
-        let mut tried = fit(&training, &counts, cost);
-        let quality = judge(&mut tried, &test, labelling);
-        (cost, tried, quality)
+        let mut candidate = fit(&training, &counts, cost);
+        let quality = tune_and_evaluate(&mut candidate, &test, labelling);
+        (cost, candidate, quality)
     });
-    let (cost, tried, quality) = if low.2[0].fit > high.2[0].fit { low } else { high };
-    let mut classifier = Classifier { floors: tried.floors, ..fit(&all, &counts, cost) };
-    classifier.labels.iter_mut().zip(tried.labels).for_each(|(label, tried)| label.threshold = tried.threshold);
+    let (cost, candidate, quality) = if low.2[0].fit > high.2[0].fit { low } else { high };
+    let mut classifier = LinearClassifier { floors: candidate.floors, ..fit(&all, &counts, cost) };
+    classifier
+        .labels
+        .iter_mut()
+        .zip(candidate.labels)
+        .for_each(|(label, candidate)| label.threshold = candidate.threshold);
     Ok((classifier, quality))
 }
 
-/// Why a person should look at a classifier with that quality before it is used.
-pub fn doubt(quality: &[Quality]) -> Option<String> {
+/// Returns why a person should review a classifier of this quality before it is used, if there is a reason.
+pub fn review_reason(quality: &[FitQuality]) -> Option<String> {
     let (overall, labels) = quality.split_first()?;
     if !is_clearly_better(overall, overall.baseline) {
         return Some("is not clearly better than its baseline".to_owned());
@@ -82,12 +92,12 @@ pub fn doubt(quality: &[Quality]) -> Option<String> {
 }
 
 /// Whether a result exceeds another by twice the largest standard error of a share.
-pub fn is_clearly_better(quality: &Quality, other: f64) -> bool {
-    quality.fit - other > real(quality.cases).sqrt().recip()
+pub fn is_clearly_better(quality: &FitQuality, other: f64) -> bool {
+    quality.fit - other > to_f64(quality.cases).sqrt().recip()
 }
 
 /// The number of examples of each label, if they are enough.
-fn counts(examples: &[Example]) -> Result<BTreeMap<&str, u64>, String> {
+fn counts(examples: &[TrainingExample]) -> Result<BTreeMap<&str, u64>, String> {
     let mut counts = BTreeMap::new();
     for label in examples.iter().flat_map(|example| &example.labels) {
         *counts.entry(label.as_str()).or_default() += 1;
@@ -104,9 +114,9 @@ fn counts(examples: &[Example]) -> Result<BTreeMap<&str, u64>, String> {
 }
 
 /// A classifier whose thresholds are still to be chosen.
-fn fit(cases: &[Case<'_>], counts: &BTreeMap<&str, u64>, cost: f32) -> Classifier {
+fn fit(cases: &[TokenisedExample<'_>], counts: &BTreeMap<&str, u64>, cost: f32) -> LinearClassifier {
     let texts: Vec<_> = cases.iter().map(|(_, words)| *words).collect();
-    let vocabulary = Vocabulary::of(&texts, (WEIGHTS_MAX / counts.len()).min(FEATURES_MAX));
+    let vocabulary = FeatureVocabulary::from_texts(&texts, (WEIGHTS_MAX / counts.len()).min(FEATURES_MAX));
     let vectors: Vec<_> = texts.iter().map(|words| vocabulary.vector(words)).collect();
     let shuffled = |pass| {
         let mut order: Vec<_> = (0..cases.len()).collect();
@@ -123,13 +133,19 @@ fn fit(cases: &[Case<'_>], counts: &BTreeMap<&str, u64>, cost: f32) -> Classifie
         for (weight, exact) in weights.iter_mut().skip(index).step_by(counts.len()).zip(exact) {
             *weight = (exact / scale).round() as i8;
         }
-        labels.push(Label { name: (*name).to_owned(), examples: *examples, scale, bias, threshold: 0.0 });
+        labels.push(LearnedLabel { name: (*name).to_owned(), examples: *examples, scale, bias, threshold: 0.0 });
     }
-    Classifier { vocabulary, weights, labels, floors: Vec::new() }
+    LinearClassifier { vocabulary, weights, labels, floors: Vec::new() }
 }
 
 /// The weights and the bias that separate the vectors by their signs. Each of the `orders` is one pass.
-fn solve(vectors: &[Vector], signs: &[f32], orders: &[Vec<usize>], features: usize, cost: f32) -> (Vec<f32>, f32) {
+fn solve(
+    vectors: &[SparseVector],
+    signs: &[f32],
+    orders: &[Vec<usize>],
+    features: usize,
+    cost: f32,
+) -> (Vec<f32>, f32) {
     let mut weights = vec![0.0; features];
     let mut bias = 0.0;
     let mut duals = vec![0.0_f32; vectors.len()];
@@ -160,11 +176,16 @@ fn solve(vectors: &[Vector], signs: &[f32], orders: &[Vec<usize>], features: usi
 }
 
 /// Chooses the thresholds that do best on the test examples, and measures the quality.
-fn judge(tried: &mut Classifier, test: &[Case<'_>], labelling: &Labelling) -> Vec<Quality> {
-    let margins: Vec<_> = test.iter().map(|(_, words)| tried.margins(&tried.vocabulary.vector(words))).collect();
+fn tune_and_evaluate(
+    candidate: &mut LinearClassifier,
+    test: &[TokenisedExample<'_>],
+    labelling: &LabellingConfig,
+) -> Vec<FitQuality> {
+    let margins: Vec<_> =
+        test.iter().map(|(_, words)| candidate.margins(&candidate.vocabulary.vector(words))).collect();
     let by_phrases: Vec<Vec<_>> =
         test.iter().map(|(_, words)| labelling.by_phrases(words).map(|it| it.label).collect()).collect();
-    let quality = |metric: String, [fit, baseline]: [f64; 2], method: &str| Quality {
+    let quality = |metric: String, [fit, baseline]: [f64; 2], method: &str| FitQuality {
         metric,
         fit: rounded(fit),
         baseline: rounded(baseline),
@@ -172,7 +193,7 @@ fn judge(tried: &mut Classifier, test: &[Case<'_>], labelling: &Labelling) -> Ve
         cases: test.len() as u64,
     };
     let mut by_label = Vec::new();
-    for (index, label) in tried.labels.iter_mut().enumerate() {
+    for (index, label) in candidate.labels.iter_mut().enumerate() {
         let truth = || test.iter().map(|(example, _)| example.labels.contains(&label.name));
         let with = truth().filter(|is_true| *is_true).count();
         let cases: Vec<_> = margins.iter().map(|all| all[index]).zip(truth()).collect();
@@ -186,7 +207,7 @@ fn judge(tried: &mut Classifier, test: &[Case<'_>], labelling: &Labelling) -> Ve
         by_label.push(quality(format!("F1 of {}", label.name), [own, baseline], method));
         label.threshold = threshold;
     }
-    let accuracy = choose_floors(tried, test, &margins);
+    let accuracy = choose_floors(candidate, test, &margins);
     if labelling.is_exclusive {
         let share = |hits: usize| hits as f64 / test.len() as f64;
         let commonest = test.chunk_by(|one, other| one.0.labels == other.0.labels).map(<[_]>::len).max().unwrap_or(0);
@@ -194,12 +215,13 @@ fn judge(tried: &mut Classifier, test: &[Case<'_>], labelling: &Labelling) -> Ve
         let method = if listed > commonest { "the word lists" } else { "the most common label" };
         return vec![quality("Accuracy".to_owned(), [accuracy, share(listed.max(commonest))], method)];
     }
-    let mean = |of: fn(&Quality) -> f64| by_label.iter().map(of).sum::<f64>() / real(by_label.len() as u64);
+    let mean = |of: fn(&FitQuality) -> f64| by_label.iter().map(of).sum::<f64>() / to_f64(by_label.len() as u64);
     let overall = quality("Mean F1".to_owned(), [mean(|it| it.fit), mean(|it| it.baseline)], "that of each label");
     [overall].into_iter().chain(by_label).collect()
 }
 
-/// The F1 score, from the texts that rightly got a label, those that should get it, and those that got it.
+/// Returns the F1 score from the true positives (`hits`), the actual positives (`with`) and the predicted positives
+/// (`given`).
 pub(super) fn f1(hits: usize, with: usize, given: usize) -> f64 {
     2.0 * hits as f64 / (with + given).max(1) as f64
 }
@@ -211,7 +233,8 @@ fn best_threshold<'c>(cases: impl Iterator<Item = &'c (f32, bool)>) -> f32 {
     best_cut(gains, |hits, given| f1(hits.try_into().unwrap_or(0), with, given)).0
 }
 
-/// The F1 score if each half of the cases gets the best threshold of the other half. With its own, even noise would beat the baseline.
+/// The F1 score if each half of the cases gets the best threshold of the other half. With its own, even noise would
+/// beat the baseline.
 fn held_out_f1(cases: &[(f32, bool)]) -> f64 {
     let thresholds = [1, 0].map(|other| best_threshold(cases.iter().skip(other).step_by(2)));
     let given = || cases.iter().zip(thresholds.iter().cycle()).filter(|((margin, _), threshold)| margin > *threshold);
@@ -219,11 +242,11 @@ fn held_out_f1(cases: &[(f32, bool)]) -> f64 {
     f1(given().filter(|((_, is_true), _)| *is_true).count(), with, given().count())
 }
 
-/// Sets the least margins of a single label, and gives the accuracy with the lowest of them.
-fn choose_floors(tried: &mut Classifier, test: &[Case<'_>], margins: &[Vec<f32>]) -> f64 {
-    // What giving the best label gains over giving none.
-    let gain = |((example, _), margins): (&Case<'_>, &Vec<f32>)| {
-        let best = margins.iter().zip(&tried.labels).max_by(|one, other| one.0.total_cmp(other.0))?;
+/// Sets the minimum margins for exclusive labelling, and returns the accuracy at the lowest of them.
+fn choose_floors(candidate: &mut LinearClassifier, test: &[TokenisedExample<'_>], margins: &[Vec<f32>]) -> f64 {
+    // The gain in correct results from assigning the best label instead of none.
+    let gain = |((example, _), margins): (&TokenisedExample<'_>, &Vec<f32>)| {
+        let best = margins.iter().zip(&candidate.labels).max_by(|one, other| one.0.total_cmp(other.0))?;
         Some((*best.0, i64::from(example.labels.contains(&best.1.name)) - i64::from(example.labels.is_empty())))
     };
     let gains: Vec<_> = test.iter().zip(margins).filter_map(gain).collect();
@@ -234,20 +257,21 @@ fn choose_floors(tried: &mut Classifier, test: &[Case<'_>], margins: &[Vec<f32>]
     let lowest = if unlabelled > 0 { cut } else { f32::MIN };
     let floor =
         |percent: usize| (known.len() * percent / 100).checked_sub(1).map_or(lowest, |last| known[last].max(lowest));
-    tried.floors = (0..=ABSTAIN_MAX).map(floor).collect();
+    candidate.floors = (0..=ABSTAIN_MAX).map(floor).collect();
     (gained + unlabelled as f64) / test.len() as f64
 }
 
-/// The margin above which labelling is worth most, and that worth. `worth` gets the sum of the gains above a cut, and their number.
-fn best_cut(mut cases: Vec<(f32, i64)>, worth: impl Fn(i64, usize) -> f64) -> (f32, f64) {
+/// Returns the margin threshold that maximises `objective`, and that maximum. Each case is `(margin, gain)`.
+/// `objective` gets the sum and the number of the gains above a threshold.
+fn best_cut(mut cases: Vec<(f32, i64)>, objective: impl Fn(i64, usize) -> f64) -> (f32, f64) {
     cases.sort_by(|one, other| other.0.total_cmp(&one.0));
-    let mut best = (cases.first().map_or(0.0, |(margin, _)| margin.max(0.0)), worth(0, 0));
+    let mut best = (cases.first().map_or(0.0, |(margin, _)| margin.max(0.0)), objective(0, 0));
     let mut sum = 0;
     for (place, (margin, gain)) in cases.iter().enumerate() {
         sum += gain;
         let next = cases.get(place + 1).map_or(margin - 0.01, |(next, _)| *next);
-        if next < *margin && worth(sum, place + 1) > best.1 {
-            best = (margin.midpoint(next), worth(sum, place + 1));
+        if next < *margin && objective(sum, place + 1) > best.1 {
+            best = (margin.midpoint(next), objective(sum, place + 1));
         }
     }
     best

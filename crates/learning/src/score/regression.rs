@@ -1,12 +1,13 @@
-//! Ridge logistic regression on binary features, by Newton's method. The libraries for it take one row for each case, and not counts.
+//! Ridge logistic regression on binary features, by Newton's method. The libraries for it take one row for each case,
+//! and not counts.
 
-use super::{Pattern, holds};
-use crate::real;
+use super::{SignalPattern, has_signal};
+use crate::to_f64;
 
 /// The precision of each weight's normal prior. It gives a finite weight to a signal that has never been wrong.
 const PENALTY: f64 = 1.0;
 
-/// The same for the intercept, only to keep the equations solvable.
+/// The precision of the intercept's prior, which only keeps the equations solvable.
 const INTERCEPT_PENALTY: f64 = 1e-6;
 
 /// A longer step is shortened, because it could overshoot.
@@ -17,8 +18,8 @@ const STEPS_MAX: usize = 50;
 /// A step this short changes no rounded points.
 const CONVERGED: f64 = 1e-6;
 
-/// The weights of so many signals in log odds, followed by the intercept.
-pub(super) fn weights(patterns: &[Pattern], signals: usize) -> Vec<f64> {
+/// Returns the weight of each signal in log odds, followed by the intercept.
+pub(super) fn weights(patterns: &[SignalPattern], signals: usize) -> Vec<f64> {
     let mut weights = vec![0.0; signals + 1];
     for _ in 0..STEPS_MAX {
         let step = solve(equations(patterns, &weights));
@@ -34,7 +35,7 @@ pub(super) fn weights(patterns: &[Pattern], signals: usize) -> Vec<f64> {
 }
 
 /// The rows of the negative Hessian of the penalised log likelihood, each followed by its entry of the gradient.
-fn equations(patterns: &[Pattern], weights: &[f64]) -> Vec<Vec<f64>> {
+fn equations(patterns: &[SignalPattern], weights: &[f64]) -> Vec<Vec<f64>> {
     let size = weights.len();
     let intercept = weights.len() - 1;
     let mut rows = vec![vec![0.0; size + 1]; size];
@@ -43,11 +44,12 @@ fn equations(patterns: &[Pattern], weights: &[f64]) -> Vec<Vec<f64>> {
         row[size] = -row[index] * weights[index];
     }
     for pattern in patterns {
-        let active: Vec<_> = (0..intercept).filter(|bit| holds(pattern.signals, *bit)).chain([intercept]).collect();
+        let active: Vec<_> =
+            (0..intercept).filter(|bit| has_signal(pattern.signals, *bit)).chain([intercept]).collect();
         let chance = 1.0 / (1.0 + (-active.iter().map(|index| weights[*index]).sum::<f64>()).exp());
-        let expected = real(pattern.customers) * chance;
+        let expected = to_f64(pattern.customers) * chance;
         for row in &active {
-            rows[*row][size] += real(pattern.outcomes) - expected;
+            rows[*row][size] += to_f64(pattern.outcomes) - expected;
             for column in &active {
                 rows[*row][*column] += expected * (1.0 - chance);
             }

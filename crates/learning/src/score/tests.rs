@@ -1,11 +1,11 @@
-//! Fits of counts whose right points are known.
+//! Tests the fitting of scores on counts whose correct points are known.
 
 use super::*;
 
-/// Each pattern with so many customers among both the training and the test customers, and its share of outcomes in per cent.
-fn patterns(customers: u64, shares: &[(u64, u64)]) -> Vec<Pattern> {
+/// Builds a training and a test group of `customers` for each `(signal bits, percentage with the outcome)`.
+fn patterns(customers: u64, shares: &[(u64, u64)]) -> Vec<SignalPattern> {
     let both = |&(signals, share): &(u64, u64)| {
-        [false, true].map(|is_test| Pattern { signals, is_test, customers, outcomes: customers * share / 100 })
+        [false, true].map(|is_test| SignalPattern { signals, is_test, customers, outcomes: customers * share / 100 })
     };
     shares.iter().flat_map(both).collect()
 }
@@ -18,13 +18,13 @@ fn points(fit: &ScoreFit) -> Vec<i32> {
 fn points_are_the_doublings_of_the_odds() {
     // The odds are 1, 4, 1/4 and 1.
     let counts = patterns(1_000_000, &[(0b00, 50), (0b01, 80), (0b10, 20), (0b11, 50)]);
-    let Learned { fit, quality, .. } = learn(&counts, &["up", "down", "never"], "", None).unwrap();
+    let LearnedScore { fit, quality, .. } = learn(&counts, &["up", "down", "never"], "", None).unwrap();
     assert_eq!(points(&fit), [0, 200, -200, 0]);
     let results: Vec<_> = quality.iter().map(|it| format!("{} {}", it.fit, it.baseline)).collect();
     assert_eq!(results, ["0.725 0.65", "0.5 0.5"]);
 
     let later = patterns(1_000_000, &[(0b00, 60), (0b01, 90), (0b10, 30), (0b11, 60)]);
-    let Learned { quality, change, .. } = learn(&later, &["up", "down", "never"], "", Some(&fit)).unwrap();
+    let LearnedScore { quality, change, .. } = learn(&later, &["up", "down", "never"], "", Some(&fit)).unwrap();
     assert_eq!(format!("{} {} {change:.1}", quality[1].fit, quality[1].baseline), "0.5 0.6 0.1");
 }
 

@@ -1,17 +1,22 @@
-//! The weights that counts lead to.
+//! Tests the weights that an adaptive split learns from given counts for three variants.
 
 use super::*;
 
 const VARIANTS: [(&str, bool); 3] = [("a", false), ("b", false), ("c", false)];
 
 /// Each variant's participants, conversions and cost per participant.
-fn period(variants: [(u64, u64, f64); 3]) -> Period {
-    let tally =
-        |(units, goals, cost)| Tally { units, goals, sum: real(goals), squares: real(goals), cost: real(units) * cost };
+fn period(variants: [(u64, u64, f64); 3]) -> PeriodTallies {
+    let tally = |(units, goals, cost)| VariantTally {
+        units,
+        goals,
+        sum: to_f64(goals),
+        squares: to_f64(goals),
+        cost: to_f64(units) * cost,
+    };
     variants.map(tally).into()
 }
 
-fn check(periods: &[Period], variants: &[(&str, bool)], expected: Option<[u32; 3]>) {
+fn check(periods: &[PeriodTallies], variants: &[(&str, bool)], expected: Option<[u32; 3]>) {
     let learned = learn(&periods.iter().collect::<Vec<_>>(), variants, 0.05, None);
     let weights = learned.map(|all| all.iter().map(|one| one.weight).collect::<Vec<_>>());
     let is_near = |(weights, expected): (&Vec<u32>, [u32; 3])| {
@@ -30,7 +35,7 @@ fn each_variant_gets_the_floor_and_its_chance_of_being_the_best() {
 }
 
 #[test]
-fn silence_wins_if_the_message_costs_more_than_it_earns() {
+fn sending_nothing_wins_if_the_message_costs_more_than_it_earns() {
     check(&[period([(1_000, 100, 0.0), (1_000, 180, 0.2), (1_000, 150, 0.2)])], &VARIANTS, Some([9_000, 500, 500]));
 }
 
@@ -59,6 +64,6 @@ fn too_little_data_gives_no_weights() {
 fn the_quality_compares_what_happened_with_the_fixed_weights() {
     let learned = period([(100, 10, 0.0), (800, 160, 0.0), (100, 10, 0.0)]);
     let incomplete = period([(0, 0, 0.0); 3]);
-    let Quality { fit, baseline, cases, .. } = quality(&[&learned, &incomplete], &[0.5, 0.25, 0.25], "").unwrap();
+    let FitQuality { fit, baseline, cases, .. } = quality(&[&learned, &incomplete], &[0.5, 0.25, 0.25], "").unwrap();
     assert_eq!((to_parts(fit), to_parts(baseline), cases), (1_800, 1_250, 1_000));
 }

@@ -11,7 +11,7 @@ use baton_model::bucket::holdout_seed;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, JourneyId};
 use baton_model::value::EncodedFields;
-use baton_stats::Variant;
+use baton_stats::VariantRef;
 use jiff::Timestamp;
 
 use super::layout::{layout_enum, layout_struct};
@@ -72,7 +72,7 @@ struct AssignmentV3 {
     enrolment: EnrolmentId,
     journey: JourneyId,
     version: DefinitionsVersion,
-    variant: Variant,
+    variant: VariantRef,
     at: Timestamp,
     is_first: bool,
     reached: bool,

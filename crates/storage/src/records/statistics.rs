@@ -19,8 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_ports::record_store::{Records, Row};
 use baton_shard_protocol::entry::RowWrite;
-use baton_stats::Evidence;
-use baton_stats::{Calendar, Counts, Depth, Grain, JournalEntry, Page, pages};
+use baton_stats::ExperimentEvidence;
+use baton_stats::{CounterMap, StatsCalendar, StatsDepth, StatsJournalEntry, StatsPageKey, TimeGrain, pages};
 use bytes::Bytes;
 
 use super::cluster::{read_singleton, write};
@@ -79,7 +79,7 @@ pub fn journal_bounds(records: &dyn Records) -> Result<JournalBounds, ReadRowErr
 }
 
 /// Returns the write that stores a journal entry.
-pub fn journal_write(number: u64, entry: &JournalEntry) -> RowWrite {
+pub fn journal_write(number: u64, entry: &StatsJournalEntry) -> RowWrite {
     RowWrite { key: keys::entry(number), value: Some(encode_row(VERSION, &entry.0)) }
 }
 
@@ -94,17 +94,17 @@ pub struct JournalFold {
 
 /// Computes a fold of the oldest entries. Increments that do not fit in the batch are written back under the number of
 /// the last entry read.
-pub fn fold_journal(records: &dyn Records, calendar: &Calendar) -> Result<JournalFold, ReadRowError> {
+pub fn fold_journal(records: &dyn Records, calendar: &StatsCalendar) -> Result<JournalFold, ReadRowError> {
     let before = last_folded(records)?;
     let (mut entries, last) = sum_journal(records, before, FOLD_BYTES)?;
-    let mut changed = BTreeMap::<Page, Counts>::new();
+    let mut changed = BTreeMap::<StatsPageKey, CounterMap>::new();
     let mut bytes = 0;
     while bytes < FOLD_BYTES
         && let Some(part) = entries.0.pop_first()
     {
-        let part = JournalEntry([part].into());
+        let part = StatsJournalEntry([part].into());
         for (page, increment) in
-            [Depth::Journey, Depth::Steps].into_iter().flat_map(|depth| pages(&part, depth, calendar))
+            [StatsDepth::Journey, StatsDepth::Steps].into_iter().flat_map(|depth| pages(&part, depth, calendar))
         {
             if !changed.contains_key(&page) {
                 let key = keys::page(&page);
@@ -115,7 +115,7 @@ pub fn fold_journal(records: &dyn Records, calendar: &Calendar) -> Result<Journa
             page.add(changed.entry(page.clone()).or_default(), &increment);
         }
     }
-    let rest = entries.settled().map(|rest| journal_write(last, &rest));
+    let rest = entries.without_zeros().map(|rest| journal_write(last, &rest));
     let folded = last - u64::from(rest.is_some());
     let removed = (before + 1..=folded).map(|number| RowWrite { key: keys::entry(number), value: None });
     let pages = changed.iter().map(|(page, counts)| RowWrite {
@@ -131,15 +131,16 @@ pub fn fold_journal(records: &dyn Records, calendar: &Calendar) -> Result<Journa
 }
 
 /// Returns the next batch of deletions for daily and hourly pages that are past their retention.
-pub fn expired_page_deletions(records: &dyn Records, calendar: &Calendar) -> Result<Vec<RowWrite>, ReadRowError> {
+pub fn expired_page_deletions(records: &dyn Records, calendar: &StatsCalendar) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut scopes = BTreeSet::new();
     let mut deletions = Vec::new();
-    for total in records.range(keys::totals(Depth::Steps, SubjectFilter::All)) {
+    for total in records.range(keys::totals(StatsDepth::Steps, SubjectFilter::All)) {
         scopes.insert(keys::read_page(&total?.key)?.subject.scope);
     }
     for scope in &scopes {
-        for (depth, grain) in
-            [Depth::Journey, Depth::Steps].into_iter().flat_map(|depth| [(depth, Grain::Day), (depth, Grain::Hour)])
+        for (depth, grain) in [StatsDepth::Journey, StatsDepth::Steps]
+            .into_iter()
+            .flat_map(|depth| [(depth, TimeGrain::Day), (depth, TimeGrain::Hour)])
         {
             for page in records
                 .range(keys::before(depth, scope, calendar.oldest(grain)))
@@ -155,15 +156,15 @@ pub fn expired_page_deletions(records: &dyn Records, calendar: &Calendar) -> Res
 /// Returns the writes that remove example customers who no longer exist from totals and journal entries, and whether
 /// the writes are complete. Like a fold, they are valid only if no fold is applied first.
 pub fn remove_erased_examples(records: &dyn Records) -> Result<(Vec<RowWrite>, bool), ReadRowError> {
-    let forget = |counts: &mut Counts| -> Result<(), ReadRowError> {
+    let forget = |counts: &mut CounterMap| -> Result<(), ReadRowError> {
         for amount in counts.values_mut() {
-            if let Some(customer) = amount.last.take() {
-                amount.last = has_customer(records, &customer)?.then_some(customer);
+            if let Some(customer) = amount.last_customer.take() {
+                amount.last_customer = has_customer(records, &customer)?.then_some(customer);
             }
         }
         Ok(())
     };
-    let totals = [Depth::Journey, Depth::Steps].map(|depth| keys::totals(depth, SubjectFilter::All));
+    let totals = [StatsDepth::Journey, StatsDepth::Steps].map(|depth| keys::totals(depth, SubjectFilter::All));
     let ranges = totals.into_iter().chain([keys::journal_after(last_folded(records)?)]);
     let mut writes = Vec::new();
     let mut bytes = 0;
@@ -173,7 +174,7 @@ pub fn remove_erased_examples(records: &dyn Records) -> Result<(Vec<RowWrite>, b
         }
         let Row { key, value } = found?;
         let rewritten = if keys::is_entry(&key) {
-            let mut entry = JournalEntry(read(&key, &value)?);
+            let mut entry = StatsJournalEntry(read(&key, &value)?);
             entry.0.values_mut().try_for_each(forget)?;
             encode_row(VERSION, &entry.0)
         } else {
@@ -196,14 +197,18 @@ fn last_folded(records: &dyn Records) -> Result<u64, ReadRowError> {
 
 /// Sums the entries after `last`, until `bytes_max` bytes are read. Returns the sum and the number of the last entry
 /// read.
-fn sum_journal(records: &dyn Records, mut last: u64, bytes_max: usize) -> Result<(JournalEntry, u64), ReadRowError> {
-    let mut sum = JournalEntry::default();
+fn sum_journal(
+    records: &dyn Records,
+    mut last: u64,
+    bytes_max: usize,
+) -> Result<(StatsJournalEntry, u64), ReadRowError> {
+    let mut sum = StatsJournalEntry::default();
     let mut bytes = 0;
     let mut rows = records.range(keys::journal_after(last));
     while bytes < bytes_max
         && let Some(row) = rows.next().transpose()?
     {
-        sum.merge(JournalEntry(read(&row.key, &row.value)?));
+        sum.merge(StatsJournalEntry(read(&row.key, &row.value)?));
         last = keys::read_entry(&row.key)?;
         bytes = bytes + row.value.len();
     }
@@ -215,11 +220,11 @@ fn read<T: Layout>(key: &[u8], value: &[u8]) -> Result<T, ReadRowError> {
 }
 
 /// Encodes the counts of an experiment for transfer to another node.
-pub fn encode_evidence(evidence: &Evidence) -> Bytes {
+pub fn encode_evidence(evidence: &ExperimentEvidence) -> Bytes {
     encode_row(1, evidence)
 }
 
 /// Decodes the output of [`encode_evidence`]. Returns `None` if it is malformed.
-pub fn decode_evidence(bytes: &[u8]) -> Option<Evidence> {
+pub fn decode_evidence(bytes: &[u8]) -> Option<ExperimentEvidence> {
     decode_row(1, bytes).ok()
 }

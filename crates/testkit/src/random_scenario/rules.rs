@@ -1,9 +1,9 @@
-//! Made-up rules, which together read everything that is known of a customer.
+//! Generates rules, which together read every kind of customer data.
 
-use crate::seeded::Seeded;
+use crate::seeded::SimRng;
 
-/// What may be said of a customer; `%` is an event.
-const FACTS: [&str; 18] = [
+/// Conditions on a customer. `%` is replaced by an event name.
+const CONDITIONS: [&str; 18] = [
     "{did: {event: %, within: 1d}}",
     "{did: {event: %, times: {exactly: 2}, within: 5h}}",
     "{did: {event: %, times: {at_least: 3}}}",
@@ -24,29 +24,29 @@ const FACTS: [&str; 18] = [
     "{segment: gone}",
 ];
 
-/// The same of segments that are made of others.
-const SEGMENTS: [&str; 2] = ["{segment: mixed}", "{segment: nested}"];
+/// Conditions on the segments that are built from other segments.
+const SEGMENT_CONDITIONS: [&str; 2] = ["{segment: mixed}", "{segment: nested}"];
 
 /// A rule that a segment may have.
-pub(super) fn of_facts(seeded: &mut Seeded, events: &[&str]) -> String {
-    rule(seeded, events, &FACTS)
+pub(super) fn for_segment(rng: &mut SimRng, events: &[&str]) -> String {
+    rule(rng, events, &CONDITIONS)
 }
 
 /// A rule that a journey may wait for.
-pub(super) fn of_journeys(seeded: &mut Seeded, events: &[&str]) -> String {
-    let known = [&FACTS[..], &SEGMENTS, &["context.n > 3", "'mixed' in customer.segments"]].concat();
-    rule(seeded, events, &known)
+pub(super) fn for_journey(rng: &mut SimRng, events: &[&str]) -> String {
+    let known = [&CONDITIONS[..], &SEGMENT_CONDITIONS, &["context.n > 3", "'mixed' in customer.segments"]].concat();
+    rule(rng, events, &known)
 }
 
-fn rule(seeded: &mut Seeded, events: &[&str], known: &[&str]) -> String {
+fn rule(rng: &mut SimRng, events: &[&str], known: &[&str]) -> String {
     let mut fact = || {
-        let event = seeded.one(events);
-        let fact = seeded.one(known).replace('%', event);
+        let event = rng.choose(events);
+        let fact = rng.choose(known).replace('%', event);
         let fact = if fact.starts_with('{') { fact } else { format!("{{expr: \"{fact}\"}}") };
-        if seeded.once_in(2) { format!("{{not: {fact}}}") } else { fact }
+        if rng.once_in(2) { format!("{{not: {fact}}}") } else { fact }
     };
     let facts = [fact(), fact()];
-    match seeded.below(4) {
+    match rng.below(4) {
         0 => format!("{{all: [{}]}}", facts.join(", ")),
         1 => format!("{{any: [{}]}}", facts.join(", ")),
         _ => facts[0].clone(),

@@ -1,4 +1,5 @@
-//! Whatever documents say and people do: nothing panics, every decision holds together, no cap is exceeded.
+//! Runs generated scenarios on a simulated shard, and checks that nothing panics, every decision is consistent, and no
+//! frequency cap is exceeded.
 
 mod listening;
 
@@ -10,20 +11,20 @@ use baton_model::ids::DefinitionsVersion;
 use jiff::{SignedDuration, Timestamp};
 
 use super::{CAP_HOURS, CAP_LIMIT, documents, random_scenario, script};
-use crate::seeded::Seeded;
+use crate::seeded::SimRng;
 use baton_scenario::{Scenario, decisions, sends};
 
-/// How many made-up scenarios are played; `BATON_SEEDS` plays others, as `from..to`.
+/// The default seeds. Set `BATON_SEEDS=from..to` to run others.
 const SEEDS: Range<u64> = 0..40;
 
-/// How many sets of documents are changed. Many do not validate any more.
-const CHANGED_SEEDS: Range<u64> = 0..160;
+/// The seeds for mutated documents. There are more of them, because many mutations are invalid.
+const MUTATION_SEEDS: Range<u64> = 0..160;
 
-/// What happens in the example documents.
+/// The events that the example documents use.
 const EXAMPLE_EVENTS: [&str; 4] = ["Order Completed", "Cart Updated", "Cart Emptied", "Signed Up"];
 
 #[test]
-fn no_made_up_scenario_breaks_a_rule() {
+fn made_up_scenarios_keep_invariants_and_caps() {
     let mut total = 0;
     for seed in seeds(SEEDS) {
         let text = random_scenario(seed);
@@ -38,14 +39,15 @@ fn no_made_up_scenario_breaks_a_rule() {
         for channel in ["email", "sms", "push"] {
             let of_channel: Vec<Timestamp> =
                 accepted.iter().filter(|(_, to)| to == channel).map(|(at, _)| *at).collect();
-            assert_eq!(crowded(&of_channel), None, "seed {seed}: {channel} is over its cap\n{text}");
+            assert_eq!(first_cap_violation(&of_channel), None, "seed {seed}: {channel} is over its cap\n{text}");
         }
     }
     assert!(total > 0, "no scenario sent anything");
 }
 
-/// The first instant at which a window ends that holds more than the cap allows: each instant is counted anew, by hand.
-fn crowded(accepted: &[Timestamp]) -> Option<Timestamp> {
+/// Returns the end of the first window with more messages than the cap allows. Counts each window naively,
+/// independently of the product's code.
+fn first_cap_violation(accepted: &[Timestamp]) -> Option<Timestamp> {
     accepted.iter().copied().find(|end| {
         let within = |at: &&Timestamp| {
             let age = end.duration_since(**at);
@@ -56,22 +58,22 @@ fn crowded(accepted: &[Timestamp]) -> Option<Timestamp> {
 }
 
 #[test]
-fn whatever_validates_after_a_change_can_be_played() {
+fn documents_that_validate_after_a_change_run() {
     let examples = examples();
     let mut played = 0;
-    for seed in seeds(CHANGED_SEEDS) {
-        let mut seeded = Seeded::new(seed);
-        let (written, events) = if seeded.once_in(2) {
+    for seed in seeds(MUTATION_SEEDS) {
+        let mut rng = SimRng::new(seed);
+        let (written, events) = if rng.once_in(2) {
             (examples.clone(), &EXAMPLE_EVENTS)
         } else {
-            (documents::write(&mut seeded), &documents::EVENTS)
+            (documents::generate(&mut rng), &documents::EVENTS)
         };
-        let documents = changed(&mut seeded, written);
+        let documents = mutate(&mut rng, written);
         if !is_valid(&documents) {
             continue;
         }
         played += 1;
-        let text = format!("{documents}====\n{}", script::write(&mut seeded, events));
+        let text = format!("{documents}====\n{}", script::generate(&mut rng, events));
         if let Err(failure) = sends(&Scenario::parse(Path::new("changed.txt"), &text)) {
             panic!(
                 "seed {seed}: {failure}\n{text}\nplay it again: BATON_SEEDS={seed}..{} cargo xtask test after_a_change",
@@ -82,11 +84,11 @@ fn whatever_validates_after_a_change_can_be_played() {
     assert!(played > 20 || std::env::var("BATON_SEEDS").is_ok(), "only {played} validate");
 }
 
-/// In the middle of a life the journeys are published anew: nobody enters any more, and the steps are the same, or others. Those who
-/// are enrolled must not notice, unless they are told to follow.
+/// Halfway through the script, the journeys are published again without entries, and with the same or different steps.
+/// Running enrolments must be unaffected, unless the policy is `follow`.
 #[test]
-fn a_pinned_enrolment_finishes_as_it_began_whatever_is_published() {
-    let folder = tempfile::tempdir().unwrap();
+fn pinned_enrolments_are_unaffected_by_a_publish() {
+    let directory = tempfile::tempdir().unwrap();
     let mut noticed = 0;
     for seed in seeds(SEEDS) {
         let text = random_scenario(seed);
@@ -94,22 +96,23 @@ fn a_pinned_enrolment_finishes_as_it_began_whatever_is_published() {
         let lines: Vec<&str> = script.lines().collect();
         let (before, after) = lines.split_at(lines.len() / 2);
         let decided = |version: &str| {
-            std::fs::write(folder.path().join("next.yaml"), version).unwrap();
+            std::fs::write(directory.path().join("next.yaml"), version).unwrap();
             let script = [before, &["+0s publish next.yaml"], after].concat().join("\n");
             let text = format!("{documents}====\n{script}\n");
-            let decided = decisions(&Scenario::parse(&folder.path().join("made-up.txt"), &text));
+            let decided = decisions(&Scenario::parse(&directory.path().join("made-up.txt"), &text));
             decided.unwrap_or_else(|failure| panic!("seed {seed}: {failure}\n{text}"))
         };
-        let same = decided(&closed(documents));
-        let other = decided(&rewritten(documents, "pin"));
+        let same = decided(&without_entries(documents));
+        let other = decided(&with_replaced_steps(documents, "pin"));
         assert_eq!(same, other, "seed {seed}\n{text}");
-        noticed += usize::from(decided(&rewritten(documents, "follow")) != same);
+        noticed += usize::from(decided(&with_replaced_steps(documents, "follow")) != same);
     }
     assert!(noticed > 0 || std::env::var("BATON_SEEDS").is_ok(), "nobody was enrolled");
 }
 
-/// The journeys among documents, entered by an event that never comes; but for the one that others start, which stays as it is.
-fn closed(documents: &str) -> String {
+/// Returns the journeys with their entry replaced by an event that never occurs. Leaves out the journey that other
+/// journeys start, so that it stays unchanged.
+fn without_entries(documents: &str) -> String {
     let journeys = documents.split("---\n").filter(|document| document.starts_with("kind: Journey\n"));
     let closed = journeys.filter(|journey| !journey.contains("entry: {api: true}")).map(|journey| {
         let (head, entry) = journey.split_once("entry: {").unwrap();
@@ -120,9 +123,9 @@ fn closed(documents: &str) -> String {
     closed.collect::<Vec<_>>().join("---\n")
 }
 
-/// The same, with nothing left of what the journeys did.
-fn rewritten(documents: &str, policy: &str) -> String {
-    let closed = closed(documents);
+/// Like [`without_entries`], but also replaces all steps by an exit, and sets the `policy` for running enrolments.
+fn with_replaced_steps(documents: &str, policy: &str) -> String {
+    let closed = without_entries(documents);
     let rewritten = closed.split("---\n").map(|journey| {
         let head: String = journey.split_inclusive('\n').take_while(|line| !line.starts_with("reentry: ")).collect();
         format!("{head}running: {{policy: {policy}}}\nsteps: [{{id: elsewhere, exit: changed}}]\n")
@@ -132,8 +135,8 @@ fn rewritten(documents: &str, policy: &str) -> String {
 
 /// The example documents, without their comments.
 fn examples() -> String {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../journeys");
-    let mut paths: Vec<_> = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../journeys");
+    let mut paths: Vec<_> = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "yaml"));
     paths.sort();
     let texts = paths.iter().map(|path| std::fs::read_to_string(path).unwrap());
@@ -141,27 +144,27 @@ fn examples() -> String {
     all.split_inclusive('\n').filter(|line| !line.starts_with('#')).collect()
 }
 
-/// Gives a few fields of a text the values that fields of their name have elsewhere.
-fn changed(seeded: &mut Seeded, mut text: String) -> String {
-    for _ in 0..=seeded.below(3) {
-        let words = words(&text);
+/// Replaces the values of a few YAML fields by values that fields of the same name have elsewhere in `text`.
+fn mutate(rng: &mut SimRng, mut text: String) -> String {
+    for _ in 0..=rng.below(3) {
+        let words = word_ranges(&text);
         let fields: Vec<_> = words.windows(2).filter(|pair| text[pair[0].end..pair[1].start] == *": ").collect();
-        let [name, value] = fields[seeded.below(fields.len())] else { unreachable!("windows of two") };
+        let [name, value] = fields[rng.below(fields.len())] else { unreachable!("windows of two") };
         let alike: Vec<_> = fields.iter().filter(|field| text[field[0].clone()] == text[name.clone()]).collect();
-        let other = text[alike[seeded.below(alike.len())][1].clone()].to_owned();
+        let other = text[alike[rng.below(alike.len())][1].clone()].to_owned();
         text.replace_range(value.clone(), &other);
     }
     text
 }
 
-/// Where the words of a text are: what stands between spaces and the signs of YAML.
-fn words(text: &str) -> Vec<Range<usize>> {
+/// Returns the byte ranges of the words between whitespace and YAML punctuation.
+fn word_ranges(text: &str) -> Vec<Range<usize>> {
     let is_sign = |c: char| c.is_whitespace() || "{}[],:\"|".contains(c);
     let mut start = 0;
     let mut words = Vec::new();
     for piece in text.split(is_sign) {
         words.push(start..start + piece.len());
-        // All signs are one byte long.
+        // All separators are one byte long.
         start += piece.len() + 1;
     }
     words.retain(|word| !word.is_empty());

@@ -1,128 +1,129 @@
-//! A client: sends its events one after the other, each until it is taken, and reads in between.
+//! A simulated client. It sends its events in order, retries each until it is acknowledged, and makes reads in between.
 
 use std::collections::VecDeque;
 
 use baton_model::text_id::{CustomerId, MessageId};
 
 use super::raft::VOTERS;
-use crate::seeded::Seeded;
+use crate::seeded::SimRng;
 
-/// A call without an answer for this long is given up; its outcome is unknown.
-const PATIENCE: u64 = 200;
+/// A call without a response for this long is abandoned, and its outcome is unknown.
+const TIMEOUT_MS: u64 = 200;
 
-/// The wait before the next call.
-const REST: usize = 120;
+/// The longest wait before the next call.
+const PAUSE_MS_MAX: usize = 120;
 
-/// Reads among the calls: one in so many.
+/// One call in this many is a read.
 const READS_ONE_IN: usize = 3;
 
-/// One client.
-pub(super) struct Client {
-    /// What is to be sent, in this order.
+pub(super) struct SimClient {
+    /// The events that are not acknowledged yet, in order.
     script: VecDeque<(CustomerId, MessageId)>,
-    open: Option<Call>,
-    rests_until: u64,
-    /// The node that answered last.
+    in_flight: Option<SimCall>,
+    next_call_at: u64,
+    /// The node to call next. It changes only after a failed call.
     node: usize,
-    /// It goes on reading when all is sent.
-    pub curious: bool,
-    reads: Option<CustomerId>,
+    /// Whether the client continues to read after it has sent all events.
+    pub keeps_reading: bool,
+    customer_to_read: Option<CustomerId>,
 }
 
 /// A call in flight.
-pub(super) struct Call {
+pub(super) struct SimCall {
     pub number: u64,
     pub since: u64,
     pub node: usize,
     pub customer: CustomerId,
-    pub kind: CallKind,
+    pub kind: SimCallKind,
 }
 
-/// What is asked.
-pub(super) enum CallKind {
+/// The request of a call.
+pub(super) enum SimCallKind {
     Event(MessageId),
-    /// A read that must see these: they were acknowledged before it began.
+    /// A read that must return these events, because they were acknowledged before it began.
     Read(Vec<MessageId>),
 }
 
-impl Client {
+impl SimClient {
     pub fn new(script: VecDeque<(CustomerId, MessageId)>) -> Self {
         let reads = script.back().map(|(customer, _)| customer.clone());
-        Self { script, open: None, rests_until: 0, node: 0, curious: true, reads }
+        Self { script, in_flight: None, next_call_at: 0, node: 0, keeps_reading: true, customer_to_read: reads }
     }
 
-    /// One that begins with a certain node.
-    pub fn at(node: usize, script: VecDeque<(CustomerId, MessageId)>) -> Self {
-        Self { node, curious: false, ..Self::new(script) }
+    /// Creates a client that calls `node` first, and stops when its events are acknowledged.
+    pub fn for_node(node: usize, script: VecDeque<(CustomerId, MessageId)>) -> Self {
+        Self { node, keeps_reading: false, ..Self::new(script) }
     }
 
-    /// Whether everything was sent and taken.
+    /// Whether all events are acknowledged, and no call is in flight.
     pub fn is_done(&self) -> bool {
-        self.script.is_empty() && self.open.is_none()
+        self.script.is_empty() && self.in_flight.is_none()
     }
 
-    /// When it does something by itself.
+    /// Returns the time of the client's next call or timeout.
     pub fn due(&self) -> Option<u64> {
-        match &self.open {
-            Some(call) => Some(call.since + PATIENCE),
-            None => (self.curious || !self.script.is_empty()).then_some(self.rests_until),
+        match &self.in_flight {
+            Some(call) => Some(call.since + TIMEOUT_MS),
+            None => (self.keeps_reading || !self.script.is_empty()).then_some(self.next_call_at),
         }
     }
 
-    /// Does what is due; returns a new call if it makes one. `leader`: a node to try, as somebody told.
-    pub fn act(
+    /// Times out the current call, or starts and returns a new one, if either is due. `leader` is a hint for the node
+    /// to try after a timeout.
+    pub fn step(
         &mut self,
         now: u64,
         number: u64,
         leader: Option<usize>,
-        seeded: &mut Seeded,
-        known: impl Fn(&CustomerId) -> Vec<MessageId>,
-    ) -> Option<&Call> {
-        if self.open.as_ref().is_some_and(|call| now >= call.since + PATIENCE) {
-            self.try_elsewhere(now, leader, seeded);
+        rng: &mut SimRng,
+        acknowledged: impl Fn(&CustomerId) -> Vec<MessageId>,
+    ) -> Option<&SimCall> {
+        if self.in_flight.as_ref().is_some_and(|call| now >= call.since + TIMEOUT_MS) {
+            self.try_elsewhere(now, leader, rng);
             return None;
         }
-        if self.open.is_some() || now < self.rests_until {
+        if self.in_flight.is_some() || now < self.next_call_at {
             return None;
         }
         let (customer, kind) = match self.script.front() {
-            Some((customer, message)) if !seeded.once_in(READS_ONE_IN) => {
-                (customer.clone(), CallKind::Event(message.clone()))
+            Some((customer, message)) if !rng.once_in(READS_ONE_IN) => {
+                (customer.clone(), SimCallKind::Event(message.clone()))
             }
             _ => {
-                let customer = self.reads.clone()?;
-                let known = known(&customer);
-                (customer, CallKind::Read(known))
+                let customer = self.customer_to_read.clone()?;
+                let acknowledged = acknowledged(&customer);
+                (customer, SimCallKind::Read(acknowledged))
             }
         };
-        self.open = Some(Call { number, since: now, node: self.node, customer, kind });
-        self.open.as_ref()
+        self.in_flight = Some(SimCall { number, since: now, node: self.node, customer, kind });
+        self.in_flight.as_ref()
     }
 
-    /// Takes the answer to a call: `true` if that is done, `false` if it must be made again. The call, if it is still open.
-    pub fn answered(
+    /// Handles the response to call `number`. `done` is false if it must be retried. Returns the call, unless it was no
+    /// longer in flight.
+    pub fn on_response(
         &mut self,
         number: u64,
         done: bool,
         now: u64,
         leader: Option<usize>,
-        seeded: &mut Seeded,
-    ) -> Option<Call> {
-        let call = self.open.take_if(|call| call.number == number)?;
+        rng: &mut SimRng,
+    ) -> Option<SimCall> {
+        let call = self.in_flight.take_if(|call| call.number == number)?;
         if done {
-            self.rests_until = now + seeded.below(REST) as u64;
-            if matches!(call.kind, CallKind::Event(_)) {
+            self.next_call_at = now + rng.below(PAUSE_MS_MAX) as u64;
+            if matches!(call.kind, SimCallKind::Event(_)) {
                 self.script.pop_front();
             }
         } else {
-            self.try_elsewhere(now, leader, seeded);
+            self.try_elsewhere(now, leader, rng);
         }
         Some(call)
     }
 
-    fn try_elsewhere(&mut self, now: u64, leader: Option<usize>, seeded: &mut Seeded) {
-        self.open = None;
-        self.node = leader.unwrap_or_else(|| seeded.below(VOTERS));
-        self.rests_until = now + seeded.below(REST) as u64;
+    fn try_elsewhere(&mut self, now: u64, leader: Option<usize>, rng: &mut SimRng) {
+        self.in_flight = None;
+        self.node = leader.unwrap_or_else(|| rng.below(VOTERS));
+        self.next_call_at = now + rng.below(PAUSE_MS_MAX) as u64;
     }
 }

@@ -1,4 +1,4 @@
-//! What the simulated customers live through: a message at once, another after a while, and a time at which none goes out.
+//! The documents of the simulation: a journey with an immediate and a delayed message, and quiet hours.
 
 use std::sync::Arc;
 
@@ -9,11 +9,10 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CustomerId, EventName, MessageId};
 use baton_model::value::{EncodedFields, Fields, Value};
 
-/// When a simulation begins: shortly before the quiet time.
+/// The start of a simulation, shortly before the quiet hours.
 pub(super) const START: &str = "2024-01-08T20:59:40Z";
 
-/// How many sends come of one event.
-pub(super) const SENDS_OF_AN_EVENT: usize = 2;
+pub(super) const SENDS_PER_EVENT: usize = 2;
 
 const DOCUMENTS: &str = "kind: Channel
 id: app
@@ -46,7 +45,7 @@ steps:
   - {id: later, message: {channel: app, template: note}}
 ";
 
-/// The documents as they are published, one version after the other.
+/// Returns the library of documents after each publish, oldest first.
 pub(super) fn libraries() -> Vec<Arc<DefinitionsLibrary>> {
     publish(DOCUMENTS)
 }
@@ -65,7 +64,7 @@ pub(super) fn publish(documents: &str) -> Vec<Arc<DefinitionsLibrary>> {
     vec![publish(1), publish(2)]
 }
 
-/// The event that starts it all.
+/// Returns an event that starts the journey.
 pub(super) fn sign_up(message: &MessageId) -> Event {
     Event {
         message_id: message.clone(),

@@ -1,44 +1,44 @@
-//! Rules that a simulated node can be made to break, one at a time: the simulation must notice each of them.
+//! Bugs that can be injected into simulated nodes, one at a time. The simulation must detect each of them.
 
-/// A broken rule.
+/// A deliberate violation of the shard protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fault {
-    /// The gate takes batches of any epoch.
-    GateForgetsEpochs,
-    /// The gate takes batches out of their order.
-    GateForgetsOrder,
-    /// Events are answered when their batch is proposed.
-    AnswersBeforeApplied,
+pub enum ProtocolBug {
+    /// A replica's epoch gate accepts batches of any epoch.
+    GateIgnoresEpochs,
+    /// A replica's epoch gate accepts batches out of order.
+    GateIgnoresOrder,
+    /// Events are acknowledged as soon as their batch is proposed.
+    RespondsBeforeApplied,
     /// Attempts are made when their permit is proposed.
     AttemptsBeforeApplied,
-    /// What may have been applied is told to be certainly not.
-    TellsRetryForUnknown,
-    /// A batch of which nothing is known is proposed again.
+    /// A command with an unknown outcome is reported as certainly not applied.
+    ReportsRetryForUnknown,
+    /// A batch with an unknown outcome is proposed again.
     ProposesAgain,
     /// A leader decides as soon as its `Activate` is in its log.
     DecidesBeforeActivated,
-    /// Customers keep what they have decided when their epoch ends.
+    /// Customers keep their in-memory state when the epoch ends.
     KeepsCustomers,
     /// A leader evicts customers with decisions in flight, and reads them again without those.
     EvictsBusyCustomers,
-    /// What became of attempts is forgotten when their epoch ends.
+    /// The outcomes of delivery attempts are lost when their epoch ends.
     ForgetsOutcomes,
     /// A restarted replica votes though it may have granted a lease.
     VotesAfterRestart,
-    /// A leader answers reads without a lease.
+    /// A leader serves reads without a lease.
     ReadsWithoutLease,
 }
 
-impl Fault {
-    /// Those that any bad day brings to light. The others take a coincidence; see [`vote_after_restart`].
+impl ProtocolBug {
+    /// The bugs that ordinary random runs detect. The others need rare timing; see [`vote_after_restart`].
     ///
     /// [`vote_after_restart`]: super::vote_after_restart
-    pub const EVERYDAY: [Self; 10] = [
-        Self::GateForgetsEpochs,
-        Self::GateForgetsOrder,
-        Self::AnswersBeforeApplied,
+    pub const FOUND_BY_RANDOM_RUNS: [Self; 10] = [
+        Self::GateIgnoresEpochs,
+        Self::GateIgnoresOrder,
+        Self::RespondsBeforeApplied,
         Self::AttemptsBeforeApplied,
-        Self::TellsRetryForUnknown,
+        Self::ReportsRetryForUnknown,
         Self::ProposesAgain,
         Self::DecidesBeforeActivated,
         Self::KeepsCustomers,

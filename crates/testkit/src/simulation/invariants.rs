@@ -1,4 +1,4 @@
-//! The invariants of a shard, each as a check of what can be seen from outside or stands in the committed rows.
+//! The invariants of a shard, each checked against the outputs of nodes or the committed rows.
 
 use std::collections::BTreeSet;
 
@@ -8,89 +8,95 @@ use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::{CustomerId, MessageId};
 use baton_storage::records::decision_records;
 
-use super::judge::{Judge, Portrait};
-use super::said::{Attempt, EventAnswer, Fact, Said};
+use super::oracle::{CommittedCustomer, ShardOracle};
+use super::output::{NodeObservation, NodeOutput, SimAttempt, SimEventStatus};
 
-/// Checks what a node said, against what is committed by then.
-pub(super) fn of_what_is_said(judge: &Judge, fact: &Fact) -> Result<(), String> {
-    nothing_leaves_before_it_is_committed(judge, fact)?;
-    no_write_of_an_older_activation_is_applied(judge, fact)?;
-    what_is_denied_is_never_applied(judge)
+/// Checks a node's output against the entries that are committed so far.
+pub(super) fn check_observation(oracle: &ShardOracle, observation: &NodeObservation) -> Result<(), String> {
+    nothing_leaves_before_it_is_committed(oracle, observation)?;
+    no_write_of_an_older_activation_is_applied(oracle, observation)?;
+    denied_batches_are_never_applied(oracle)
 }
 
 /// Checks a customer whose rows a batch has changed.
-pub(super) fn of_a_customer(
-    judge: &Judge,
-    before: Option<&Portrait>,
-    now: &mut Portrait,
+pub(super) fn check_customer(
+    oracle: &ShardOracle,
+    before: Option<&CommittedCustomer>,
+    now: &mut CommittedCustomer,
     environment: &DecisionEnvironment<'_>,
 ) -> Result<(), String> {
-    every_command_stands_in_the_order_of_the_shard(before, now)?;
-    no_acknowledged_event_is_lost_and_none_applied_twice(judge, before, now)?;
+    commands_are_totally_ordered(before, now)?;
+    no_acknowledged_event_is_lost_and_none_applied_twice(oracle, before, now)?;
     no_send_is_decided_twice(before, now)?;
-    every_no_is_recorded(judge, now)?;
+    every_refusal_is_recorded(oracle, now)?;
     every_enrolment_has_a_wake_source(now, environment)
 }
 
-/// 1. No effect and no answer leaves a shard on a state that is not committed on a quorum.
-fn nothing_leaves_before_it_is_committed(judge: &Judge, fact: &Fact) -> Result<(), String> {
+/// Invariant 1: no effect or response leaves a shard before the state that it depends on is committed on a quorum.
+fn nothing_leaves_before_it_is_committed(oracle: &ShardOracle, observation: &NodeObservation) -> Result<(), String> {
     let committed = |customer: &CustomerId, message: &MessageId| {
-        judge.portraits.get(customer).is_some_and(|portrait| portrait.events().any(|event| event == message))
+        oracle.customers.get(customer).is_some_and(|portrait| portrait.events().any(|event| event == message))
     };
-    match &fact.said {
-        Said::Answered { customer, message, answer: EventAnswer::Accepted | EventAnswer::Duplicate, .. }
-            if !committed(customer, message) =>
-        {
-            Err(format!("{message} was answered, and is not committed"))
-        }
-        Said::Read { customer, seen, .. } => match seen.iter().find(|message| !committed(customer, message)) {
+    match &observation.output {
+        NodeOutput::EventResponse {
+            customer,
+            message,
+            answer: SimEventStatus::Accepted | SimEventStatus::Duplicate,
+            ..
+        } if !committed(customer, message) => Err(format!("{message} was answered, and is not committed")),
+        NodeOutput::Read { customer, seen, .. } => match seen.iter().find(|message| !committed(customer, message)) {
             Some(message) => Err(format!("{message} was read, and is not committed")),
             None => Ok(()),
         },
-        Said::Attempted(attempt) if !is_permitted(judge, attempt) => {
-            Err(format!("attempt {} at send {} has no committed permit", attempt.which.number, attempt.send))
+        NodeOutput::Attempted(attempt) if !is_permitted(oracle, attempt) => {
+            Err(format!("attempt {} at send {} has no committed permit", attempt.attempt_id.number, attempt.send))
         }
         _ => Ok(()),
     }
 }
 
 /// Whether the committed rows hold the permit of an attempt.
-fn is_permitted(judge: &Judge, attempt: &Attempt) -> bool {
-    let Some(portrait) = judge.portraits.get(&attempt.customer) else { return false };
+fn is_permitted(oracle: &ShardOracle, attempt: &SimAttempt) -> bool {
+    let Some(portrait) = oracle.customers.get(&attempt.customer) else { return false };
     let permits = portrait.inputs.iter().filter(|row| match &row.input {
         HistoryInput::Permit { send, epoch } => *send == attempt.send && *epoch == attempt.epoch,
         _ => false,
     });
-    let begun = |other: &&Attempt| other.send == attempt.send && other.epoch == attempt.epoch;
+    let begun = |other: &&SimAttempt| other.send == attempt.send && other.epoch == attempt.epoch;
     // The current attempt is noted already.
-    permits.count() >= judge.attempts.iter().filter(begun).count()
+    permits.count() >= oracle.attempts.iter().filter(begun).count()
 }
 
-/// 2. No write of an older activation is ever applied; a batch is taken only as the next of the current one, on every
-///    replica alike. And no two processes decide in one epoch.
-fn no_write_of_an_older_activation_is_applied(judge: &Judge, fact: &Fact) -> Result<(), String> {
-    match &fact.said {
-        Said::Applied { index, applied } if judge.verdict_at(*index) != Some(*applied) => {
-            Err(format!("entry {index} was {applied:?}, and had to be {:?}", judge.verdict_at(*index)))
+/// Invariant 2: no write of an older epoch is ever applied. Every replica accepts a batch only as the next one of the
+/// current epoch, and no two processes decide in one epoch.
+fn no_write_of_an_older_activation_is_applied(
+    oracle: &ShardOracle,
+    observation: &NodeObservation,
+) -> Result<(), String> {
+    match &observation.output {
+        NodeOutput::Applied { index, applied } if oracle.verdict_at(*index) != Some(*applied) => {
+            Err(format!("entry {index} was {applied:?}, and had to be {:?}", oracle.verdict_at(*index)))
         }
-        Said::Opened { epoch } if judge.openers.get(epoch) != Some(&(fact.node, fact.boot)) => {
+        NodeOutput::EpochOpened { epoch }
+            if oracle.epoch_leaders.get(epoch) != Some(&(observation.node, observation.boot)) =>
+        {
             Err(format!("two processes decide in epoch {epoch}"))
         }
         _ => Ok(()),
     }
 }
 
-/// Whoever is told `retry` can rely on it: nothing of theirs was applied or ever will be. Part of 4.
-fn what_is_denied_is_never_applied(judge: &Judge) -> Result<(), String> {
-    match judge.denied.intersection(&judge.taken).next() {
+/// Part of invariant 4: if a caller gets `retry`, its command was not applied and never will be.
+fn denied_batches_are_never_applied(oracle: &ShardOracle) -> Result<(), String> {
+    match oracle.denied.intersection(&oracle.accepted).next() {
         Some((epoch, seq)) => Err(format!("batch {seq} of epoch {epoch} was answered `retry`, and is applied")),
         None => Ok(()),
     }
 }
 
-/// 3. No command reaches a customer outside the shard's total order: inputs are only added, one number after the other, and
-///    the time of a customer never goes back.
-fn every_command_stands_in_the_order_of_the_shard(before: Option<&Portrait>, now: &Portrait) -> Result<(), String> {
+/// Invariant 3: no command reaches a customer outside the shard's total order. Inputs are only appended, with
+/// consecutive numbers, and a customer's time never goes back.
+fn commands_are_totally_ordered(before: Option<&CommittedCustomer>, now: &CommittedCustomer) -> Result<(), String> {
     let id = now.customer.id();
     let known = before.map_or(0, |before| before.inputs.len() as u64);
     let dense = now.inputs.iter().zip(known + 1..).all(|(input, number)| input.number.0 == number);
@@ -104,11 +110,11 @@ fn every_command_stands_in_the_order_of_the_shard(before: Option<&Portrait>, now
     }
 }
 
-/// 4. No acknowledged event is lost, and no event is applied twice.
+/// Invariant 4: no acknowledged event is lost, and no event is applied twice.
 fn no_acknowledged_event_is_lost_and_none_applied_twice(
-    judge: &Judge,
-    before: Option<&Portrait>,
-    now: &Portrait,
+    oracle: &ShardOracle,
+    before: Option<&CommittedCustomer>,
+    now: &CommittedCustomer,
 ) -> Result<(), String> {
     let id = now.customer.id();
     let mut once = BTreeSet::new();
@@ -116,15 +122,15 @@ fn no_acknowledged_event_is_lost_and_none_applied_twice(
     if let Some(twice) = events.find(|event| !once.insert(*event)) {
         return Err(format!("event {twice} of {id} is applied twice"));
     }
-    let acknowledged = judge.acknowledged.get(id);
+    let acknowledged = oracle.acknowledged.get(id);
     match acknowledged.and_then(|acknowledged| acknowledged.iter().find(|event| !once.contains(event))) {
         Some(lost) => Err(format!("event {lost} of {id} was acknowledged, and is lost")),
         None => Ok(()),
     }
 }
 
-/// 5. No send is decided twice, and no two sends share an id; a send never goes away.
-fn no_send_is_decided_twice(before: Option<&Portrait>, now: &Portrait) -> Result<(), String> {
+/// Invariant 5: no send is decided twice, no two sends share an id, and no send disappears.
+fn no_send_is_decided_twice(before: Option<&CommittedCustomer>, now: &CommittedCustomer) -> Result<(), String> {
     let sends = now.customer.sections().ledger.sends();
     let mut visits = BTreeSet::new();
     let twice = sends
@@ -138,26 +144,27 @@ fn no_send_is_decided_twice(before: Option<&Portrait>, now: &Portrait) -> Result
     gone.map_or(Ok(()), |send| Err(format!("send {} was decided, and is gone", send.id)))
 }
 
-/// 6. No silent "no": each refusal and deferral is a recorded decision, with its reason.
-fn every_no_is_recorded(judge: &Judge, now: &Portrait) -> Result<(), String> {
+/// Invariant 6: each refusal and deferral is a recorded decision, with its reason.
+fn every_refusal_is_recorded(oracle: &ShardOracle, now: &CommittedCustomer) -> Result<(), String> {
     let sends = now.customer.sections().ledger.sends().iter();
     let refused: Vec<(OutboundMessage, &str)> =
         sends.filter_map(|send| refusal(&send).map(|refused| (send, refused))).collect();
     if refused.is_empty() {
         return Ok(());
     }
-    let records: Result<Vec<DecisionRecord>, _> = decision_records(&judge.rows, now.customer.id()).collect();
+    let records: Result<Vec<DecisionRecord>, _> = decision_records(&oracle.rows, now.customer.id()).collect();
     let records = records.map_err(|error| format!("decision records cannot be read: {error}"))?;
     for (send, expected) in refused {
-        // The newest stands first.
-        let told = records.iter().find_map(|record| match &record.verdict {
+        // The newest record is first.
+        let recorded = records.iter().find_map(|record| match &record.verdict {
             DecisionOutcome::Send { send: of, fate, .. } if *of == send.id => Some((fate, record)),
             _ => None,
         });
         let reason = |fate: &SendStatusChange| {
             matches!(fate, SendStatusChange::Deferred(_) | SendStatusChange::Dropped(_) | SendStatusChange::Held(_))
         };
-        let fine = told.is_some_and(|(fate, record)| reason(fate) && record.checks.iter().any(|check| !check.passed));
+        let fine =
+            recorded.is_some_and(|(fate, record)| reason(fate) && record.checks.iter().any(|check| !check.passed));
         if !fine {
             return Err(format!("send {} is {expected}, and no record says why", send.id));
         }
@@ -165,7 +172,7 @@ fn every_no_is_recorded(judge: &Judge, now: &Portrait) -> Result<(), String> {
     Ok(())
 }
 
-/// The name of a state into which a check refused.
+/// Returns the name of the send's state, if a failed check caused that state.
 fn refusal(send: &OutboundMessage) -> Option<&'static str> {
     match &send.state {
         SendState::Deferred { .. } => Some("deferred"),
@@ -175,8 +182,12 @@ fn refusal(send: &OutboundMessage) -> Option<&'static str> {
     }
 }
 
-/// 7. No live enrolment without a wake source: the customer says so, and the rows that wake it are there, and no others.
-fn every_enrolment_has_a_wake_source(now: &mut Portrait, environment: &DecisionEnvironment<'_>) -> Result<(), String> {
+/// Invariant 7: something will wake every live enrolment. The customer's own check passes, and exactly the rows that
+/// wake it exist.
+fn every_enrolment_has_a_wake_source(
+    now: &mut CommittedCustomer,
+    environment: &DecisionEnvironment<'_>,
+) -> Result<(), String> {
     if let Some(violation) = now.customer.wake_violations(environment).first() {
         return Err(format!("nothing wakes {}: {}", violation.enrolment, violation.detail));
     }

@@ -1,23 +1,23 @@
-//! What is in flight between nodes, clients and the provider. It comes in any order, twice, or never.
+//! The simulated network between nodes, clients and the provider. It reorders, duplicates and loses messages.
 
 use baton_customer::AttemptOutcome;
 use baton_model::text_id::{CustomerId, MessageId};
 
-use super::raft::{RaftMessage, VOTERS};
-use super::said::{Attempt, EventAnswer};
-use crate::seeded::Seeded;
+use super::output::{SimAttempt, SimEventStatus};
+use super::raft::{SimRaftMessage, VOTERS};
+use crate::seeded::SimRng;
 
-/// While there are faults, one message in so many is lost, and one in so many comes twice.
+/// On a faulty network, one message in this many is lost, and one in this many is duplicated.
 const LOST_ONE_IN: usize = 14;
 
-/// Something in flight.
+/// A message in flight.
 #[derive(Debug, Clone)]
-pub(super) enum Message {
+pub(super) enum SimMessage {
     Raft {
         group: usize,
         from: usize,
         to: usize,
-        message: RaftMessage,
+        message: SimRaftMessage,
     },
     Event {
         call: u64,
@@ -32,12 +32,12 @@ pub(super) enum Message {
         node: usize,
         customer: CustomerId,
     },
-    EventAnswered {
+    EventResponse {
         call: u64,
-        answer: EventAnswer,
+        answer: SimEventStatus,
     },
-    /// The events that were seen; `None` if it was refused.
-    ReadAnswered {
+    /// The events that a read returned, or `None` if the node refused it.
+    ReadResponse {
         call: u64,
         seen: Option<Vec<MessageId>>,
     },
@@ -45,58 +45,58 @@ pub(super) enum Message {
         group: usize,
         node: usize,
         boot: u64,
-        attempt: Attempt,
+        attempt: SimAttempt,
     },
     AttemptEnded {
         group: usize,
         node: usize,
         boot: u64,
-        attempt: Attempt,
+        attempt: SimAttempt,
         outcome: AttemptOutcome,
     },
 }
 
-/// The network.
 #[derive(Default)]
-pub(super) struct Network {
-    in_flight: Vec<Message>,
+pub(super) struct SimNetwork {
+    in_flight: Vec<SimMessage>,
     /// Cut links, by sender and receiver.
     pub cut: [[bool; VOTERS]; VOTERS],
     pub faulty: bool,
 }
 
-impl Network {
-    /// One in which everything can go wrong.
+impl SimNetwork {
+    /// Creates a network that loses and duplicates messages.
     pub fn faulty() -> Self {
         Self { faulty: true, ..Self::default() }
     }
 
-    /// Sends something. An attempt ends exactly once: what may happen to it on the way is part of its outcome.
-    pub fn send(&mut self, message: Message, seeded: &mut Seeded) {
-        let sure = matches!(message, Message::Attempt { .. } | Message::AttemptEnded { .. });
-        let cut = matches!(message, Message::Raft { from, to, .. } if self.cut[from][to]);
-        if cut || (self.faulty && !sure && seeded.once_in(LOST_ONE_IN)) {
+    /// Sends a message. Delivery attempts and their outcomes arrive exactly once, because the outcome already models
+    /// network failures.
+    pub fn send(&mut self, message: SimMessage, rng: &mut SimRng) {
+        let is_reliable = matches!(message, SimMessage::Attempt { .. } | SimMessage::AttemptEnded { .. });
+        let cut = matches!(message, SimMessage::Raft { from, to, .. } if self.cut[from][to]);
+        if cut || (self.faulty && !is_reliable && rng.once_in(LOST_ONE_IN)) {
             return;
         }
-        if self.faulty && !sure && seeded.once_in(LOST_ONE_IN) {
+        if self.faulty && !is_reliable && rng.once_in(LOST_ONE_IN) {
             self.in_flight.push(message.clone());
         }
         self.in_flight.push(message);
     }
 
-    /// Takes some message out that can arrive; `at` tells where one does not, for the time being.
-    pub fn next(&mut self, seeded: &mut Seeded, sleeps: impl Fn(usize) -> bool) -> Option<Message> {
-        let place = seeded.below(self.in_flight.len().max(1));
-        let to = match self.in_flight.get(place)? {
-            Message::Raft { to, .. } => Some(*to),
-            Message::Event { node, .. } | Message::Read { node, .. } | Message::AttemptEnded { node, .. } => {
+    /// Removes and returns a random message. Returns `None` if there is none, or if its receiver `sleeps`.
+    pub fn take_random(&mut self, rng: &mut SimRng, sleeps: impl Fn(usize) -> bool) -> Option<SimMessage> {
+        let index = rng.below(self.in_flight.len().max(1));
+        let to = match self.in_flight.get(index)? {
+            SimMessage::Raft { to, .. } => Some(*to),
+            SimMessage::Event { node, .. } | SimMessage::Read { node, .. } | SimMessage::AttemptEnded { node, .. } => {
                 Some(*node)
             }
-            Message::EventAnswered { .. } | Message::ReadAnswered { .. } | Message::Attempt { .. } => None,
+            SimMessage::EventResponse { .. } | SimMessage::ReadResponse { .. } | SimMessage::Attempt { .. } => None,
         };
         if to.is_some_and(sleeps) {
             return None;
         }
-        Some(self.in_flight.swap_remove(place))
+        Some(self.in_flight.swap_remove(index))
     }
 }

@@ -1,47 +1,46 @@
-//! One replica of a group's log: Raft as far as a shard can notice it, with leases, and messages that may get lost.
+//! A minimal Raft with leader leases, which models as much as a shard can observe.
 //!
-//! What is kept over a crash is the term, the vote and the log. Everything else is forgotten, also the lease that this
-//! replica granted: so a restarted one gives no vote until the longest lease it may have granted has passed.
+//! Only the term, the vote and the log survive a crash. A restarted replica has forgotten any lease that it granted, so
+//! it does not vote until that lease must have expired.
 
 use std::rc::Rc;
 
 use baton_shard_protocol::entry::GroupEntry;
 
-use crate::seeded::Seeded;
+use crate::seeded::SimRng;
 
-/// For how long a replica that has heard of a leader gives no vote to another, and a leader may read, in milliseconds.
-pub(super) const LEASE: u64 = 400;
+/// For this long after contact with a leader, a replica votes for no other node, and the leader may serve reads.
+pub(super) const LEASE_MS: u64 = 400;
 
-/// How often a leader is heard of.
-const HEARTBEAT: u64 = 100;
+const HEARTBEAT_MS: u64 = 100;
 
-/// The shortest time without a leader after which an election begins; it ends up to [`ELECTION_SPREAD`] later.
-const ELECTION: usize = 450;
+/// The shortest time without a leader before a replica starts an election.
+const ELECTION_TIMEOUT_MS: usize = 450;
 
-/// How far apart elections of several replicas begin.
-const ELECTION_SPREAD: usize = 300;
+/// The most that is randomly added to the election timeout.
+const ELECTION_JITTER_MS: usize = 300;
 
 /// Replicas of a group.
 pub(super) const VOTERS: usize = 3;
 
 /// One entry of the log; a leader's first is blank.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct LogEntry {
+pub(super) struct SimLogEntry {
     pub term: u64,
     pub entry: Option<Rc<GroupEntry>>,
 }
 
-/// What replicas say to each other.
+/// A message between replicas.
 #[derive(Debug, Clone)]
-pub(super) enum RaftMessage {
-    AskVote { term: u64, last: (u64, u64) },
+pub(super) enum SimRaftMessage {
+    RequestVote { term: u64, last: (u64, u64) },
     Vote { term: u64 },
-    Append { term: u64, sent_at: u64, previous: (u64, u64), entries: Vec<LogEntry>, commit: u64 },
+    Append { term: u64, sent_at: u64, previous: (u64, u64), entries: Vec<SimLogEntry>, commit: u64 },
     Appended { term: u64, sent_at: u64, matched: Option<u64> },
 }
 
-/// Whom to send what.
-pub(super) type Sent = Vec<(usize, RaftMessage)>;
+/// Messages to send, each with the index of its receiver.
+pub(super) type OutgoingMessages = Vec<(usize, SimRaftMessage)>;
 
 #[derive(Debug)]
 enum Role {
@@ -50,24 +49,24 @@ enum Role {
     Leader { next: [u64; VOTERS], matched: [u64; VOTERS], acked: [u64; VOTERS], first: u64 },
 }
 
-/// The replica.
+/// The Raft state of one replica.
 #[derive(Debug)]
-pub(super) struct Raft {
+pub(super) struct SimRaft {
     me: usize,
     pub term: u64,
     voted: Option<usize>,
-    pub log: Vec<LogEntry>,
+    pub log: Vec<SimLogEntry>,
     role: Role,
     pub commit: u64,
-    leader_heard: Option<u64>,
+    last_leader_contact: Option<u64>,
     /// No vote before this instant.
     votes_from: u64,
     election_at: u64,
     heartbeat_at: u64,
 }
 
-impl Raft {
-    pub fn new(me: usize, seeded: &mut Seeded) -> Self {
+impl SimRaft {
+    pub fn new(me: usize, rng: &mut SimRng) -> Self {
         let mut raft = Self {
             me,
             term: 0,
@@ -75,106 +74,117 @@ impl Raft {
             log: Vec::new(),
             role: Role::Follower,
             commit: 0,
-            leader_heard: None,
+            last_leader_contact: None,
             votes_from: 0,
             election_at: 0,
             heartbeat_at: 0,
         };
-        raft.await_leader(0, seeded);
+        raft.reset_election_timer(0, rng);
         raft
     }
 
-    /// The process has started again. `waits`: it keeps the rule about votes after a restart.
-    pub fn restart(&mut self, now: u64, waits: bool, seeded: &mut Seeded) {
+    /// Resets the volatile state after a restart. With `waits`, the replica does not vote until any earlier lease has
+    /// expired.
+    pub fn restart(&mut self, now: u64, waits: bool, rng: &mut SimRng) {
         self.role = Role::Follower;
         self.commit = 0;
-        self.leader_heard = None;
-        self.votes_from = if waits { now + LEASE } else { 0 };
-        self.await_leader(now, seeded);
+        self.last_leader_contact = None;
+        self.votes_from = if waits { now + LEASE_MS } else { 0 };
+        self.reset_election_timer(now, rng);
     }
 
-    /// The term in which this replica leads, as it believes.
-    pub fn leads(&self) -> Option<u64> {
+    /// Returns the current term if this replica believes that it is the leader.
+    pub fn leader_term(&self) -> Option<u64> {
         matches!(self.role, Role::Leader { .. }).then_some(self.term)
     }
 
-    /// Up to where a read must see, if this replica may answer reads now: its lease holds, and it has committed in its term.
+    /// Returns the index that must be applied before a read. Returns `None` unless this replica leads, has committed in
+    /// its term and, with `needs_lease`, has a valid lease.
     pub fn read_index(&self, now: u64, needs_lease: bool) -> Option<u64> {
         let Role::Leader { acked, first, .. } = &self.role else { return None };
-        let leased = !needs_lease || acked.iter().any(|acked| *acked > 0 && now < acked + LEASE);
+        let leased = !needs_lease || acked.iter().any(|acked| *acked > 0 && now < acked + LEASE_MS);
         (leased && self.commit >= *first).then_some(self.commit)
     }
 
-    /// Appends an entry, if this replica leads: its term and index.
+    /// Appends an entry if this replica leads, and returns its `(term, index)`.
     pub fn propose(&mut self, entry: Rc<GroupEntry>) -> Option<(u64, u64)> {
-        let term = self.leads()?;
-        self.log.push(LogEntry { term, entry: Some(entry) });
+        let term = self.leader_term()?;
+        self.log.push(SimLogEntry { term, entry: Some(entry) });
         self.heartbeat_at = 0;
         Some((term, self.last().0))
     }
 
-    /// Does what is due.
-    pub fn tick(&mut self, now: u64, seeded: &mut Seeded) -> Sent {
+    /// Sends heartbeats or starts an election, if that is due.
+    pub fn tick(&mut self, now: u64, rng: &mut SimRng) -> OutgoingMessages {
         match self.role {
             Role::Leader { .. } if now >= self.heartbeat_at => self.append_to_all(now),
             Role::Follower | Role::Candidate { .. } if now >= self.election_at && now >= self.votes_from => {
-                self.stand(now, seeded)
+                self.start_election(now, rng)
             }
             _ => Vec::new(),
         }
     }
 
-    /// When something is due by itself.
+    /// Returns the time of the next heartbeat or election.
     pub fn due(&self) -> u64 {
-        if self.leads().is_some() { self.heartbeat_at } else { self.election_at.max(self.votes_from) }
+        if self.leader_term().is_some() { self.heartbeat_at } else { self.election_at.max(self.votes_from) }
     }
 
-    /// Takes a message. What it is answered belongs to `from`.
-    pub fn handle(&mut self, from: usize, message: RaftMessage, now: u64, seeded: &mut Seeded) -> Sent {
+    /// Handles a message from the replica `from`, and returns the messages to send.
+    pub fn handle(&mut self, from: usize, message: SimRaftMessage, now: u64, rng: &mut SimRng) -> OutgoingMessages {
         match message {
-            RaftMessage::AskVote { term, last } => self.asked_for_vote(from, term, last, now, seeded),
-            RaftMessage::Vote { term } => self.got_vote(from, term, now),
-            RaftMessage::Append { term, sent_at, previous, entries, commit } => {
+            SimRaftMessage::RequestVote { term, last } => self.on_vote_request(from, term, last, now, rng),
+            SimRaftMessage::Vote { term } => self.on_vote(from, term, now),
+            SimRaftMessage::Append { term, sent_at, previous, entries, commit } => {
                 if term < self.term {
-                    return vec![(from, RaftMessage::Appended { term: self.term, sent_at, matched: None })];
+                    return vec![(from, SimRaftMessage::Appended { term: self.term, sent_at, matched: None })];
                 }
-                self.follow(term, now, seeded);
-                self.leader_heard = Some(now);
+                self.follow(term, now, rng);
+                self.last_leader_contact = Some(now);
                 let matched = self.append(previous, entries);
                 if let Some(matched) = matched {
                     self.commit = self.commit.max(commit.min(matched));
                 }
-                vec![(from, RaftMessage::Appended { term: self.term, sent_at, matched })]
+                vec![(from, SimRaftMessage::Appended { term: self.term, sent_at, matched })]
             }
-            RaftMessage::Appended { term, .. } if term > self.term => {
-                self.follow(term, now, seeded);
+            SimRaftMessage::Appended { term, .. } if term > self.term => {
+                self.follow(term, now, rng);
                 Vec::new()
             }
-            RaftMessage::Appended { term, sent_at, matched } => self.appended(from, term, sent_at, matched),
+            SimRaftMessage::Appended { term, sent_at, matched } => {
+                self.on_append_response(from, term, sent_at, matched)
+            }
         }
     }
 
-    fn asked_for_vote(&mut self, from: usize, term: u64, last: (u64, u64), now: u64, seeded: &mut Seeded) -> Sent {
-        let granted_lease = self.leader_heard.is_some_and(|heard| now < heard + LEASE);
+    fn on_vote_request(
+        &mut self,
+        from: usize,
+        term: u64,
+        last: (u64, u64),
+        now: u64,
+        rng: &mut SimRng,
+    ) -> OutgoingMessages {
+        let granted_lease = self.last_leader_contact.is_some_and(|heard| now < heard + LEASE_MS);
         let own_lease = self.read_index(now, true).is_some();
         if granted_lease || own_lease || now < self.votes_from {
             return Vec::new();
         }
         if term > self.term {
-            self.follow(term, now, seeded);
+            self.follow(term, now, rng);
         }
         let (last_index, last_term) = self.last();
         let newer = last.1 > last_term || (last.1 == last_term && last.0 >= last_index);
         let free = self.voted.is_none_or(|voted| voted == from);
-        if term < self.term || !newer || !free || self.leads().is_some() {
+        if term < self.term || !newer || !free || self.leader_term().is_some() {
             return Vec::new();
         }
         self.voted = Some(from);
-        self.await_leader(now, seeded);
-        vec![(from, RaftMessage::Vote { term })]
+        self.reset_election_timer(now, rng);
+        vec![(from, SimRaftMessage::Vote { term })]
     }
 
-    fn got_vote(&mut self, from: usize, term: u64, now: u64) -> Sent {
+    fn on_vote(&mut self, from: usize, term: u64, now: u64) -> OutgoingMessages {
         let this_term = term == self.term;
         let Role::Candidate { votes } = &mut self.role else { return Vec::new() };
         if !this_term {
@@ -184,13 +194,13 @@ impl Raft {
         if votes.iter().filter(|vote| **vote).count() <= VOTERS / 2 {
             return Vec::new();
         }
-        self.log.push(LogEntry { term, entry: None });
+        self.log.push(SimLogEntry { term, entry: None });
         let first = self.last().0;
         self.role = Role::Leader { next: [first; VOTERS], matched: [0; VOTERS], acked: [0; VOTERS], first };
         self.append_to_all(now)
     }
 
-    fn appended(&mut self, from: usize, term: u64, sent: u64, answer: Option<u64>) -> Sent {
+    fn on_append_response(&mut self, from: usize, term: u64, sent: u64, answer: Option<u64>) -> OutgoingMessages {
         let this_term = term == self.term;
         let last = self.last().0;
         let Role::Leader { next, matched, acked, .. } = &mut self.role else { return Vec::new() };
@@ -218,32 +228,33 @@ impl Raft {
         Vec::new()
     }
 
-    fn stand(&mut self, now: u64, seeded: &mut Seeded) -> Sent {
+    fn start_election(&mut self, now: u64, rng: &mut SimRng) -> OutgoingMessages {
         self.term += 1;
         self.voted = Some(self.me);
         let mut votes = [false; VOTERS];
         votes[self.me] = true;
         self.role = Role::Candidate { votes };
-        self.await_leader(now, seeded);
-        let ask = RaftMessage::AskVote { term: self.term, last: self.last() };
+        self.reset_election_timer(now, rng);
+        let ask = SimRaftMessage::RequestVote { term: self.term, last: self.last() };
         self.others().map(|other| (other, ask.clone())).collect()
     }
 
-    fn append_to_all(&mut self, now: u64) -> Sent {
-        self.heartbeat_at = now + HEARTBEAT;
+    fn append_to_all(&mut self, now: u64) -> OutgoingMessages {
+        self.heartbeat_at = now + HEARTBEAT_MS;
         let Role::Leader { next, .. } = &self.role else { return Vec::new() };
         let next = *next;
         let append = |other: usize| {
             let previous = next[other] - 1;
             let entries = self.log[offset(previous)..].to_vec();
             let previous = (previous, self.term_at(previous));
-            RaftMessage::Append { term: self.term, sent_at: now, previous, entries, commit: self.commit }
+            SimRaftMessage::Append { term: self.term, sent_at: now, previous, entries, commit: self.commit }
         };
         self.others().map(|other| (other, append(other))).collect()
     }
 
-    /// Takes entries behind `previous`; where the log agrees with the leader's up to, or `None` if it does not there.
-    fn append(&mut self, previous: (u64, u64), entries: Vec<LogEntry>) -> Option<u64> {
+    /// Appends entries after `previous`. Returns the last index that matches the leader's log, or `None` if the logs
+    /// differ at `previous`.
+    fn append(&mut self, previous: (u64, u64), entries: Vec<SimLogEntry>) -> Option<u64> {
         let (mut index, term) = previous;
         if index > self.last().0 || self.term_at(index) != term {
             return None;
@@ -261,17 +272,17 @@ impl Raft {
         Some(index)
     }
 
-    fn follow(&mut self, term: u64, now: u64, seeded: &mut Seeded) {
+    fn follow(&mut self, term: u64, now: u64, rng: &mut SimRng) {
         if term > self.term {
             self.term = term;
             self.voted = None;
         }
         self.role = Role::Follower;
-        self.await_leader(now, seeded);
+        self.reset_election_timer(now, rng);
     }
 
-    fn await_leader(&mut self, now: u64, seeded: &mut Seeded) {
-        self.election_at = now + (ELECTION + seeded.below(ELECTION_SPREAD)) as u64;
+    fn reset_election_timer(&mut self, now: u64, rng: &mut SimRng) {
+        self.election_at = now + (ELECTION_TIMEOUT_MS + rng.below(ELECTION_JITTER_MS)) as u64;
     }
 
     fn others(&self) -> impl Iterator<Item = usize> + use<> {
@@ -290,7 +301,7 @@ impl Raft {
     }
 }
 
-/// An index as a place in memory; a simulated log is short.
+/// Converts a log index to `usize`. A simulated log is short enough for that.
 pub(super) fn offset(index: u64) -> usize {
     usize::try_from(index).expect("a simulated log fits the memory")
 }

@@ -8,9 +8,9 @@ use bytes::Bytes;
 
 /// Ordered rows.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct MemoryRows(BTreeMap<Bytes, Bytes>);
+pub(super) struct SimRows(BTreeMap<Bytes, Bytes>);
 
-impl MemoryRows {
+impl SimRows {
     /// Writes the rows of a batch.
     pub fn write(&mut self, writes: &[RowWrite]) {
         for row in writes {
@@ -22,7 +22,7 @@ impl MemoryRows {
     }
 }
 
-impl Records for MemoryRows {
+impl Records for SimRows {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
         Ok(self.0.get(key).cloned())
     }

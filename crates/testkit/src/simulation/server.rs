@@ -1,6 +1,7 @@
-//! The process around one replica: the real course and chain of `shard`, real customers, and what an actor would do for them.
+//! A simulated shard actor around one replica. It uses real customers, and the real leadership state and batch chain of
+//! `shard-protocol`.
 //!
-//! It does one small thing at a time, chosen by the world, so that anything may happen between any two of them.
+//! The simulation runs one small task of it at a time, so that anything can happen between any two tasks.
 
 mod commands;
 mod deliver;
@@ -24,16 +25,16 @@ use baton_shard_protocol::entry::RowBatch;
 use baton_shard_protocol::leadership::{LeadershipState, PhaseGeneration};
 use jiff::Timestamp;
 
-use super::fault::Fault;
-use super::replica::{Replica, Ticket};
-use super::said::Said;
-use crate::seeded::Seeded;
+use super::fault::ProtocolBug;
+use super::output::NodeOutput;
+use super::replica::{ProposalTicket, SimReplica};
+use crate::seeded::SimRng;
 
-pub(super) use commands::events_of;
-use deliver::Ended;
+pub(super) use commands::stored_events;
+use deliver::SimAttemptResult;
 
-/// Small, so that everything is full now and then.
-const BOUNDS: BatchLimits = BatchLimits {
+/// Small limits, so that each is reached now and then.
+const BATCH_LIMITS: BatchLimits = BatchLimits {
     in_flight_max: 4,
     decisions_max: 3,
     bytes_max: 1 << 16,
@@ -42,62 +43,61 @@ const BOUNDS: BatchLimits = BatchLimits {
     linger_unawaited: Duration::from_millis(25),
 };
 
-/// A batch that was not heard of for this long ends the epoch, in milliseconds.
-const OVERDUE: u64 = 1_000;
+/// A batch that has no outcome for this long ends the epoch.
+const BATCH_TIMEOUT_MS: u64 = 1_000;
 
 /// The wait before an epoch is opened again, and before a send is attempted again.
-const MOMENT: u64 = 50;
+const RETRY_WAIT_MS: u64 = 50;
 
-/// What a server may see and touch while it does one thing.
-pub(super) struct Setting<'a> {
+/// The state that a server can use while it runs one task.
+pub(super) struct ServerContext<'a> {
     pub node: usize,
     pub now: u64,
     /// Customer time, as the clock of this node shows it.
     pub at: Timestamp,
-    pub newest: &'a Arc<DefinitionsLibrary>,
+    pub newest_library: &'a Arc<DefinitionsLibrary>,
     pub settings: &'a DecisionSettings,
-    pub fault: Option<Fault>,
-    pub seeded: &'a mut Seeded,
-    pub replica: &'a mut Replica,
-    pub said: &'a mut Vec<Said>,
+    pub fault: Option<ProtocolBug>,
+    pub rng: &'a mut SimRng,
+    pub replica: &'a mut SimReplica,
+    pub outputs: &'a mut Vec<NodeOutput>,
 }
 
 /// The process of one shard on one node.
 #[derive(Default)]
-pub(super) struct Server {
-    course: LeadershipState<Epoch>,
-    reign: Option<Reign>,
-    past: BTreeMap<Epoch, EndedChain<Item>>,
-    attempts: AttemptTracker<Ended>,
-    commands: BTreeMap<u64, InFlight>,
+pub(super) struct SimServer {
+    leadership: LeadershipState<Epoch>,
+    open_epoch: Option<OpenEpoch>,
+    ended_chains: BTreeMap<Epoch, EndedChain<PendingDecision>>,
+    attempts: AttemptTracker<SimAttemptResult>,
+    commands: BTreeMap<u64, PendingCommand>,
     commands_begun: u64,
-    proposals: BTreeMap<Ticket, Proposal>,
-    proposed: Ticket,
+    proposals: BTreeMap<ProposalTicket, Proposal>,
+    proposed: ProposalTicket,
     alarms: Vec<(u64, Alarm)>,
-    reads: Vec<Read>,
-    /// The leadership that was heard of last.
-    heard: Heard,
-    kept: Option<BTreeMap<CustomerId, ActiveCustomer>>,
+    reads: Vec<PendingRead>,
+    known_leadership: KnownLeadership,
+    stale_customers: Option<BTreeMap<CustomerId, ActiveCustomer>>,
 }
 
-/// What was heard of who leads.
+/// The last leadership notification that the server received.
 #[derive(Debug, Default, PartialEq, Eq)]
-enum Heard {
+enum KnownLeadership {
     #[default]
-    Nothing,
-    /// This replica does, in that term; or it does not.
-    Leads(Option<u64>),
+    Unknown,
+    /// The term in which this replica leads, or `None` if it does not lead.
+    Term(Option<u64>),
 }
 
-/// All that lives as long as one epoch.
-struct Reign {
-    chain: BatchChain<Item>,
+/// The leader's state that lasts for one epoch, which is one activation of the shard.
+struct OpenEpoch {
+    chain: BatchChain<PendingDecision>,
     library: Arc<DefinitionsLibrary>,
     clock: Timestamp,
     active_customers: BTreeMap<CustomerId, ActiveCustomer>,
     timers: BTreeSet<(Timestamp, CustomerId, TimerKey)>,
     waking: BTreeSet<CustomerId>,
-    outbox: BTreeMap<SendId, Waiting>,
+    outbox: BTreeMap<SendId, OutboxEntry>,
     lingered: bool,
 }
 
@@ -108,15 +108,15 @@ struct ActiveCustomer {
     mailbox: VecDeque<(u64, CustomerCommand)>,
 }
 
-/// A send in the outbox: whose, and from when on it may be attempted; `None` while it is.
-struct Waiting {
+/// A send in the outbox. `ready_at` is the earliest time of its next attempt, or `None` during an attempt.
+struct OutboxEntry {
     customer: CustomerId,
-    from: Option<u64>,
+    ready_at: Option<u64>,
 }
 
-/// A decision on its way.
+/// The effects of a decision, which wait until its batch is applied.
 #[derive(Debug)]
-struct Item {
+struct PendingDecision {
     command: u64,
     customer: CustomerId,
     timers: Vec<TimerChange>,
@@ -125,15 +125,15 @@ struct Item {
 }
 
 /// A command in flight, and what it is for.
-struct InFlight {
+struct PendingCommand {
     customer: CustomerId,
     epoch: Epoch,
-    /// The batch it stands in.
-    placed: Option<Seq>,
-    purpose: Purpose,
+    /// The batch that contains its decision, once that is proposed.
+    batch: Option<Seq>,
+    purpose: CommandPurpose,
 }
 
-enum Purpose {
+enum CommandPurpose {
     Event { call: u64, message: MessageId },
     Wake,
     Permit(SendId),
@@ -146,12 +146,14 @@ enum Proposal {
     Batch(RowBatch),
 }
 
+/// A scheduled retry of activating the shard, or of opening its epoch.
 enum Alarm {
-    Again(PhaseGeneration),
+    Reactivate(PhaseGeneration),
     Open(PhaseGeneration, Epoch),
 }
 
-struct Read {
+/// A read that waits until the log is applied up to `index`.
+struct PendingRead {
     call: u64,
     customer: CustomerId,
     index: u64,
@@ -159,129 +161,138 @@ struct Read {
 
 /// One thing that the process can do next.
 #[derive(Debug, Clone)]
-pub(super) enum Task {
-    HearWhoLeads,
-    HearOfNoLeader,
-    HearOutcome,
+pub(super) enum ServerTask {
+    ObserveLeadership,
+    ObserveBriefLeaderLoss,
+    ReceiveOutcome,
     Alarm(usize),
     Propose,
     Work(CustomerId),
     Wake,
     Deliver,
-    Tell,
+    ReportAttempts,
     EndOverdue,
     Evict,
     Adopt,
-    Answer(usize),
+    ServeRead(usize),
 }
 
-impl Server {
-    /// What it can do now. `restless`: also what nothing calls for.
+impl SimServer {
+    /// Returns the tasks that can run now. `with_spurious` adds unprompted leadership notifications and evictions.
     pub fn tasks(
         &self,
-        replica: &Replica,
+        replica: &SimReplica,
         now: u64,
         at: Timestamp,
         newest: &DefinitionsLibrary,
-        restless: bool,
-    ) -> Vec<Task> {
+        with_spurious: bool,
+    ) -> Vec<ServerTask> {
         let mut tasks = Vec::new();
-        let mut add = |possible: bool, task: Task| {
+        let mut add = |possible: bool, task: ServerTask| {
             if possible {
                 tasks.push(task);
             }
         };
-        add(self.heard != Heard::Leads(replica.raft.leads()) || restless, Task::HearWhoLeads);
-        add(restless && replica.raft.leads().is_some(), Task::HearOfNoLeader);
-        add(!replica.outcomes.is_empty(), Task::HearOutcome);
-        for (place, (due, _)) in self.alarms.iter().enumerate() {
-            add(*due <= now, Task::Alarm(place));
+        add(
+            self.known_leadership != KnownLeadership::Term(replica.raft.leader_term()) || with_spurious,
+            ServerTask::ObserveLeadership,
+        );
+        add(with_spurious && replica.raft.leader_term().is_some(), ServerTask::ObserveBriefLeaderLoss);
+        add(!replica.outcomes.is_empty(), ServerTask::ReceiveOutcome);
+        for (index, (due, _)) in self.alarms.iter().enumerate() {
+            add(*due <= now, ServerTask::Alarm(index));
         }
-        for (place, read) in self.reads.iter().enumerate() {
-            add(read.index <= replica.standing.applied, Task::Answer(place));
+        for (index, read) in self.reads.iter().enumerate() {
+            add(read.index <= replica.state.applied, ServerTask::ServeRead(index));
         }
-        if let Some(reign) = &self.reign {
-            let at = reign.clock.max(at);
-            add(reign.has_work_for_log(), Task::Propose);
-            for (id, active) in &reign.active_customers {
-                add(!active.mailbox.is_empty(), Task::Work(id.clone()));
+        if let Some(open_epoch) = &self.open_epoch {
+            let at = open_epoch.clock.max(at);
+            add(open_epoch.has_work_for_log(), ServerTask::Propose);
+            for (id, active) in &open_epoch.active_customers {
+                add(!active.mailbox.is_empty(), ServerTask::Work(id.clone()));
             }
-            add(reign.timers.iter().any(|(due, who, _)| *due <= at && !reign.waking.contains(who)), Task::Wake);
-            add(reign.outbox.values().any(|send| send.from.is_some_and(|from| from <= now)), Task::Deliver);
-            add(self.attempts.unreported().next().is_some(), Task::Tell);
-            add(reign.is_overdue(now), Task::EndOverdue);
-            add(restless && !reign.active_customers.is_empty(), Task::Evict);
-            add(newest.current().version > reign.library.current().version, Task::Adopt);
+            add(
+                open_epoch.timers.iter().any(|(due, who, _)| *due <= at && !open_epoch.waking.contains(who)),
+                ServerTask::Wake,
+            );
+            add(
+                open_epoch.outbox.values().any(|send| send.ready_at.is_some_and(|from| from <= now)),
+                ServerTask::Deliver,
+            );
+            add(self.attempts.unreported().next().is_some(), ServerTask::ReportAttempts);
+            add(open_epoch.is_overdue(now), ServerTask::EndOverdue);
+            add(with_spurious && !open_epoch.active_customers.is_empty(), ServerTask::Evict);
+            add(newest.current().version > open_epoch.library.current().version, ServerTask::Adopt);
         }
         tasks
     }
 
-    /// When something is due by itself.
+    /// Returns the time of the next alarm or delivery attempt.
     pub fn due(&self) -> Option<u64> {
-        let retries = self.reign.iter().flat_map(|reign| reign.outbox.values().filter_map(|send| send.from));
+        let retries =
+            self.open_epoch.iter().flat_map(|open_epoch| open_epoch.outbox.values().filter_map(|send| send.ready_at));
         self.alarms.iter().map(|(due, _)| *due).chain(retries).min()
     }
 
     /// The first instant at which a timer is due.
     pub fn timer_due(&self) -> Option<Timestamp> {
-        self.reign.as_ref().and_then(|reign| reign.timers.first()).map(|(due, _, _)| *due)
+        self.open_epoch.as_ref().and_then(|open_epoch| open_epoch.timers.first()).map(|(due, _, _)| *due)
     }
 
-    /// Whether nothing is on its way, and nothing comes before `until`.
-    pub fn is_quiet(&self, until: Timestamp) -> bool {
-        let later = |reign: &Reign| reign.timers.first().is_none_or(|(due, _, _)| *due > until);
-        let idle = |reign: &Reign| reign.chain.is_idle() && reign.outbox.is_empty() && later(reign);
-        // Whoever leads no more has nobody to tell how its attempts ended.
-        let idle = |reign: &Reign| idle(reign) && self.attempts.is_empty();
-        self.commands.is_empty() && self.reign.as_ref().is_none_or(idle)
+    /// Whether no work is in flight, and no timer is due by `until`.
+    pub fn is_idle(&self, until: Timestamp) -> bool {
+        let later = |open_epoch: &OpenEpoch| open_epoch.timers.first().is_none_or(|(due, _, _)| *due > until);
+        let idle =
+            |open_epoch: &OpenEpoch| open_epoch.chain.is_idle() && open_epoch.outbox.is_empty() && later(open_epoch);
+        // Only a leader can report the outcomes of attempts, so those of a former leader do not count.
+        let idle = |open_epoch: &OpenEpoch| idle(open_epoch) && self.attempts.is_empty();
+        self.commands.is_empty() && self.open_epoch.as_ref().is_none_or(idle)
     }
 
-    /// Where it stands, for reading.
+    /// Describes the server's state for a failure message.
     pub fn describe(&self) -> String {
         let in_flight = self.commands.len();
-        match &self.reign {
-            Some(reign) => format!(
+        match &self.open_epoch {
+            Some(open_epoch) => format!(
                 "decides in epoch {}, {in_flight} commands, {} timers, {} sends",
-                reign.chain.epoch(),
-                reign.timers.len(),
-                reign.outbox.len()
+                open_epoch.chain.epoch(),
+                open_epoch.timers.len(),
+                open_epoch.outbox.len()
             ),
             None => format!("does not decide, {in_flight} commands"),
         }
     }
 
-    /// Whether it decides.
-    pub fn decides(&self) -> bool {
-        self.reign.is_some()
+    pub fn has_open_epoch(&self) -> bool {
+        self.open_epoch.is_some()
     }
 
-    /// Does one thing.
-    pub fn run(&mut self, task: Task, setting: &mut Setting<'_>) {
+    pub fn run(&mut self, task: ServerTask, context: &mut ServerContext<'_>) {
         match task {
-            Task::HearWhoLeads => self.hear_who_leads(setting),
-            Task::HearOfNoLeader => self.hear_of_no_leader(setting),
-            Task::HearOutcome => self.hear_outcome(setting),
-            Task::Alarm(place) => self.alarm(place, setting),
-            Task::Propose => self.propose_batches(setting),
-            Task::Work(customer) => self.work(&customer, setting),
-            Task::Wake => self.wake(setting),
-            Task::Deliver => self.deliver(setting),
-            Task::Tell => self.tell_outcomes(),
-            Task::EndOverdue => self.end_epoch(setting),
-            Task::Evict => self.evict(setting),
-            Task::Adopt => self.adopt(setting),
-            Task::Answer(place) => self.answer_read(place, setting),
+            ServerTask::ObserveLeadership => self.observe_leadership(context),
+            ServerTask::ObserveBriefLeaderLoss => self.observe_brief_leader_loss(context),
+            ServerTask::ReceiveOutcome => self.receive_outcome(context),
+            ServerTask::Alarm(index) => self.fire_alarm(index, context),
+            ServerTask::Propose => self.propose_batches(context),
+            ServerTask::Work(customer) => self.run_customer(&customer, context),
+            ServerTask::Wake => self.wake(context),
+            ServerTask::Deliver => self.deliver(context),
+            ServerTask::ReportAttempts => self.report_outcomes(),
+            ServerTask::EndOverdue => self.end_epoch(context),
+            ServerTask::Evict => self.evict(context),
+            ServerTask::Adopt => self.adopt(context),
+            ServerTask::ServeRead(index) => self.serve_read(index, context),
         }
     }
 }
 
-impl Reign {
+impl OpenEpoch {
     fn has_work_for_log(&self) -> bool {
         self.chain.has_waiting()
     }
 
     fn is_overdue(&self, now: u64) -> bool {
         let millis = Duration::from_millis;
-        self.chain.overdue(millis(now), millis(OVERDUE)).is_some()
+        self.chain.overdue(millis(now), millis(BATCH_TIMEOUT_MS)).is_some()
     }
 }

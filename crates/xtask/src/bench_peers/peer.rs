@@ -1,4 +1,4 @@
-//! A peer that runs: started with its folder below `target`, ended with this value.
+//! Runs a system that Baton is compared with. Its data is below `target`, and dropping its handle stops it.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context as _, bail, ensure};
 
-use super::subject::Subject;
+use super::subject::BenchSubject;
 
 /// The first port of the peer: a few after it are for its servers.
 const PORT: u16 = 7510;
@@ -16,40 +16,41 @@ const PORT: u16 = 7510;
 /// Where `baton bench` listens for messages.
 const SINK_PORT: u16 = 7509;
 
-/// Everything of the peers lies there.
-const FOLDER: &str = "target/peers";
+/// The directory for all files of the peers.
+const DIRECTORY: &str = "target/peers";
 
-pub struct Running {
+pub struct PeerProcess {
     child: Child,
 }
 
-impl Running {
-    /// Starts it and waits until it serves.
-    pub fn start(root: &Path, programs: &Path, program: &str, subject: &Subject) -> anyhow::Result<Self> {
-        let folder = root.join(FOLDER);
+impl PeerProcess {
+    /// Starts the peer, and waits until it serves requests.
+    pub fn start(root: &Path, programs: &Path, program: &str, subject: &BenchSubject) -> anyhow::Result<Self> {
+        let directory = root.join(DIRECTORY);
         let mut command = Command::new(programs.join(program));
         command.args(["--port", &PORT.to_string(), "--sink", &format!("http://127.0.0.1:{SINK_PORT}/")]);
-        command.args(["--nodes", &subject.nodes.to_string()]).arg("--folder").arg(&folder).args(subject.options);
+        command.args(["--nodes", &subject.nodes.to_string()]).arg("--folder").arg(&directory).args(subject.options);
         if let Some(package) = subject.package {
-            command.arg("--programs").arg(install(root, &folder.join("npm"), package)?);
+            command.arg("--programs").arg(install(root, &directory.join("npm"), package)?);
         }
-        let log = folder.join("front.log");
+        let log = directory.join("front.log");
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(File::create(&log)?);
         let mut child = command.spawn().with_context(|| format!("{program} cannot be started"))?;
         let said = BufReader::new(child.stdout.take().context("it has an output")?).lines().next();
         if said.is_none() {
             child.wait()?;
             let why = fs::read_to_string(&log)?;
-            // Where RUST_BACKTRACE is set, much more follows.
+            // With RUST_BACKTRACE set, a long backtrace follows the message.
             bail!("{}", why.split("Stack backtrace").next().unwrap_or_default().trim());
         }
         Ok(Self { child })
     }
 
-    /// What `baton bench` must know of it.
+    /// Returns the arguments that point `baton bench` at this peer.
     pub fn arguments(&self, sends: bool) -> Vec<OsString> {
         let id = self.child.id();
-        // It ends when the server has: an answer from before the crash must not pass for one from after it.
+        // The command waits for the server to exit, so that a response from before the crash is not mistaken for a
+        // recovery.
         let crash = format!(
             "server=$(cat /proc/{id}/task/*/children) && kill -USR1 {id} && while kill -0 $server; do sleep 0.01; done 2> /dev/null"
         );
@@ -68,26 +69,26 @@ impl Running {
     }
 }
 
-impl Drop for Running {
-    /// In order, so that it ends its servers.
+impl Drop for PeerProcess {
+    /// Shuts the peer down gracefully, so that it stops its servers.
     fn drop(&mut self) {
-        // Both fail only if it has ended by itself.
+        // Both calls fail only if the peer has already exited.
         let _ = Command::new("kill").arg(self.child.id().to_string()).status();
         let _ = self.child.wait();
     }
 }
 
-/// Installs, once, what npm has of a server; returns the folder with its programs.
-fn install(root: &Path, folder: &Path, package: &str) -> anyhow::Result<PathBuf> {
-    let programs = folder.join("node_modules").join(package).join("bin");
+/// Installs a server's npm package unless it is present, and returns the directory with its programs.
+fn install(root: &Path, directory: &Path, package: &str) -> anyhow::Result<PathBuf> {
+    let programs = directory.join("node_modules").join(package).join("bin");
     if programs.is_dir() {
         return Ok(programs);
     }
-    fs::create_dir_all(folder)?;
-    fs::copy(root.join("benches/peers/restate/package.json"), folder.join("package.json"))?;
-    println!("installing {package} below {FOLDER}");
+    fs::create_dir_all(directory)?;
+    fs::copy(root.join("benches/peers/restate/package.json"), directory.join("package.json"))?;
+    println!("installing {package} below {DIRECTORY}");
     let mut npm = Command::new("npm");
-    let installed = npm.args(["install", "--no-audit", "--no-fund", "--silent"]).current_dir(folder).status();
+    let installed = npm.args(["install", "--no-audit", "--no-fund", "--silent"]).current_dir(directory).status();
     ensure!(installed.context("npm is missing: install Node.js")?.success(), "npm cannot install {package}");
     ensure!(programs.is_dir(), "{package} is not for this machine: npm left it out");
     Ok(programs)

@@ -1,17 +1,17 @@
-//! Who is measured, with what, and what is not equal between them.
+//! The benchmarked systems, their workloads, and how they differ from Baton.
 
 use std::fmt;
 
 /// A verb of `baton bench`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Workload {
+pub enum PeerWorkload {
     Ingest,
     Timers,
     Recovery,
 }
 
-impl Workload {
-    pub fn verb(self) -> &'static str {
+impl PeerWorkload {
+    pub fn subcommand(self) -> &'static str {
         match self {
             Self::Ingest => "ingest",
             Self::Timers => "timers",
@@ -20,36 +20,36 @@ impl Workload {
     }
 }
 
-impl fmt::Display for Workload {
+impl fmt::Display for PeerWorkload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.verb())
+        f.write_str(self.subcommand())
     }
 }
 
-/// One of those who take turns.
+/// A system under test.
 #[derive(Debug)]
-pub struct Subject {
+pub struct BenchSubject {
     pub name: &'static str,
-    /// The program of `benches/peers`; none is Baton itself.
+    /// The program in `benches/peers`, or `None` for Baton itself.
     pub program: Option<&'static str>,
     /// Further options of that program.
     pub options: &'static [&'static str],
-    /// The package of npm that has the server, if one has.
+    /// The npm package that provides the server, if any.
     pub package: Option<&'static str>,
-    /// Servers, all on this machine.
+    /// The number of servers, which all run on this machine.
     pub nodes: u32,
-    pub workloads: &'static [Workload],
+    pub workloads: &'static [PeerWorkload],
     /// Whether it sends messages.
     pub sends: bool,
-    /// What it does more or less than Baton.
-    pub unequal: &'static str,
+    /// How its work differs from Baton's.
+    pub differences: &'static str,
 }
 
-const ALL: &[Workload] = &[Workload::Ingest, Workload::Timers, Workload::Recovery];
+const ALL: &[PeerWorkload] = &[PeerWorkload::Ingest, PeerWorkload::Timers, PeerWorkload::Recovery];
 
-/// Those with one server first, each group led by Baton, with whom the others are compared.
-pub const SUBJECTS: &[Subject] = &[
-    Subject {
+/// All systems, grouped by their number of servers. Each group begins with Baton, its baseline.
+pub const SUBJECTS: &[BenchSubject] = &[
+    BenchSubject {
         name: "Baton",
         program: None,
         options: &[],
@@ -57,9 +57,9 @@ pub const SUBJECTS: &[Subject] = &[
         nodes: 1,
         workloads: ALL,
         sends: true,
-        unequal: "runs journeys under policies, keeps the order of each customer's events, can explain each decision",
+        differences: "runs journeys under policies, keeps the order of each customer's events, can explain each decision",
     },
-    Subject {
+    BenchSubject {
         name: "PostgreSQL",
         program: Some("peers-postgres"),
         options: &[],
@@ -67,10 +67,10 @@ pub const SUBJECTS: &[Subject] = &[
         nodes: 1,
         workloads: ALL,
         sends: true,
-        unequal: "tables and a worker written for exactly this load: no journeys, no policies, no order of a customer's \
+        differences: "tables and a worker written for exactly this load: no journeys, no policies, no order of a customer's \
                   events, no explanations",
     },
-    Subject {
+    BenchSubject {
         name: "PostgreSQL, indexed",
         program: Some("peers-postgres"),
         options: &["--indexed"],
@@ -78,9 +78,9 @@ pub const SUBJECTS: &[Subject] = &[
         nodes: 1,
         workloads: ALL,
         sends: true,
-        unequal: "as above, with an index of events by customer, and random message ids",
+        differences: "as above, with an index of events by customer, and random message ids",
     },
-    Subject {
+    BenchSubject {
         name: "Restate",
         program: Some("peers-restate"),
         options: &[],
@@ -88,20 +88,20 @@ pub const SUBJECTS: &[Subject] = &[
         nodes: 1,
         workloads: ALL,
         sends: true,
-        unequal: "runs any code, and journals its steps; answers once an event is durable, before it is handled; takes \
+        differences: "runs any code, and journals its steps; answers once an event is durable, before it is handled; takes \
                   single events, so a call of 50 becomes 50",
     },
-    Subject {
+    BenchSubject {
         name: "etcd",
         program: Some("peers-etcd"),
         options: &[],
         package: None,
         nodes: 1,
-        workloads: &[Workload::Ingest],
+        workloads: &[PeerWorkload::Ingest],
         sends: false,
-        unequal: "only keeps the events, each as one entry of its log: no customers, no messages",
+        differences: "only keeps the events, each as one entry of its log: no customers, no messages",
     },
-    Subject {
+    BenchSubject {
         name: "Baton, 3 nodes",
         program: None,
         options: &[],
@@ -109,21 +109,21 @@ pub const SUBJECTS: &[Subject] = &[
         nodes: 3,
         workloads: ALL,
         sends: true,
-        unequal: "as above, on three replicas",
+        differences: "as above, on three replicas",
     },
-    Subject {
+    BenchSubject {
         name: "etcd, 3 nodes",
         program: Some("peers-etcd"),
         options: &[],
         package: None,
         nodes: 3,
-        workloads: &[Workload::Ingest],
+        workloads: &[PeerWorkload::Ingest],
         sends: false,
-        unequal: "as above, on three replicas",
+        differences: "as above, on three replicas",
     },
 ];
 
-/// For somebody who named none of them.
+/// Lists the systems, for the error when `--only` matches none.
 pub fn names() -> String {
     SUBJECTS.iter().map(|subject| subject.name).collect::<Vec<_>>().join(", ")
 }

@@ -1,20 +1,20 @@
-//! The tables: medians over the rounds, ratios to Baton, and what is not equal.
+//! Formats the results: medians over the rounds, ratios to Baton, and how the systems differ.
 
 use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::Run;
-use super::subject::{SUBJECTS, Subject, Workload};
+use super::WorkloadRun;
+use super::subject::{BenchSubject, PeerWorkload, SUBJECTS};
 
-/// A column: its heading, and where its number stands in the JSON of `baton bench`.
+/// A column's heading, and the function that reads its value from the JSON report of `baton bench`.
 type Column = (&'static str, fn(&Value) -> Option<f64>);
 
 const INGEST: &[Column] = &[
     ("events/s at saturation", |report| report["phases"][0]["events_per_second"].as_f64()),
     ("p50 ms at half load", |report| report["phases"][1]["p50_ms"].as_f64()),
     ("p99 ms at half load", |report| report["phases"][1]["p99_ms"].as_f64()),
-    ("CPU µs/event at saturation", |report| microseconds(&report["phases"][0])),
+    ("CPU µs/event at saturation", |report| cpu_micros_per_event(&report["phases"][0])),
     ("memory MiB", |report| report["phases"][1]["nodes_memory_mib"].as_f64()),
 ];
 
@@ -35,7 +35,7 @@ const RECOVERY: &[Column] = &[
 ];
 
 /// Everything that was measured, as Markdown.
-pub fn tables(runs: &[Run], rounds: u32, batch: u32) -> String {
+pub fn tables(runs: &[WorkloadRun], rounds: u32, batch: u32) -> String {
     let mut text = String::from("# Baton beside its peers\n\n");
     let processors = std::thread::available_parallelism().map_or(0, usize::from);
     let _ = writeln!(
@@ -45,9 +45,9 @@ pub fn tables(runs: &[Run], rounds: u32, batch: u32) -> String {
          share the machine, and the load generator with them."
     );
     for (title, workload, columns) in [
-        (format!("Events, {batch} a call"), Workload::Ingest, INGEST),
-        ("Timers".to_owned(), Workload::Timers, TIMERS),
-        ("`kill -9` while timers fire".to_owned(), Workload::Recovery, RECOVERY),
+        (format!("Events, {batch} a call"), PeerWorkload::Ingest, INGEST),
+        ("Timers".to_owned(), PeerWorkload::Timers, TIMERS),
+        ("`kill -9` while timers fire".to_owned(), PeerWorkload::Recovery, RECOVERY),
     ] {
         if !runs.iter().any(|run| run.workload == workload) {
             continue;
@@ -58,7 +58,7 @@ pub fn tables(runs: &[Run], rounds: u32, batch: u32) -> String {
         }
         let _ = writeln!(text, " rounds | proof |\n|{}", "---|".repeat(columns.len() + 3));
         for subject in SUBJECTS {
-            let of = |subject: &Subject| -> Vec<&Result<Value, String>> {
+            let of = |subject: &BenchSubject| -> Vec<&Result<Value, String>> {
                 let own = runs.iter().filter(|run| run.subject.name == subject.name && run.workload == workload);
                 own.map(|run| &run.report).collect()
             };
@@ -67,7 +67,7 @@ pub fn tables(runs: &[Run], rounds: u32, batch: u32) -> String {
         }
     }
     text.push_str("\n## What is not equal\n\n");
-    for Subject { name, unequal, .. } in
+    for BenchSubject { name, differences: unequal, .. } in
         SUBJECTS.iter().filter(|subject| runs.iter().any(|run| run.subject.name == subject.name))
     {
         let _ = writeln!(text, "* *{name}*: {unequal}.");
@@ -76,7 +76,7 @@ pub fn tables(runs: &[Run], rounds: u32, batch: u32) -> String {
 }
 
 fn row(
-    subject: &Subject,
+    subject: &BenchSubject,
     reports: &[&Result<Value, String>],
     baton: &[&Result<Value, String>],
     columns: &[Column],
@@ -116,8 +116,8 @@ fn median(reports: &[&Value], value: fn(&Value) -> Option<f64>) -> Option<f64> {
     Some(f64::midpoint(*below, *above))
 }
 
-/// Seconds for a thousand events are milliseconds for one.
-fn microseconds(phase: &Value) -> Option<f64> {
+/// Seconds per thousand events equal milliseconds per event.
+fn cpu_micros_per_event(phase: &Value) -> Option<f64> {
     Some(phase["nodes_cpu_seconds_per_1000_events"].as_f64()? * 1_000.0)
 }
 

@@ -1,4 +1,4 @@
-//! Counts by case, as they are committed, and what changed since.
+//! The committed instruction counts of each benchmark case, and their comparison with new counts.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
@@ -7,23 +7,23 @@ use std::str::FromStr;
 use anyhow::Context as _;
 
 /// Instructions by the name of the case.
-pub type Counts = BTreeMap<String, u64>;
+pub type InstructionCounts = BTreeMap<String, u64>;
 
-/// A line with the compiler, then a line for each case.
+/// The baseline file: a line with the compiler, then a line for each case.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Baseline {
+pub struct InstructionBaseline {
     pub compiler: String,
-    pub counts: Counts,
+    pub counts: InstructionCounts,
 }
 
-impl fmt::Display for Baseline {
+impl fmt::Display for InstructionBaseline {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.compiler)?;
         self.counts.iter().try_for_each(|(name, count)| writeln!(f, "{name} {count}"))
     }
 }
 
-impl FromStr for Baseline {
+impl FromStr for InstructionBaseline {
     type Err = anyhow::Error;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -36,8 +36,8 @@ impl FromStr for Baseline {
     }
 }
 
-/// A table of all cases, and those that became worse by more than the tolerance, that are new, or that are gone.
-pub fn compare(known: &Counts, found: &Counts, worse_max_percent: u64) -> (String, Vec<String>) {
+/// Returns a table of all cases, and a list of those that regressed beyond the tolerance, are new, or are missing.
+pub fn compare(known: &InstructionCounts, found: &InstructionCounts, worse_max_percent: u64) -> (String, Vec<String>) {
     let mut table = format!("{:34}{:>12}{:>12}{:>9}\n", "instructions", "baseline", "now", "change");
     let mut worse = Vec::new();
     for (name, now) in found {

@@ -1,4 +1,4 @@
-//! A stage that fails is an outcome that says how to repeat it, and fails the task.
+//! Tests that a failed stage fails the task and reports how to repeat it, and that stages get a clean environment.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -18,9 +18,9 @@ fn a_task_passes_only_if_every_stage_does() {
     assert!(summarize(&[]));
 }
 
-/// Otherwise `cargo test` after `cargo xtask verify` builds for minutes what is there.
+/// Otherwise `cargo test` after `cargo xtask verify` would spend minutes rebuilding.
 #[test]
-fn cargo_hears_nothing_of_the_package_of_this_program() {
+fn cargo_does_not_inherit_xtask_package_variables() {
     let cargo = cargo_in(Path::new("."));
     for name in ["CARGO_MANIFEST_DIR", "CARGO_PKG_NAME", "CARGO_PKG_VERSION_MAJOR"] {
         assert!(std::env::var_os(name).is_some(), "cargo says so to a test");

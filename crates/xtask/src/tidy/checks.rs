@@ -15,12 +15,12 @@ mod quoted_paths;
 mod silenced;
 mod unfinished;
 
-use super::finding::Finding;
-use super::tree::Tree;
+use super::finding::TidyFinding;
+use super::tree::SourceTree;
 
-pub type Check = fn(&Tree) -> Vec<Finding>;
+pub type TidyCheck = fn(&SourceTree) -> Vec<TidyFinding>;
 
-pub const ALL: &[(&str, Check)] = &[
+pub const ALL: &[(&str, TidyCheck)] = &[
     ("module_doc", module_doc::check),
     ("file_names", file_names::check),
     ("arrows", arrows::check),

@@ -1,11 +1,11 @@
-//! Takes the excused findings out of a report, and reports the excuses that nothing needs any more.
+//! Removes the findings that an exception covers, and reports unused exceptions.
 
-use super::finding::Finding;
-use super::tables::exceptions::Exception;
+use super::finding::TidyFinding;
+use super::tables::exceptions::TidyException;
 
 const TABLE_PATH: &str = "crates/xtask/src/tidy/tables/exceptions.rs";
 
-pub fn apply(exceptions: &[Exception], findings: Vec<Finding>) -> Vec<Finding> {
+pub fn apply(exceptions: &[TidyException], findings: Vec<TidyFinding>) -> Vec<TidyFinding> {
     let mut used = vec![false; exceptions.len()];
     let mut kept = Vec::new();
     for finding in findings {
@@ -16,13 +16,13 @@ pub fn apply(exceptions: &[Exception], findings: Vec<Finding>) -> Vec<Finding> {
     }
     for (exception, _) in exceptions.iter().zip(used).filter(|(_, used)| !used) {
         let what = format!("the exception from {} for `{}` excuses nothing", exception.check, exception.path);
-        kept.push(Finding::new(TABLE_PATH, 1, what, "delete its row"));
+        kept.push(TidyFinding::new(TABLE_PATH, 1, what, "delete its row"));
     }
     kept
 }
 
-fn covers(exception: &Exception, finding: &Finding) -> bool {
+fn covers(exception: &TidyException, finding: &TidyFinding) -> bool {
     exception.check == finding.check
         && finding.path.starts_with(exception.path)
-        && finding.what.contains(exception.mentions)
+        && finding.problem.contains(exception.mentions)
 }

@@ -1,30 +1,30 @@
-//! A place that breaks a house rule, and what to write there instead.
+//! A violation of a project rule, and how to fix it.
 
 use std::fmt;
 
-/// Ordered by place, so that a report reads like a walk through the tree.
+/// One violation. Findings sort by path and line.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Finding {
-    /// From the root of the checkout, with `/`.
+pub struct TidyFinding {
+    /// The path from the root of the checkout, with `/` as the separator.
     pub path: String,
     /// Counted from 1.
     pub line: usize,
     /// What is wrong.
-    pub what: String,
+    pub problem: String,
     /// What to write instead.
-    pub instead: String,
-    /// The check that found it, as in `checks::ALL`; filled in by whoever runs the checks.
+    pub remedy: String,
+    /// The name of the check in `checks::ALL`. The runner of the checks fills it in.
     pub check: &'static str,
 }
 
-impl Finding {
-    pub fn new(path: &str, line: usize, what: impl Into<String>, instead: impl Into<String>) -> Self {
-        Self { path: path.to_owned(), line, what: what.into(), instead: instead.into(), check: "" }
+impl TidyFinding {
+    pub fn new(path: &str, line: usize, problem: impl Into<String>, remedy: impl Into<String>) -> Self {
+        Self { path: path.to_owned(), line, problem: problem.into(), remedy: remedy.into(), check: "" }
     }
 }
 
-impl fmt::Display for Finding {
+impl fmt::Display for TidyFinding {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}:{}: {}; {}", self.path, self.line, self.what, self.instead)
+        write!(out, "{}:{}: {}; {}", self.path, self.line, self.problem, self.remedy)
     }
 }

@@ -1,27 +1,27 @@
-//! Which full path a short one stands for, by the `use` items of its file.
+//! Resolves the paths in a Rust file to full paths, using its `use` items.
 //!
-//! One map per file, inner modules included: a name imported twice with two meanings in one file is not told apart.
+//! There is one map per file, including its inner modules, so two imports of the same name are not distinguished.
 
 use std::collections::BTreeMap;
 
 use syn::visit::{self, Visit};
 
-use super::source::Source;
-use super::tokens::{Kind, Token};
+use super::source::RustFile;
+use super::tokens::{RustToken, RustTokenKind};
 
 /// A path as written somewhere in a file.
-pub struct Mention<'a> {
-    /// Segments, the first one replaced by what was imported under its name.
+pub struct PathMention<'a> {
+    /// The path's segments, with the first one expanded to its imported path.
     pub segments: Vec<String>,
     pub line: usize,
-    /// What precedes the path.
+    /// The token before the path.
     pub before: &'a str,
-    /// What follows the path.
+    /// The token after the path.
     pub after: &'a str,
 }
 
 /// All paths of a file, single words included, in the order of the file.
-pub fn mentions(source: &Source) -> Vec<Mention<'_>> {
+pub fn mentions(source: &RustFile) -> Vec<PathMention<'_>> {
     let mut finder = UseFinder::default();
     finder.visit_file(&source.syntax);
     let tokens = &source.tokens;
@@ -33,20 +33,20 @@ pub fn mentions(source: &Source) -> Vec<Mention<'_>> {
             let before = index.checked_sub(1).map_or("", |previous| tokens[previous].text.as_str());
             let after = tokens.get(index + length).map_or("", |next| next.text.as_str());
             let mut segments: Vec<String> = tokens[index..index + length].iter().step_by(2).map(word).collect();
-            // What follows a `.` is a method or a field, what follows a `::` a part of a generic path: not imported.
+            // Imports apply neither after `.` (a method or field) nor after `::` (the rest of a generic path).
             if let Some(full) = finder.names.get(&segments[0]).filter(|_| before != "." && before != "::") {
                 segments.splice(0..1, full.iter().cloned());
             }
-            mentions.push(Mention { segments, line: tokens[index].line, before, after });
+            mentions.push(PathMention { segments, line: tokens[index].line, before, after });
         }
         index += length.max(1);
     }
     mentions
 }
 
-/// How many tokens of the row belong to the path that starts it; 0 if none does.
-fn path_length(tokens: &[Token]) -> usize {
-    let is_word = |index: usize| tokens.get(index).is_some_and(|token| token.kind == Kind::Word);
+/// Returns how many of the leading tokens form a path, which may be 0.
+fn path_length(tokens: &[RustToken]) -> usize {
+    let is_word = |index: usize| tokens.get(index).is_some_and(|token| token.kind == RustTokenKind::Word);
     if !is_word(0) {
         return 0;
     }
@@ -57,7 +57,7 @@ fn path_length(tokens: &[Token]) -> usize {
     length
 }
 
-fn word(token: &Token) -> String {
+fn word(token: &RustToken) -> String {
     token.text.clone()
 }
 
@@ -67,11 +67,11 @@ struct UseFinder {
 }
 
 impl UseFinder {
-    fn walk(&mut self, tree: &syn::UseTree, prefix: &[String]) {
+    fn collect_names(&mut self, tree: &syn::UseTree, prefix: &[String]) {
         let join = |name: &syn::Ident| [prefix, &[name.to_string()]].concat();
         match tree {
-            syn::UseTree::Path(path) => self.walk(&path.tree, &join(&path.ident)),
-            syn::UseTree::Group(group) => group.items.iter().for_each(|item| self.walk(item, prefix)),
+            syn::UseTree::Path(path) => self.collect_names(&path.tree, &join(&path.ident)),
+            syn::UseTree::Group(group) => group.items.iter().for_each(|item| self.collect_names(item, prefix)),
             syn::UseTree::Name(name) if name.ident == "self" => {
                 if let Some(last) = prefix.last() {
                     self.names.insert(last.clone(), prefix.to_vec());
@@ -90,7 +90,7 @@ impl UseFinder {
 
 impl<'ast> Visit<'ast> for UseFinder {
     fn visit_item_use(&mut self, item: &'ast syn::ItemUse) {
-        self.walk(&item.tree, &[]);
+        self.collect_names(&item.tree, &[]);
         visit::visit_item_use(self, item);
     }
 }

@@ -2,38 +2,38 @@
 
 use toml::Table;
 
-pub struct Member {
+pub struct WorkspaceMember {
     pub name: String,
-    /// Its folder from the root of the checkout.
-    pub folder: String,
-    pub manifest: Manifest,
+    /// The member's directory, from the root of the checkout.
+    pub directory: String,
+    pub manifest: CargoManifest,
 }
 
 /// A Cargo.toml with its text, because a finding names a line.
-pub struct Manifest {
-    /// From the root of the checkout.
+pub struct CargoManifest {
+    /// The path from the root of the checkout.
     pub path: String,
     pub text: String,
     pub table: Table,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Section {
+pub enum DependencySection {
     Normal,
     Build,
     Dev,
 }
 
-pub struct Dependency<'a> {
+pub struct CargoDependency<'a> {
     pub name: &'a str,
-    pub section: Section,
+    pub section: DependencySection,
     pub line: usize,
     /// Takes version and source from the workspace table.
     pub is_inherited: bool,
 }
 
-impl Manifest {
-    /// The line that sets `key` below `[heading]`, of whatever platform, or 1.
+impl CargoManifest {
+    /// Returns the line that sets `key` below `[heading]` or a platform-specific form of it, or else 1.
     pub fn line_of(&self, heading: &str, key: &str) -> usize {
         let mut is_inside = false;
         for (index, line) in self.text.lines().enumerate() {
@@ -52,21 +52,21 @@ impl Manifest {
     }
 
     /// Dependencies of all three sections, also those of one platform only.
-    pub fn dependencies(&self) -> Vec<Dependency<'_>> {
+    pub fn dependencies(&self) -> Vec<CargoDependency<'_>> {
         let platforms = self.table.get("target").and_then(toml::Value::as_table);
         let platform_tables = platforms.into_iter().flat_map(Table::values).filter_map(toml::Value::as_table);
         let mut dependencies = Vec::new();
         for table in std::iter::once(&self.table).chain(platform_tables) {
-            dependencies.extend(self.section(table, "dependencies", Section::Normal));
-            dependencies.extend(self.section(table, "build-dependencies", Section::Build));
-            dependencies.extend(self.section(table, "dev-dependencies", Section::Dev));
+            dependencies.extend(self.section(table, "dependencies", DependencySection::Normal));
+            dependencies.extend(self.section(table, "build-dependencies", DependencySection::Build));
+            dependencies.extend(self.section(table, "dev-dependencies", DependencySection::Dev));
         }
         dependencies
     }
 
-    fn section<'a>(&'a self, table: &'a Table, heading: &str, section: Section) -> Vec<Dependency<'a>> {
+    fn section<'a>(&'a self, table: &'a Table, heading: &str, section: DependencySection) -> Vec<CargoDependency<'a>> {
         let Some(entries) = table.get(heading).and_then(toml::Value::as_table) else { return Vec::new() };
-        let one = |(name, entry): (&'a String, &'a toml::Value)| Dependency {
+        let one = |(name, entry): (&'a String, &'a toml::Value)| CargoDependency {
             name,
             section,
             line: self.line_of(heading, name),
@@ -76,11 +76,11 @@ impl Manifest {
     }
 }
 
-impl Member {
+impl WorkspaceMember {
     /// `None` for a manifest without a package, which is not a member.
-    pub fn new(manifest: Manifest) -> Option<Self> {
+    pub fn new(manifest: CargoManifest) -> Option<Self> {
         let name = manifest.table.get("package")?.get("name")?.as_str()?.to_owned();
-        let folder = manifest.path.rsplit_once('/')?.0.to_owned();
-        Some(Self { name, folder, manifest })
+        let directory = manifest.path.rsplit_once('/')?.0.to_owned();
+        Some(Self { name, directory, manifest })
     }
 }

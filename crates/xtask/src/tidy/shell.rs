@@ -1,15 +1,15 @@
-//! Shell text as the commands in it: enough of the language to tell words from quotes, comments and other commands.
+//! Splits shell text into commands and words. It knows just enough syntax to handle quotes, comments and separators.
 
-pub struct Command {
-    /// Lines before the one on which it begins.
+pub struct ShellCommand {
+    /// The line on which the command begins, counted from 0.
     pub line: usize,
     pub words: Vec<String>,
 }
 
-/// The commands of `text`, also those of pipes, lists and `$(…)` outside of quotes. A `|` within a word stands for alternatives, as in
-/// `baton customer pause|resume`.
-pub fn commands(text: &str) -> Vec<Command> {
-    let mut reader = Reader { rest: text, ..Reader::default() };
+/// The commands of `text`, also those of pipes, lists and `$(…)` outside of quotes. A `|` within a word stands for
+/// alternatives, as in `baton customer pause|resume`.
+pub fn commands(text: &str) -> Vec<ShellCommand> {
+    let mut reader = ShellLexer { rest: text, ..ShellLexer::default() };
     while let Some(letter) = reader.take() {
         reader.read(letter);
     }
@@ -18,20 +18,20 @@ pub fn commands(text: &str) -> Vec<Command> {
 }
 
 #[derive(Default)]
-struct Reader<'a> {
+struct ShellLexer<'a> {
     rest: &'a str,
     line: usize,
-    commands: Vec<Command>,
+    commands: Vec<ShellCommand>,
     words: Vec<String>,
     /// The line on which the first of `words` begins.
-    begun: usize,
+    start_line: usize,
     /// The word that is being read; quotes may leave it empty.
     word: Option<String>,
-    /// The last line of the text that a command takes from the lines below it.
+    /// The delimiter of a pending here-document.
     here_document: Option<String>,
 }
 
-impl Reader<'_> {
+impl ShellLexer<'_> {
     fn take(&mut self) -> Option<char> {
         let letter = self.rest.chars().next()?;
         self.rest = &self.rest[letter.len_utf8()..];
@@ -64,12 +64,12 @@ impl Reader<'_> {
     /// The word that is being read, or a new one.
     fn word(&mut self) -> &mut String {
         if self.words.is_empty() && self.word.is_none() {
-            self.begun = self.line;
+            self.start_line = self.line;
         }
         self.word.get_or_insert_default()
     }
 
-    /// Up to the closing quote, or to the end of the text.
+    /// Reads up to the closing quote, or to the end of the text.
     fn read_quoted(&mut self, quote: char) {
         self.word();
         while let Some(letter) = self.take().filter(|letter| *letter != quote) {
@@ -90,7 +90,7 @@ impl Reader<'_> {
     fn end_command(&mut self) {
         self.end_word();
         if !self.words.is_empty() {
-            self.commands.push(Command { line: self.begun, words: std::mem::take(&mut self.words) });
+            self.commands.push(ShellCommand { line: self.start_line, words: std::mem::take(&mut self.words) });
         }
     }
 

@@ -5,26 +5,27 @@ use std::ops::RangeInclusive;
 use proc_macro2::TokenStream;
 use syn::visit::{self, Visit};
 
-use super::tokens::{self, Kind, Token};
+use super::tokens::{self, RustToken, RustTokenKind};
 
-pub struct Source {
-    /// From the root of the checkout, with `/`.
+pub struct RustFile {
+    /// The path from the root of the checkout, with `/` as the separator.
     pub path: String,
     pub text: String,
     pub syntax: syn::File,
-    pub tokens: Vec<Token>,
-    /// The whole file is test code: by its name or folder, or because its parent declares it under `#[cfg(test)]`.
+    pub tokens: Vec<RustToken>,
+    /// Whether the whole file is test code: by its name or directory, or because its parent declares it under
+    /// `#[cfg(test)]`.
     pub is_test: bool,
     test_lines: Vec<RangeInclusive<usize>>,
-    /// Files that this one declares under `#[cfg(test)]`, and the folder each may have.
+    /// The files and directories of the modules that this file declares under `#[cfg(test)]`.
     pub test_modules: Vec<String>,
 }
 
-impl Source {
+impl RustFile {
     pub fn parse(path: &str, text: &str) -> syn::Result<Self> {
         let stream: TokenStream = syn::parse_str(text)?;
         let syntax: syn::File = syn::parse2(stream.clone())?;
-        let mut finder = TestFinder { folder: module_folder(path), lines: Vec::new(), modules: Vec::new() };
+        let mut finder = TestFinder { directory: module_directory(path), lines: Vec::new(), modules: Vec::new() };
         finder.visit_file(&syntax);
         Ok(Self {
             path: path.to_owned(),
@@ -44,7 +45,7 @@ impl Source {
     /// The lines of code and comments, with the content of strings blanked out.
     pub fn lines_without_strings(&self) -> Vec<String> {
         let mut bytes = self.text.clone().into_bytes();
-        for token in self.tokens.iter().filter(|token| token.kind == Kind::Literal) {
+        for token in self.tokens.iter().filter(|token| token.kind == RustTokenKind::Literal) {
             // A doc comment is a string to the compiler, but a comment to us.
             let is_comment = self.text[token.bytes.clone()].starts_with('/');
             if !is_comment {
@@ -55,18 +56,18 @@ impl Source {
     }
 }
 
-/// The folder in which the modules declared by the file at `path` lie.
-fn module_folder(path: &str) -> String {
-    let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
+/// Returns the directory that contains the submodules of the file at `path`.
+fn module_directory(path: &str) -> String {
+    let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
     match name {
-        "lib.rs" | "main.rs" | "mod.rs" => folder.to_owned(),
+        "lib.rs" | "main.rs" | "mod.rs" => directory.to_owned(),
         _ => path.trim_end_matches(".rs").to_owned(),
     }
 }
 
 /// Collects what `#[cfg(test)]` and `#[test]` mark.
 struct TestFinder {
-    folder: String,
+    directory: String,
     lines: Vec<RangeInclusive<usize>>,
     modules: Vec<String>,
 }
@@ -86,7 +87,7 @@ impl<'ast> Visit<'ast> for TestFinder {
                 self.mark(&module.attrs, braces.span.close().end().line);
             }
             None if module.attrs.iter().any(is_test_mark) => {
-                self.modules.push(format!("{}/{}", self.folder, module.ident));
+                self.modules.push(format!("{}/{}", self.directory, module.ident));
             }
             None => {}
         }

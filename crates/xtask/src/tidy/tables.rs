@@ -1,4 +1,4 @@
-//! What the checks look up. Each table is data with one row per fact; changing a rule means changing a row.
+//! The data of the checks. Each table has one row per fact, so changing a rule means changing a row.
 
 pub mod bans;
 pub mod crates;

@@ -1,17 +1,17 @@
-//! Feeds each check the small trees of `cases/<check>.txt` and compares every line it reports.
+//! Runs each check on the small trees in `cases/<check>.txt`, and compares every line that it reports.
 //!
-//! A case is `case: title`, files as `file: path` and their text, and `findings:` with the lines expected, none for a
-//! tree that is in order; each of the three stands behind `>>> `.
+//! A case has `>>> case: title`, then `>>> file: path` and the text of each file, then `>>> findings:` and the expected
+//! lines. A valid tree expects no lines.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::checks::{self, Check};
+use super::checks::{self, TidyCheck};
 use super::exceptions;
-use super::finding::Finding;
+use super::finding::TidyFinding;
 use super::tables::crates::CRATES;
-use super::tables::exceptions::Exception;
-use super::tree::Tree;
+use super::tables::exceptions::TidyException;
+use super::tree::SourceTree;
 
 #[derive(Default)]
 struct Case {
@@ -21,7 +21,7 @@ struct Case {
 }
 
 #[test]
-fn each_check_finds_what_its_cases_say() {
+fn each_check_reports_the_expected_findings() {
     let mut failures = Vec::new();
     for (name, check) in checks::ALL {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("src/tidy/cases/{name}.txt"));
@@ -35,8 +35,8 @@ fn each_check_finds_what_its_cases_say() {
 }
 
 /// Says how the findings of a case differ from what it expects.
-fn failure(name: &str, check: Check, case: Case) -> Option<String> {
-    let tree = Tree::new(case.files);
+fn failure(name: &str, check: TidyCheck, case: Case) -> Option<String> {
+    let tree = SourceTree::new(case.files);
     assert!(tree.unreadable.is_empty(), "{name}, {}: {:?}", case.title, tree.unreadable);
     let mut found = check(&tree);
     found.sort();
@@ -57,7 +57,7 @@ fn parse(text: &str) -> Vec<Case> {
         if let Some(section) = line.strip_prefix(">>> ") {
             section.clone_into(&mut current);
         } else if let Some(path) = current.strip_prefix("file: ") {
-            let lines = repeated(line);
+            let lines = expand_repetition(line);
             case.files.entry(path.to_owned()).or_default().push_str(&lines);
         } else if !line.is_empty() {
             case.findings.push_str(line);
@@ -67,8 +67,8 @@ fn parse(text: &str) -> Vec<Case> {
     cases
 }
 
-/// `<<< 70 times: text` stands for 70 lines.
-fn repeated(line: &str) -> String {
+/// Expands `<<< 70 times: text` to 70 lines.
+fn expand_repetition(line: &str) -> String {
     let repeat = line.strip_prefix("<<< ").and_then(|rest| rest.split_once(" times: "));
     match repeat {
         Some((times, text)) => format!("{text}\n").repeat(times.parse().expect("a count stands before `times`")),
@@ -79,7 +79,7 @@ fn repeated(line: &str) -> String {
 #[test]
 fn the_table_of_crates_has_no_cycle() {
     for (height, row) in CRATES.iter().enumerate() {
-        for known in row.knows {
+        for known in row.dependencies {
             let below = CRATES[..height].iter().any(|lower| lower.name == *known);
             assert!(below, "`{}` knows `{known}`, which is not above it in the table", row.name);
         }
@@ -88,20 +88,21 @@ fn the_table_of_crates_has_no_cycle() {
 
 #[test]
 fn a_file_that_does_not_parse_is_a_finding() {
-    let tree = Tree::new([("a.rs".to_owned(), "fn (".to_owned()), ("b/Cargo.toml".to_owned(), "[".to_owned())].into());
+    let tree =
+        SourceTree::new([("a.rs".to_owned(), "fn (".to_owned()), ("b/Cargo.toml".to_owned(), "[".to_owned())].into());
     let places: Vec<(&str, usize)> = tree.unreadable.iter().map(|found| (found.path.as_str(), found.line)).collect();
     assert_eq!(places, [("a.rs", 1), ("b/Cargo.toml", 1)]);
 }
 
 #[test]
-fn an_exception_excuses_its_finding_and_is_reported_when_it_excuses_none() {
-    let found = Finding { check: "unfinished", ..Finding::new("src/stub.rs", 7, "a stub", "finish it") };
-    let row = |path| Exception { check: "unfinished", path, mentions: "stub", reason: "a test" };
+fn exceptions_hide_findings_and_unused_ones_are_reported() {
+    let found = TidyFinding { check: "unfinished", ..TidyFinding::new("src/stub.rs", 7, "a stub", "finish it") };
+    let row = |path| TidyException { check: "unfinished", path, mentions: "stub", reason: "a test" };
 
     assert_eq!(exceptions::apply(&[row("src/stub.rs")], vec![found.clone()]), []);
 
     let kept = exceptions::apply(&[row("src/other.rs")], vec![found.clone()]);
     assert_eq!(kept[0], found);
-    assert_eq!(kept[1].what, "the exception from unfinished for `src/other.rs` excuses nothing");
+    assert_eq!(kept[1].problem, "the exception from unfinished for `src/other.rs` excuses nothing");
     assert_eq!(kept.len(), 2);
 }

@@ -1,4 +1,5 @@
-//! The checkout as the checks see it: every text file that is tracked or about to be, Rust files parsed, members listed.
+//! The checkout as the checks see it: every text file that is tracked or about to be, Rust files parsed, members
+//! listed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -6,27 +7,27 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 
-use super::document::Document;
-use super::finding::Finding;
-use super::member::{Manifest, Member};
-use super::source::Source;
+use super::finding::TidyFinding;
+use super::markdown::MarkdownFile;
+use super::member::{CargoManifest, WorkspaceMember};
+use super::source::RustFile;
 
 #[derive(Default)]
-pub struct Tree {
+pub struct SourceTree {
     /// Text by path from the root of the checkout, with `/`.
     pub files: BTreeMap<String, String>,
-    /// The files that hold no text.
+    /// The paths of the files that are not UTF-8.
     pub binaries: BTreeSet<String>,
-    pub sources: Vec<Source>,
-    pub documents: Vec<Document>,
+    pub sources: Vec<RustFile>,
+    pub documents: Vec<MarkdownFile>,
     /// The root manifest, if the tree has one.
-    pub workspace: Option<Manifest>,
-    pub members: Vec<Member>,
+    pub workspace: Option<CargoManifest>,
+    pub members: Vec<WorkspaceMember>,
     /// Files that cannot be parsed and so are not checked.
-    pub unreadable: Vec<Finding>,
+    pub unreadable: Vec<TidyFinding>,
 }
 
-impl Tree {
+impl SourceTree {
     /// Reads the checkout at `root`: what git tracks and what it would add.
     pub fn read(root: &Path) -> anyhow::Result<Self> {
         let listing = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
@@ -58,19 +59,20 @@ impl Tree {
             } else if path == "Cargo.toml" || path.ends_with("/Cargo.toml") {
                 tree.add_manifest(path, text);
             } else if path.ends_with(".md") {
-                tree.documents.push(Document::parse(path, text));
+                tree.documents.push(MarkdownFile::parse(path, text));
             }
         }
         tree.leave_out_other_workspaces(&files);
         tree.files = files;
-        tree.spread_test_modules();
+        tree.mark_test_modules();
         tree
     }
 
-    /// The member whose folder holds `path`, the innermost one if they nest.
-    pub fn member_of(&self, path: &str) -> Option<&Member> {
-        let holds = |member: &&Member| path.strip_prefix(&member.folder).is_some_and(|rest| rest.starts_with('/'));
-        self.members.iter().filter(holds).max_by_key(|member| member.folder.len())
+    /// Returns the member whose directory contains `path`, or the innermost one if they nest.
+    pub fn member_of(&self, path: &str) -> Option<&WorkspaceMember> {
+        let holds =
+            |member: &&WorkspaceMember| path.strip_prefix(&member.directory).is_some_and(|rest| rest.starts_with('/'));
+        self.members.iter().filter(holds).max_by_key(|member| member.directory.len())
     }
 
     /// The paths of all files, text or not.
@@ -79,11 +81,16 @@ impl Tree {
     }
 
     fn add_source(&mut self, path: &str, text: &str) {
-        match Source::parse(path, text) {
+        match RustFile::parse(path, text) {
             Ok(source) => self.sources.push(source),
             Err(error) => {
                 let line = error.span().start().line.max(1);
-                self.unreadable.push(Finding::new(path, line, format!("not Rust: {error}"), "make it compile first"));
+                self.unreadable.push(TidyFinding::new(
+                    path,
+                    line,
+                    format!("not Rust: {error}"),
+                    "make it compile first",
+                ));
             }
         }
     }
@@ -93,28 +100,28 @@ impl Tree {
             Ok(table) => table,
             Err(error) => {
                 let what = format!("not TOML: {error}").lines().next().unwrap_or_default().to_owned();
-                self.unreadable.push(Finding::new(path, 1, what, "make it parse first"));
+                self.unreadable.push(TidyFinding::new(path, 1, what, "make it parse first"));
                 return;
             }
         };
-        let manifest = Manifest { path: path.to_owned(), text: text.to_owned(), table };
+        let manifest = CargoManifest { path: path.to_owned(), text: text.to_owned(), table };
         if path == "Cargo.toml" {
             self.workspace = Some(manifest);
         } else {
-            self.members.extend(Member::new(manifest));
+            self.members.extend(WorkspaceMember::new(manifest));
         }
     }
 
-    /// A folder with a workspace of its own decides for itself what its members may use. Their sources are checked all the same.
+    /// Removes the members of nested workspaces, which choose their own dependencies. Their sources are still checked.
     fn leave_out_other_workspaces(&mut self, files: &BTreeMap<String, String>) {
         let manifests = files.iter().filter(|(_, text)| text.lines().any(|line| line == "[workspace]"));
         for folder in manifests.filter_map(|(path, _)| path.strip_suffix("/Cargo.toml")) {
-            self.members.retain(|member| !Path::new(&member.folder).starts_with(folder));
+            self.members.retain(|member| !Path::new(&member.directory).starts_with(folder));
         }
     }
 
-    /// What is declared under `#[cfg(test)]` is test code, with everything below it.
-    fn spread_test_modules(&mut self) {
+    /// Marks the modules that are declared under `#[cfg(test)]`, and all their submodules, as test code.
+    fn mark_test_modules(&mut self) {
         let modules: Vec<String> = self.sources.iter().flat_map(|source| source.test_modules.clone()).collect();
         for source in &mut self.sources {
             source.is_test |= modules.iter().any(|module| {

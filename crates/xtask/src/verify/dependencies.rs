@@ -1,22 +1,22 @@
-//! Licences, sources and duplicates of dependencies, as `deny.toml` allows them. cargo-deny is no part of the toolchain: without it the
-//! stage says that it is skipped, and in CI it fails.
+//! Checks the licences, sources and duplicates of dependencies against `deny.toml`. cargo-deny is not part of the
+//! toolchain. Without it, the stage is skipped locally and fails in CI.
 
 use std::path::Path;
 
-use crate::stage::{Outcome, cargo, command, is_installed, timed};
+use crate::stage::{StageOutcome, cargo, command, is_installed, timed};
 
 const CHECK: [&str; 6] = ["deny", "--locked", "check", "licenses", "sources", "bans"];
 
 /// Runs the stage.
-pub fn run(root: &Path) -> anyhow::Result<Outcome> {
+pub fn run(root: &Path) -> anyhow::Result<StageOutcome> {
     if is_installed(root, "deny") {
         return cargo(root, &CHECK);
     }
     missing(std::env::var_os("CI").is_some_and(|value| !value.is_empty()))
 }
 
-/// The stage where cargo-deny is not installed.
-fn missing(is_ci: bool) -> anyhow::Result<Outcome> {
+/// Returns the stage's outcome when cargo-deny is not installed.
+fn missing(is_ci: bool) -> anyhow::Result<StageOutcome> {
     let verdict = if is_ci { "required in CI" } else { "skipped" };
     let line = format!("{}  # {verdict}: cargo-deny is missing", command(&CHECK));
     timed(line, || {

@@ -4,38 +4,43 @@ use baton_model::conversation::AgentAction;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::Rejected;
-use crate::acts::Act;
-use crate::parts::clock::Clock;
-use crate::parts::forms::Forms;
-use crate::parts::text::counted;
+use super::RejectedForm;
+use crate::actions::FormAction;
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::PageContext;
+use crate::components::text::count_with_noun;
 
-pub(super) fn buttons(forms: Forms<'_>, thread: &pb::Thread, conversation: &pb::Conversation, agent: &str) -> Markup {
+pub(super) fn buttons(
+    context: PageContext<'_>,
+    thread: &pb::Thread,
+    conversation: &pb::Conversation,
+    agent: &str,
+) -> Markup {
     let revision = conversation.revision.to_string();
     let about = [("customer", conversation.customer_id.as_str()), ("revision", &revision)];
     html! {
         div.acts {
             @if conversation.owner == agent {
-                (forms.button(Act::Converse(AgentAction::Release), &about, "Release"))
+                (context.button(FormAction::Conversation(AgentAction::Release), &about, "Release"))
             } @else {
-                (forms.button(Act::Converse(AgentAction::Take), &about, "Take over"))
+                (context.button(FormAction::Conversation(AgentAction::Take), &about, "Take over"))
             }
             @if conversation.state != "closed" {
-                (forms.confirmed(Act::Converse(AgentAction::Close), &about, "Close", &closing(thread, conversation)))
+                (context.confirmed(FormAction::Conversation(AgentAction::Close), &about, "Close", &closing(thread, conversation)))
             }
         }
     }
 }
 
 pub(super) fn form(
-    forms: Forms<'_>,
+    context: PageContext<'_>,
     thread: &pb::Thread,
     conversation: &pb::Conversation,
-    clock: &Clock,
-    rejected: Option<&Rejected<'_>>,
+    clock: &TimeFormatter,
+    rejected: Option<&RejectedForm<'_>>,
 ) -> Markup {
     let typed = |name| rejected.map_or("", |rejected| rejected.form.get(name));
-    let act = Act::Converse(AgentAction::Reply);
+    let action = FormAction::Conversation(AgentAction::Reply);
     let inputs = html! {
         div.acts role="radiogroup" aria-label="Kind" {
             label.tick { input type="radio" name="kind" value="reply" checked[typed("kind") != "note"]; "Reply" }
@@ -70,16 +75,17 @@ pub(super) fn form(
     };
     html! {
         div #composer.sheet {
-            @if let Some(rejected) = rejected { p.note.bad role="alert" { b { "Not done: " } (rejected.problem.sentence()) } }
-            (forms.of(act, &[("customer", &conversation.customer_id), ("revision", &conversation.revision.to_string())], &inputs))
-            (forms.unless_allowed(act, "You need the approver or the operator role to answer."))
+            @if let Some(rejected) = rejected { p.note.bad role="alert" { b { "Not done: " } (rejected.problem.message_html()) } }
+            (context.form(action, &[("customer", &conversation.customer_id), ("revision", &conversation.revision.to_string())], &inputs))
+            (context.unless_allowed(action, "You need the approver or the operator role to answer."))
         }
     }
 }
 
-/// Asks about the waiting messages. A reply alone has held none back, so they are sent unless the agent says otherwise.
+/// Asks what to do with the waiting messages on closing. A reply alone has deferred none, so they are sent unless the
+/// agent chooses otherwise.
 fn closing(thread: &pb::Thread, conversation: &pb::Conversation) -> Markup {
-    let waiting = counted(thread.waiting_messages.len() as u64, "waiting message");
+    let waiting = count_with_noun(thread.waiting_messages.len() as u64, "waiting message");
     let cancels = conversation.pauses;
     html! {
         @if !conversation.team.is_empty() {

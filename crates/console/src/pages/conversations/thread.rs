@@ -1,25 +1,30 @@
-//! One conversation: what was said, who owns it, and who the customer is.
+//! One conversation: its messages, its owner and its customer.
 
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::{Rejected, composer, labels, name};
-use crate::address::Address;
-use crate::pages::customer::side;
-use crate::parts::clock::Clock;
-use crate::parts::fate;
-use crate::parts::forms::Forms;
-use crate::parts::text::{counted, fields, object};
-use crate::problem::Problem;
+use super::{RejectedForm, composer, labels, name};
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::PageContext;
+use crate::components::message_status;
+use crate::components::text::{count_with_noun, fields, object};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
+use crate::pages::customer::sidebar;
 
 const EVENTS_SHOWN: usize = 5;
 
-/// `agent` is the visitor as an owner. The forms are not live, so they keep the revision that the visitor has certainly been shown.
-pub(super) async fn show(forms: Forms<'_>, agent: &str, rejected: Option<&Rejected<'_>>) -> Result<Markup, Problem> {
-    let Forms { visitor, page } = forms;
+/// Renders the thread. `agent` is the user's name as a conversation owner. The forms get no live updates, so they keep
+/// a revision that the user has certainly seen.
+pub(super) async fn show(
+    context: PageContext<'_>,
+    agent: &str,
+    rejected: Option<&RejectedForm<'_>>,
+) -> Result<Markup, ConsoleError> {
+    let PageContext { visitor, page } = context;
     let id = page.get("customer");
     let request =
-        pb::GetConversationRequest { workspace: 0, customer_id: id.to_owned(), page_token: page.owned("earlier") };
+        pb::GetConversationRequest { workspace: 0, customer_id: id.to_owned(), page_token: page.get_owned("earlier") };
     let thread = visitor.api.conversations().get(request).await?.into_inner();
     let customer = visitor.api.customer(id).await?;
     let timeline = visitor
@@ -29,7 +34,7 @@ pub(super) async fn show(forms: Forms<'_>, agent: &str, rejected: Option<&Reject
         .await?
         .into_inner();
     let conversation = thread.conversation.clone().unwrap_or_default();
-    let clock = Clock::of(&customer);
+    let clock = TimeFormatter::for_customer(&customer);
     let is_paused = conversation.pauses
         && conversation.pause_end_time.is_none_or(|end| customer.time.unwrap_or_default().seconds < end.seconds);
     let is_latest = page.get("earlier").is_empty();
@@ -45,13 +50,13 @@ pub(super) async fn show(forms: Forms<'_>, agent: &str, rejected: Option<&Reject
                         @else { bdi { (conversation.owner) } " has taken this over" }
                     }
                 }
-                @if is_latest { (composer::buttons(forms, &thread, &conversation, agent)) }
+                @if is_latest { (composer::buttons(context, &thread, &conversation, agent)) }
             }
             div #entries data-region {
                 @if is_paused {
                     p.note.wait {
                         b { "Only transactional messages go out until this is closed. " }
-                        "Waiting: " (counted(thread.waiting_messages.len() as u64, "message")) "."
+                        "Waiting: " (count_with_noun(thread.waiting_messages.len() as u64, "message")) "."
                     }
                 } @else if customer.pause.is_some() {
                     p.note.wait { "The customer is paused. Only your replies go out." }
@@ -62,19 +67,19 @@ pub(super) async fn show(forms: Forms<'_>, agent: &str, rejected: Option<&Reject
                 }
             }
             @if is_latest {
-                (composer::form(forms, &thread, &conversation, &clock, rejected))
+                (composer::form(context, &thread, &conversation, &clock, rejected))
             } @else {
                 a href=(other_page("")) { "Back to the latest" }
             }
         }
-        (about(&customer, &thread, &timeline.entries, &clock))
+        (customer_summary(&customer, &thread, &timeline.entries, &clock))
     })
 }
 
-fn entry(entry: &pb::ThreadEntry, index: usize, conversation: &pb::Conversation, clock: &Clock) -> Markup {
+fn entry(entry: &pb::ThreadEntry, index: usize, conversation: &pb::Conversation, clock: &TimeFormatter) -> Markup {
     let kind = entry.r#type.as_str();
     let author = html! { bdi { (entry.author) } };
-    let journey = html! { "Journey " a href=(Address::journey(&entry.author)) { (author) } };
+    let journey = html! { "Journey " a href=(PageUrl::journey(&entry.author)) { (author) } };
     html! {
         li data-type=(kind) {
             small {
@@ -98,8 +103,8 @@ fn entry(entry: &pb::ThreadEntry, index: usize, conversation: &pb::Conversation,
                         details id={ "quoted-" (index) } { summary { "Show quoted text" } p dir="auto" { (entry.full_text) } }
                     }
                     @if let Some(message) = &entry.message {
-                        a href=(Address::message(&message.customer_id, &message.id)) { "Show the message" }
-                        " " (fate::pill(message)) " " small { (fate::reason(message)) }
+                        a href=(PageUrl::message(&message.customer_id, &message.id)) { "Show the message" }
+                        " " (message_status::pill(message)) " " small { (message_status::reason(message)) }
                     }
                 }
             }
@@ -107,7 +112,12 @@ fn entry(entry: &pb::ThreadEntry, index: usize, conversation: &pb::Conversation,
     }
 }
 
-fn about(customer: &pb::Customer, thread: &pb::Thread, timeline: &[pb::TimelineEntry], clock: &Clock) -> Markup {
+fn customer_summary(
+    customer: &pb::Customer,
+    thread: &pb::Thread,
+    timeline: &[pb::TimelineEntry],
+    clock: &TimeFormatter,
+) -> Markup {
     let events = timeline.iter().filter_map(|entry| Some((entry.time, entry.event.as_ref()?)));
     let events = events.filter(|(_, event)| {
         event.r#type() == pb::EventType::Track
@@ -117,7 +127,7 @@ fn about(customer: &pb::Customer, thread: &pb::Thread, timeline: &[pb::TimelineE
     html! {
         aside #about data-region aria-label="Customer" {
             section.sheet {
-                div.apart { h2 { "Customer" } a href=(Address::customer(&customer.customer_id)) { "Timeline" } }
+                div.apart { h2 { "Customer" } a href=(PageUrl::customer(&customer.customer_id)) { "Timeline" } }
                 dl {
                     @for route in &thread.routes { dt { bdi { (route.channel) } } dd { bdi { (route.address) } } }
                     dt { "Local time" } dd { (clock.now(customer.time)) }
@@ -126,7 +136,7 @@ fn about(customer: &pb::Customer, thread: &pb::Thread, timeline: &[pb::TimelineE
                     }
                 }
                 (fields(&object(thread.payload.as_ref(), "")))
-                p.onward { a href=(Address::contact(&customer.customer_id)) { "Correct an address, or unsubscribe" } }
+                p.onward { a href=(PageUrl::contact(&customer.customer_id)) { "Correct an address, or unsubscribe" } }
             }
             section.sheet {
                 h2 { "Latest events" }
@@ -137,7 +147,7 @@ fn about(customer: &pb::Customer, thread: &pb::Thread, timeline: &[pb::TimelineE
                     }
                 }
             }
-            (side::waiting(customer, clock))
+            (sidebar::pending_messages(customer, clock))
         }
     }
 }

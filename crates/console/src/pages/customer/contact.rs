@@ -1,4 +1,5 @@
-//! How a customer is contacted, and what a support agent can change about it. Only the customer can undo an opt-out or a complaint.
+//! How a customer is contacted, and what a support agent can change about it. Only the customer can undo an opt-out or
+//! a complaint.
 
 use baton_model::profile::ALL_TOPICS;
 use baton_wire::pb::v1 as pb;
@@ -9,19 +10,19 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use tonic::{Code, Status};
 
-use super::{MESSAGES, framed, holds, merge};
-use crate::acts::{Act, send_again};
-use crate::address::Address;
-use crate::api::Api;
-use crate::pages::customers::at_once;
-use crate::pages::{Page, Section, Shown};
-use crate::parts::clock::Clock;
-use crate::parts::fate;
-use crate::parts::forms::Forms;
-use crate::parts::scan::who;
-use crate::parts::text::object;
-use crate::problem::Problem;
-use crate::visitor::Visitor;
+use super::{MESSAGES_MAX, merge, suspension_notice, tab_page};
+use crate::actions::{FormAction, send_again};
+use crate::api::ConsoleApi;
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::PageContext;
+use crate::components::message_status;
+use crate::components::scan::customer_link;
+use crate::components::text::object;
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
+use crate::pages::customers::find_exact;
+use crate::pages::{ConsolePage, NavSection, PageResponse};
+use crate::visitor::ConsoleVisitor;
 
 /// The trait of each address, its label, and the types of channel that use it.
 const ADDRESSES: [(&str, &str, &[&str]); 2] =
@@ -33,24 +34,35 @@ const FAILURES_MAX: usize = 10;
 /// An older message is probably out of date, so a correction sends it again only if the agent ticks it.
 const RECENT_SECONDS: i64 = 7 * 86_400;
 
-struct Contact<'c> {
-    forms: Forms<'c>,
+struct ContactPage<'c> {
+    forms: PageContext<'c>,
     customer: &'c pb::Customer,
-    clock: Clock,
+    clock: TimeFormatter,
     /// Differs each time that the page is shown, so that only a form that is sent twice counts as a repetition.
-    request: String,
+    request_id: String,
 }
 
-pub(in crate::pages) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let api = &forms.visitor.api;
-    let id = forms.page.get("id");
-    let mut sends = forms.visitor.api.messages();
-    let listed =
-        sends.list(pb::ListMessagesRequest { customer_id: id.to_owned(), page_size: MESSAGES, ..Default::default() });
-    let (customer, messages, topics, channels) =
-        futures::try_join!(api.customer(id), listed, all(api, "Topic"), all(api, "Channel"))?;
-    let contact =
-        Contact { forms, customer: &customer, clock: Clock::of(&customer), request: api.node.wall_now().to_string() };
+pub(in crate::pages) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let api = &context.visitor.api;
+    let id = context.page.get("id");
+    let mut sends = context.visitor.api.messages();
+    let listed = sends.list(pb::ListMessagesRequest {
+        customer_id: id.to_owned(),
+        page_size: MESSAGES_MAX,
+        ..Default::default()
+    });
+    let (customer, messages, topics, channels) = futures::try_join!(
+        api.customer(id),
+        listed,
+        documents_of_kind(api, "Topic"),
+        documents_of_kind(api, "Channel")
+    )?;
+    let contact = ContactPage {
+        forms: context,
+        customer: &customer,
+        clock: TimeFormatter::for_customer(&customer),
+        request_id: api.node.wall_now().to_string(),
+    };
     let failed = failures(&messages.get_ref().messages);
     let mut addresses = Vec::new();
     for (name, label, types) in ADDRESSES {
@@ -63,7 +75,7 @@ pub(in crate::pages) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         addresses.push(contact.address(name, label, types, missed.copied()).await?);
     }
     let body = html! {
-        (holds(forms, &customer, &contact.clock))
+        (suspension_notice(context, &customer, &contact.clock))
         div.with-side {
             div {
                 section #addresses.sheet { h2 { "Addresses" } @for address in addresses { (address) } }
@@ -73,16 +85,20 @@ pub(in crate::pages) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
             aside aria-label="Identity and personal data" { (contact.identity()) }
         }
     };
-    Ok(framed(forms.page, &customer, body))
+    Ok(tab_page(context.page, &customer, body))
 }
 
-pub(crate) async fn act(visitor: &Visitor, form: &Address, act: Act) -> Result<Shown, Problem> {
-    let [customer_id, reason, value] = ["customer", "reason", "value"].map(|name| form.owned(name));
+pub(crate) async fn perform(
+    visitor: &ConsoleVisitor,
+    form: &PageUrl,
+    action: FormAction,
+) -> Result<PageResponse, ConsoleError> {
+    let [customer_id, reason, value] = ["customer", "reason", "value"].map(|name| form.get_owned(name));
     let by = visitor.name.clone();
-    let mut next = Address::contact(&customer_id).with("done", act.name());
-    // The Back button restores a form with its `request`, and the value may then be another.
+    let mut next = PageUrl::contact(&customer_id).with("done", action.name());
+    // The Back button restores a form with the same `request`, but the user may then enter a different value.
     let id = format!("{:.32x}", Sha256::digest([form.get("request"), &value].concat()));
-    if act == Act::Lift {
+    if action == FormAction::LiftSuppression {
         let request = pb::LiftSuppressionRequest {
             address: value,
             cause: "bounce".to_owned(),
@@ -93,13 +109,13 @@ pub(crate) async fn act(visitor: &Visitor, form: &Address, act: Act) -> Result<S
             ..Default::default()
         };
         visitor.api.suppressions().lift(request).await?;
-        return Ok(Shown::Elsewhere(next));
+        return Ok(PageResponse::Redirect(next));
     }
-    if act == Act::Correct && form.get("shared").is_empty() {
-        let mut others = at_once(&visitor.api, value.trim()).await?;
+    if action == FormAction::CorrectAddress && form.get("shared").is_empty() {
+        let mut others = find_exact(&visitor.api, value.trim()).await?;
         others.retain(|other| *other != customer_id);
         if !others.is_empty() {
-            return Ok(Shown::Page(shared_address(visitor, form, &others)));
+            return Ok(PageResponse::Page(shared_address(visitor, form, &others)));
         }
     }
     let change = Some(match form.get("what") {
@@ -110,28 +126,29 @@ pub(crate) async fn act(visitor: &Visitor, form: &Address, act: Act) -> Result<S
     });
     let request = pb::UpdateContactRequest { workspace: 0, customer_id, by, reason, request_id: id.clone(), change };
     visitor.api.customers().update_contact(request).await?;
-    if let Some(again) = Act::named(form.get("again")) {
+    if let Some(again) = FormAction::from_name(form.get("again")) {
         let sent = send_again(visitor, &form.clone().with("request", &id), again).await;
-        let sent =
-            sent.map_err(|problem| problem.after("the address is corrected, but sending the message again failed"))?;
+        let sent = sent.map_err(|problem| {
+            problem.with_progress("the address is corrected, but sending the message again failed")
+        })?;
         next = sent.map_or(next, |message| message.with("done", again.name()));
     }
-    Ok(Shown::Elsewhere(next))
+    Ok(PageResponse::Redirect(next))
 }
 
-/// Asks before a customer gets an address that others have.
-fn shared_address(visitor: &Visitor, form: &Address, others: &[String]) -> Page {
-    let back = Address::contact(form.get("customer"));
+/// Renders a confirmation page for an address that other customers already have.
+fn shared_address(visitor: &ConsoleVisitor, form: &PageUrl, others: &[String]) -> ConsolePage {
+    let back = PageUrl::contact(form.get("customer"));
     let confirmed = form.clone().with("shared", "1");
     let fields: Vec<_> = confirmed.fields().map(|(name, value)| (name.as_str(), value.as_str())).collect();
     let buttons = html! { div.acts { button { "Use it for both" } a.button href=(back) { "Cancel" } } };
     let body = html! { section.sheet.fields {
         p { "Nothing has changed yet. " b { bdi { (form.get("value")) } } " belongs to:" }
-        ul.plain { @for other in others { li { (who(other, "")) } } }
+        ul.plain { @for other in others { li { (customer_link(other, "")) } } }
         p { "If they are the same person, merge them instead. Otherwise one person would get the other’s messages. This customer’s opt-outs would stay with the address, even if you change it back." }
-        (Forms { visitor, page: &back }.of(Act::Correct, &fields, &buttons))
+        (PageContext { visitor, page: &back }.form(FormAction::CorrectAddress, &fields, &buttons))
     } };
-    Page::new(Section::Customers, "Another customer has this address", body)
+    ConsolePage::new(NavSection::Customers, "Another customer has this address", body)
 }
 
 /// The messages that did not arrive and were not sent again, newest first.
@@ -142,39 +159,39 @@ pub(super) fn failures(messages: &[pb::Message]) -> Vec<&pb::Message> {
             && message.resend_of.is_empty()
             && matches!(message.reason.as_str(), "suppression_list" | "unreachable");
         (remedy(message).is_some() || is_lost_receipt)
-            && messages.iter().all(|other| other.resend_of != message.id || !is_tried(other))
+            && messages.iter().all(|other| other.resend_of != message.id || !was_attempted(other))
     };
     messages.iter().filter(is_open).take(FAILURES_MAX).collect()
 }
 
-fn is_tried(message: &pb::Message) -> bool {
-    fate::may_arrive(message) || remedy(message).is_some()
+fn was_attempted(message: &pb::Message) -> bool {
+    message_status::may_arrive(message) || remedy(message).is_some()
 }
 
-fn remedy(message: &pb::Message) -> Option<Act> {
-    match fate::of(message).0 {
-        _ if matches!(message.state.as_str(), "failed" | "render_error" | "dead") => Some(Act::Retry),
-        "bounced" | "undelivered" => Some(Act::Resend),
+fn remedy(message: &pb::Message) -> Option<FormAction> {
+    match message_status::name_and_tone(message).0 {
+        _ if matches!(message.state.as_str(), "failed" | "render_error" | "dead") => Some(FormAction::Retry),
+        "bounced" | "undelivered" => Some(FormAction::Resend),
         _ => None,
     }
 }
 
-async fn all(api: &Api, kind: &str) -> Result<Vec<Value>, Status> {
-    try_join_all(api.ids(kind).await?.iter().map(|id| api.parsed(kind, id))).await
+async fn documents_of_kind(api: &ConsoleApi, kind: &str) -> Result<Vec<Value>, Status> {
+    try_join_all(api.ids(kind).await?.iter().map(|id| api.document_json(kind, id))).await
 }
 
-impl Contact<'_> {
-    fn ask(&self, act: Act, about: &[(&str, &str)], label: &str, more: &Markup) -> Markup {
+impl ContactPage<'_> {
+    fn action_form(&self, action: FormAction, about: &[(&str, &str)], label: &str, more: &Markup) -> Markup {
         self.forms.with_reason(
-            act,
-            &[about, &[("customer", &self.customer.customer_id), ("request", &self.request)]].concat(),
+            action,
+            &[about, &[("customer", &self.customer.customer_id), ("request", &self.request_id)]].concat(),
             label,
             more,
         )
     }
 
     /// The active entries of the suppression list for an address.
-    async fn entries(&self, address: &str) -> Result<Vec<pb::Suppression>, Status> {
+    async fn suppressions(&self, address: &str) -> Result<Vec<pb::Suppression>, Status> {
         // An empty filter would list all addresses.
         if address.trim().is_empty() {
             return Ok(Vec::new());
@@ -194,7 +211,7 @@ impl Contact<'_> {
             self.customer.former_addresses.iter().filter(|former| types.contains(&former.channel_type.as_str()))
         {
             let end = former.end_time.unwrap_or_default().seconds;
-            let entries = self.entries(&former.address).await?.into_iter();
+            let entries = self.suppressions(&former.address).await?.into_iter();
             opt_outs.extend(
                 entries.filter(|entry| entry.cause != "bounce" && entry.time.unwrap_or_default().seconds <= end),
             );
@@ -214,14 +231,14 @@ impl Contact<'_> {
             .get(name)
             .map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
             .unwrap_or_default();
-        let entries = self.entries(&address).await?;
+        let entries = self.suppressions(&address).await?;
         let former_opt_outs = self.former_opt_outs(types).await?;
         let inputs = html! {
             label { "New " (label) input name="value" value=(address) required; }
-            @if let Some((message, act)) = missed.and_then(|message| Some((message, remedy(message)?))) {
+            @if let Some((message, action)) = missed.and_then(|message| Some((message, remedy(message)?))) {
                 input type="hidden" name="id" value=(message.id);
                 @let age = self.customer.time.unwrap_or_default().seconds - message.decide_time.unwrap_or_default().seconds;
-                label.tick { input type="checkbox" name="again" value=(act.name()) checked[age <= RECENT_SECONDS]; span { "Send " bdi { (message.template) } " of " (self.clock.full(message.decide_time)) " again" } }
+                label.tick { input type="checkbox" name="again" value=(action.name()) checked[age <= RECENT_SECONDS]; span { "Send " bdi { (message.template) } " of " (self.clock.full(message.decide_time)) " again" } }
             }
             @if entries.iter().any(|entry| entry.cause != "bounce") { p.note.wait { "The opt-outs above will also apply to the new " (label) ". A complaint will stop only marketing there." } }
             p.hint { "If your own systems send the old " (label) " again, it replaces this one." }
@@ -239,18 +256,18 @@ impl Contact<'_> {
                     " · It stops " bdi { (if entry.scope == "everything" { "marketing" } else { &entry.scope }) } ", unless the customer has subscribed again since."
                 } }
             }
-            @if entries.iter().any(|entry| entry.cause == "bounce") { (self.ask(Act::Lift, &[("value", &address)], "Lift the bounce", &lifting)) }
-            (self.ask(Act::Correct, &[("what", name)], &format!("Correct the {label}"), &inputs))
+            @if entries.iter().any(|entry| entry.cause == "bounce") { (self.action_form(FormAction::LiftSuppression, &[("value", &address)], "Lift the bounce", &lifting)) }
+            (self.action_form(FormAction::CorrectAddress, &[("what", name)], &format!("Correct the {label}"), &inputs))
         } })
     }
 
     fn failure(&self, message: &pb::Message) -> Markup {
         html! { div.record {
             div {
-                p { a href=(Address::message(&message.customer_id, &message.id)) { b { bdi { (message.template) } } } " " (fate::pill(message)) }
-                p.hint { bdi { (message.channel) } " · " (self.clock.full(message.decide_time)) " " (fate::reason(message)) }
+                p { a href=(PageUrl::message(&message.customer_id, &message.id)) { b { bdi { (message.template) } } } " " (message_status::pill(message)) }
+                p.hint { bdi { (message.channel) } " · " (self.clock.full(message.decide_time)) " " (message_status::reason(message)) }
             }
-            @if let Some(act) = remedy(message) { (self.ask(act, &[("id", &message.id)], "Send again", &html! {})) }
+            @if let Some(action) = remedy(message) { (self.action_form(action, &[("id", &message.id)], "Send again", &html! {})) }
             @else { p.hint { "The console cannot resend a dropped message. Ask an engineer to send its event again, with a new message id." } }
         } }
     }
@@ -265,11 +282,11 @@ impl Contact<'_> {
                     p { b { bdi { (name) } } " " span.pill.good[is_on] { (state) } }
                     p.hint { @if let Some(stated) = stated { (self.clock.full(stated.time)) " " bdi { (stated.source) } } @else { "By default" } }
                 }
-                @if is_on { (self.ask(Act::Unsubscribe, &[("what", what), ("value", id)], if what == "topic" { "Unsubscribe" } else { "Withdraw" }, &final_word)) }
+                @if is_on { (self.action_form(FormAction::Unsubscribe, &[("what", what), ("value", id)], if what == "topic" { "Unsubscribe" } else { "Withdraw" }, &final_word)) }
             } }
         };
         html! { section #subscriptions.sheet {
-            div.record { h2 { "Subscriptions and consent" } (self.ask(Act::Unsubscribe, &[("what", "topic"), ("value", ALL_TOPICS)], "Unsubscribe from all marketing", &everything)) }
+            div.record { h2 { "Subscriptions and consent" } (self.action_form(FormAction::Unsubscribe, &[("what", "topic"), ("value", ALL_TOPICS)], "Unsubscribe from all marketing", &everything)) }
             @if topics.is_empty() && self.customer.consents.is_empty() { p.soft { "There are no topics, and no consent is recorded." } }
             @for topic in topics {
                 @let [id, default] = ["id", "default"].map(|field| topic[field].as_str().unwrap_or_default());
@@ -294,14 +311,14 @@ impl Contact<'_> {
                 h2 { "Merged identities" }
                 p { code { bdi { (self.customer.customer_id) } } " " span.pill.now { "primary" } }
                 @for alias in &self.customer.aliases { p { code { bdi { (alias.customer_id) } } } }
-                (merge::offer(self.forms, &self.customer.customer_id))
+                (merge::merge_button(self.forms, &self.customer.customer_id))
             }
             section.sheet.fields {
                 h2 { "Personal data" }
                 p.soft { "The profile, events and messages under all of these ids, with the reasons for each decision." }
-                (self.ask(Act::Export, &[], "Export", &html! {}))
-                (self.ask(Act::Erase, &[], "Erase", &before_erasing))
-                (self.forms.unless_allowed(Act::Export, "You need the approver, operator or privacy role for the actions on this page."))
+                (self.action_form(FormAction::Export, &[], "Export", &html! {}))
+                (self.action_form(FormAction::Erase, &[], "Erase", &before_erasing))
+                (self.forms.unless_allowed(FormAction::Export, "You need the approver, operator or privacy role for the actions on this page."))
             }
         }
     }

@@ -5,27 +5,27 @@ use maud::{Markup, html};
 use serde_json::{Map, Value};
 use tonic::Code;
 
-use super::side::statements;
-use crate::acts::Act;
-use crate::address::Address;
-use crate::pages::why::decisions;
-use crate::pages::{Page, Section};
-use crate::parts::clock::Clock;
-use crate::parts::forms::Forms;
-use crate::parts::scan::who;
-use crate::parts::text::{fields, object, prose};
-use crate::problem::Problem;
+use super::sidebar::consents_and_subscriptions;
+use crate::actions::FormAction;
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::PageContext;
+use crate::components::scan::customer_link;
+use crate::components::text::{fields, object, prose};
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
+use crate::pages::explain::decisions;
+use crate::pages::{ConsolePage, NavSection};
 
 /// The traits that are listed as addresses.
 const ADDRESSES: [&str; 2] = ["email", "phone"];
 
-pub(in crate::pages) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
-    let visitor = forms.visitor;
-    let from = forms.page.get("from").trim();
-    let customer = visitor.api.customer(forms.page.get("customer")).await?;
+pub(in crate::pages) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let visitor = context.visitor;
+    let from = context.page.get("from").trim();
+    let customer = visitor.api.customer(context.page.get("customer")).await?;
     let id = customer.customer_id.as_str();
-    let clock = Clock::of(&customer);
-    let body = if visitor.may(Act::Merge.method()) {
+    let clock = TimeFormatter::for_customer(&customer);
+    let body = if visitor.may_call(FormAction::Merge.method()) {
         let request = pb::MergeCustomersRequest {
             workspace: 0,
             customer_id: id.to_owned(),
@@ -37,27 +37,27 @@ pub(in crate::pages) async fn show(forms: Forms<'_>) -> Result<Page, Problem> {
         };
         let response = visitor.api.customers().merge(request).await;
         let shown = match response {
-            Ok(response) => outcome(forms, response.get_ref(), from, &clock),
+            Ok(response) => outcome(context, response.get_ref(), from, &clock),
             Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {
-                Problem::from(status).told()
+                ConsoleError::from(status).alert()
             }
             Err(status) => return Err(status.into()),
         };
-        html! { form.filters action=(Address::of("merge")) { (inputs(id, from)) } (shown) }
+        html! { form.filters action=(PageUrl::new("merge")) { (inputs(id, from)) } (shown) }
     } else {
         html! { p.note.now { "You need the approver or operator role to merge customers." } }
     };
-    let about = html! { p.soft { "Into " (who(id, &customer.name)) " · times in " (customer.zone) } };
-    Ok(Page { about, ..Page::new(Section::Customers, "Merge customers", body) })
+    let about = html! { p.soft { "Into " (customer_link(id, &customer.name)) " · times in " (customer.zone) } };
+    Ok(ConsolePage { subtitle: about, ..ConsolePage::new(NavSection::Customers, "Merge customers", body) })
 }
 
 /// The button on a customer's page, which asks for the other id.
-pub(super) fn offer(forms: Forms<'_>, id: &str) -> Markup {
+pub(super) fn merge_button(context: PageContext<'_>, id: &str) -> Markup {
     html! {
-        @if forms.visitor.may(Act::Merge.method()) {
+        @if context.visitor.may_call(FormAction::Merge.method()) {
             details.ask {
                 summary.button { "Merge…" }
-                form.act action=(Address::of("merge")) {
+                form.act action=(PageUrl::new("merge")) {
                     p.soft {
                         "Merge another customer into this one. This cannot be undone, so you see a preview first."
                     }
@@ -76,7 +76,12 @@ fn inputs(id: &str, from: &str) -> Markup {
     }
 }
 
-fn outcome(forms: Forms<'_>, response: &pb::MergeCustomersResponse, from: &str, clock: &Clock) -> Markup {
+fn outcome(
+    context: PageContext<'_>,
+    response: &pb::MergeCustomersResponse,
+    from: &str,
+    clock: &TimeFormatter,
+) -> Markup {
     match (response.state.as_str(), &response.customer) {
         ("preview", Some(merged)) => html! {
             p.lead {
@@ -85,7 +90,7 @@ fn outcome(forms: Forms<'_>, response: &pb::MergeCustomersResponse, from: &str, 
             }
             div.with-side {
                 div { (result(merged, clock)) (decisions(&merged.customer_id, &response.decisions, clock)) }
-                aside.sheet aria-label="Confirmation" { (confirmation(forms, &merged.customer_id, from)) }
+                aside.sheet aria-label="Confirmation" { (confirmation(context, &merged.customer_id, from)) }
             }
         },
         ("merged", _) => html! { p.note.good { "Both IDs already belong to this customer." } },
@@ -99,7 +104,7 @@ fn outcome(forms: Forms<'_>, response: &pb::MergeCustomersResponse, from: &str, 
 }
 
 /// The customer as the merge would leave them.
-fn result(merged: &pb::Customer, clock: &Clock) -> Markup {
+fn result(merged: &pb::Customer, clock: &TimeFormatter) -> Markup {
     let (addresses, traits): (Map<String, Value>, Map<String, Value>) =
         object(merged.traits.as_ref(), &merged.traits_json)
             .into_iter()
@@ -121,7 +126,7 @@ fn result(merged: &pb::Customer, clock: &Clock) -> Markup {
             @if traits.is_empty() { p.soft { "No other traits." } }
             (fields(&traits))
         }
-        (statements(merged, clock))
+        (consents_and_subscriptions(merged, clock))
         section.sheet {
             h2 { "Journeys" }
             @if merged.enrolments.is_empty() { p.soft { "Not in any journey." } }
@@ -135,17 +140,17 @@ fn result(merged: &pb::Customer, clock: &Clock) -> Markup {
     }
 }
 
-fn confirmation(forms: Forms<'_>, id: &str, from: &str) -> Markup {
-    let reversed = Address::of("merge").with("customer", from).with("from", id);
+fn confirmation(context: PageContext<'_>, id: &str, from: &str) -> Markup {
+    let reversed = PageUrl::new("merge").with("customer", from).with("from", id);
     let reason = html! {
         div.stacked { label { "Reason" input name="reason" required maxlength="250"; } button.primary { "Merge" } }
     };
     html! {
         p.note.wait {
-            b { "A merge cannot be undone." } " The data of " (who(from, "")) " moves to " (who(id, ""))
+            b { "A merge cannot be undone." } " The data of " (customer_link(from, "")) " moves to " (customer_link(id, ""))
             ", and both IDs then lead to that customer. Make sure that they are the same person."
         }
-        (forms.of(Act::Merge, &[("customer", id), ("from", from)], &reason))
+        (context.form(FormAction::Merge, &[("customer", id), ("from", from)], &reason))
         p.onward { a href=(reversed) { "Preview the merge in the other direction" } }
     }
 }

@@ -5,12 +5,12 @@ use baton_files::contacts::{ContactColumn, ContactField, ContactImport, ContactS
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::{BYTES_MAX, METHOD, Results, TOO_LARGE, input_name};
-use crate::address::Address;
+use super::{BYTES_MAX, ImportResults, METHOD, TOO_LARGE, input_name};
 use crate::api::display_name;
-use crate::pages::{Page, Section};
-use crate::parts::text::{counted, number, prose};
-use crate::visitor::Visitor;
+use crate::components::text::{count_with_noun, number, prose};
+use crate::page_url::PageUrl;
+use crate::pages::{ConsolePage, NavSection};
+use crate::visitor::ConsoleVisitor;
 
 pub(super) const NOT_ALLOWED: &str = "You need the author or operator role to import contacts.";
 
@@ -36,10 +36,10 @@ const PERMISSIONS: [(ContactStatus, &str, &str); 3] = [
     (ContactStatus::Unsubscribed, "All of them have unsubscribed", "For a file that has only opt-outs."),
 ];
 
-pub(super) fn page(visitor: &Visitor, form: &Address, content: &Markup) -> Page {
+pub(super) fn page(visitor: &ConsoleVisitor, form: &PageUrl, content: &Markup) -> ConsolePage {
     let body = html! {
-        form #import method="post" action=(Address::of("import")) enctype="multipart/form-data" {
-            input type="hidden" name="token" value=(visitor.token());
+        form #import method="post" action=(PageUrl::new("import")) enctype="multipart/form-data" {
+            input type="hidden" name="token" value=(visitor.csrf_token());
             section.sheet.fields {
                 label.drop {
                     "Contact files: CSV, Excel, JSON or ZIP"
@@ -61,18 +61,18 @@ pub(super) fn page(visitor: &Visitor, form: &Address, content: &Markup) -> Page 
             div #checked { (content) }
         }
     };
-    let body = if visitor.may(METHOD) {
+    let body = if visitor.may_call(METHOD) {
         body
     } else {
         html! { p.soft { (NOT_ALLOWED) } }
     };
-    Page::new(Section::Customers, "Import", body)
-        .about("From Mailchimp, Klaviyo, Brevo, listmonk or a spreadsheet. Include those who have unsubscribed.")
+    ConsolePage::new(NavSection::Customers, "Import", body)
+        .subtitle("From Mailchimp, Klaviyo, Brevo, listmonk or a spreadsheet. Include those who have unsubscribed.")
 }
 
 pub(super) fn choices(
     import: &ContactImport,
-    form: &Address,
+    form: &PageUrl,
     fingerprint: &str,
     documents: &[pb::Definition],
     side: &Markup,
@@ -112,8 +112,8 @@ pub(super) fn prompt(text: &str) -> Markup {
     html! { section.sheet.fields { h2 { "Nothing has been imported yet" } p { (text) } } }
 }
 
-pub(super) fn results(import: &ContactImport, results: &Results, is_dry_run: bool) -> Markup {
-    let Results { report, examples, download, downloadable } = results;
+pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_run: bool) -> Markup {
+    let ImportResults { report, examples, download, downloadable } = results;
     html! {
         section.sheet.fields {
             h2 { (if is_dry_run { "After the import" } else { "The import is complete" }) }
@@ -132,28 +132,28 @@ pub(super) fn results(import: &ContactImport, results: &Results, is_dry_run: boo
             }
             div.acts {
                 @if is_dry_run {
-                    button.primary name="do" value="import" { "Import " (counted(report.created + report.updated + report.unchanged, "customer")) }
+                    button.primary name="do" value="import" { "Import " (count_with_noun(report.created + report.updated + report.unchanged, "customer")) }
                 } @else {
                     a.button.primary href="/console" { "Continue" }
                 }
                 @if *downloadable > 0 {
                     a.button download="skipped.csv" href={ "data:text/csv;base64," (BASE64_STANDARD.encode(download)) } {
-                        "Download " (counted(*downloadable, "skipped row"))
+                        "Download " (count_with_noun(*downloadable, "skipped row"))
                     }
                 }
             }
         }
         section.sheet.fields {
             h2 { (if is_dry_run { "What changes" } else { "What has changed" }) }
-            p { (counted(report.created, "new customer")) ", " (number(report.updated)) " updated and " (number(report.unchanged)) " unchanged." }
+            p { (count_with_noun(report.created, "new customer")) ", " (number(report.updated)) " updated and " (number(report.unchanged)) " unchanged." }
             p { "No journey starts, every opt-out stays, and empty cells erase nothing." }
-            @if report.lifts_kept > 0 { p.finding.wait { "Lifted in Baton, and not recorded again: " (counted(report.lifts_kept, "opt-out")) "." } }
+            @if report.lifts_kept > 0 { p.finding.wait { "Lifted in Baton, and not recorded again: " (count_with_noun(report.lifts_kept, "opt-out")) "." } }
             @for note in import.notes() { p.finding.wait { (note) } }
         }
     }
 }
 
-fn permission(form: &Address, documents: &[pb::Definition]) -> Markup {
+fn permission(form: &PageUrl, documents: &[pb::Definition]) -> Markup {
     let select = |name: &str, kind: &str| {
         let all: Vec<_> = documents
             .iter()
@@ -177,13 +177,13 @@ fn permission(form: &Address, documents: &[pb::Definition]) -> Markup {
                 label { "Where did they agree?" input name="source" value=(form.get("source")) maxlength="200"; }
             }
             @if documents.iter().all(|document| document.kind != "Purpose") {
-                p.note.wait { "There is no list yet. " a href=(Address::of("start")) target="_blank" { "New list…" } " Then check again." }
+                p.note.wait { "There is no list yet. " a href=(PageUrl::new("start")) target="_blank" { "New list…" } " Then check again." }
             }
         }
     }
 }
 
-fn field(column: &ContactColumn, form: &Address) -> Markup {
+fn field(column: &ContactColumn, form: &PageUrl) -> Markup {
     let name = input_name("column", &column.name);
     let suggested = column.field.to_string();
     let own = ContactField::trait_for(&column.name);

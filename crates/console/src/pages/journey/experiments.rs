@@ -1,4 +1,4 @@
-//! What the hold-out and the splits of a journey have found.
+//! The results of a journey's hold-out and A/B tests.
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::summary::experiment_notes;
@@ -6,21 +6,21 @@ use baton_wire::summary::what_to_check;
 use baton_wire::summary::{net_lift, verdict_lift, verdict_name};
 use maud::{Markup, html};
 
-use crate::acts::Act;
-use crate::parts::forms::Forms;
-use crate::parts::scan::table_with_numbers;
-use crate::parts::text::{decimal, number, percent, prose, real, spaced};
+use crate::actions::FormAction;
+use crate::components::forms::PageContext;
+use crate::components::scan::table_with_numbers;
+use crate::components::text::{decimal, number, percent, prose, spaced, to_f64};
 
-/// The lift over the hold-out, as one of the page's large figures.
+/// Returns the lift over the hold-out as the value and label of a headline statistic.
 pub(super) fn headline(experiments: &[pb::Experiment]) -> Option<(String, &'static str)> {
     let arm = experiments.iter().find(|experiment| experiment.split.is_empty())?.arms.get(1)?;
     Some((lift(arm).unwrap_or_else(|| finding(arm).0), "lift over the hold-out"))
 }
 
-pub(super) fn of(forms: Forms<'_>, journey: &pb::Journey, experiments: &[pb::Experiment]) -> Markup {
+pub(super) fn render(context: PageContext<'_>, journey: &pb::Journey, experiments: &[pb::Experiment]) -> Markup {
     let has_split = journey.steps.iter().any(|step| step.kind == "split");
     html! {
-        @for experiment in experiments { section.sheet { h2 { (title(experiment)) } (results(experiment)) (roll_out(forms, journey, experiment)) } }
+        @for experiment in experiments { section.sheet { h2 { (title(experiment)) } (results(experiment)) (roll_out(context, journey, experiment)) } }
         @if journey.holdout > 0.0 && journey.goal.is_empty() { p.note.now { "To compare with the hold-out, give the journey a " code { "goal" } "." } }
         @else if has_split && experiments.is_empty() { p.note.now { "To compare variants, give the journey a " code { "goal" } "." } }
     }
@@ -34,7 +34,7 @@ pub(in crate::pages) fn title(experiment: &pb::Experiment) -> Markup {
     }
 }
 
-/// The table of its arms, and what a reader must know about it.
+/// Renders the table of an experiment's arms, with its caveats.
 pub(in crate::pages) fn results(experiment: &pb::Experiment) -> Markup {
     let has_value = experiment.arms.iter().any(|arm| arm.value != 0.0);
     let values = ["Value per unit", "Lift in value", "Net value"].into_iter().filter(|_| has_value);
@@ -55,7 +55,7 @@ pub(in crate::pages) fn results(experiment: &pb::Experiment) -> Markup {
 }
 
 /// Suggests the variant with the highest significant lift, or else the control.
-fn roll_out(forms: Forms<'_>, journey: &pb::Journey, experiment: &pb::Experiment) -> Markup {
+fn roll_out(context: PageContext<'_>, journey: &pb::Journey, experiment: &pb::Experiment) -> Markup {
     let better = experiment
         .arms
         .iter()
@@ -68,7 +68,7 @@ fn roll_out(forms: Forms<'_>, journey: &pb::Journey, experiment: &pb::Experiment
         label { "Keep measuring" select name="keep" { option value="" { "no: everyone gets the winner" } option value="0.1" { "yes: 10 % keep the control" } } }
     };
     html! { @if !experiment.split.is_empty() && experiment.segment.is_empty() && journey.state != "deleted" {
-        div.onward { (forms.confirmed(Act::RollOut, &[("id", &journey.id), ("experiment", &experiment.split)], "Roll out", &inputs)) }
+        div.onward { (context.confirmed(FormAction::RollOut, &[("id", &journey.id), ("experiment", &experiment.split)], "Roll out", &inputs)) }
     } }
 }
 
@@ -80,7 +80,7 @@ fn row(experiment: &pb::Experiment, arm: &pb::ExperimentArm, has_value: bool) ->
         td.num { (number(arm.goals)) " · " (percent(arm.goals, arm.units)) }
         td.num { (lift(arm).unwrap_or_default()) }
         @if has_value {
-            td.num { (decimal(arm.value / real(arm.units.max(1)), 2)) }
+            td.num { (decimal(arm.value / to_f64(arm.units.max(1)), 2)) }
             td.num { @if let Some((lift, margin)) = arm.value_lift.zip(arm.value_margin) { @if lift > 0.0 { "+" } (decimal(lift, 2)) " ± " (decimal(margin, 2)) } }
                 td.num { (net_lift(experiment, arm)) }
         }

@@ -1,31 +1,31 @@
-//! The steps of a journey in the order of its document. Each way is a link, so a loop is one too.
+//! Lists the steps of a journey in document order. Each edge is a link to its target, which also works for loops.
 
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::Counted;
-use crate::parts::text::{number, spaced};
+use super::JourneyView;
+use crate::components::text::{number, spaced};
 
-pub(super) fn of(counted: &Counted<'_>) -> Markup {
-    let steps = &counted.journey.steps;
-    html! { ol.steps { @for (place, step) in steps.iter().enumerate() {
-        li.item id={ "step" (place) } {
+pub(super) fn render(view: &JourneyView<'_>) -> Markup {
+    let steps = &view.journey.steps;
+    html! { ol.steps { @for (index, step) in steps.iter().enumerate() {
+        li.item id={ "step" (index) } {
             p.apart {
-                a href=(counted.open(&step.id)) aria-current=[(step.id == counted.page.get("step")).then_some("true")] { b { bdi { (name(step)) } } }
-                span.num { (number(counted.at(&step.id).entered)) " entered" }
+                a href=(view.step_url(&step.id)) aria-current=[(step.id == view.page.get("step")).then_some("true")] { b { bdi { (name(step)) } } }
+                span.num { (number(view.step_stats(&step.id).entered)) " entered" }
             }
-            p.soft { bdi { (counted.line(step)) } }
-            ul { @for (to, when) in ways(step) { li.apart {
+            p.soft { bdi { (view.step_summary(step)) } }
+            ul { @for (to, when) in successors(step) { li.apart {
                 span {
                     @if !when.is_empty() { bdi { (when) } " " }
                     @match steps.iter().position(|other| other.id == to) {
-                        Some(there) => { (if there <= place { "↑ back to " } else { "→ " }) a href={ "#step" (there) } { bdi { (name(&steps[there])) } } },
+                        Some(there) => { (if there <= index { "↑ back to " } else { "→ " }) a href={ "#step" (there) } { bdi { (name(&steps[there])) } } },
                         None => "→ the end",
                     }
                 }
-                span.num.soft { (number(counted.went(&step.id, to))) }
+                span.num.soft { (number(view.transition_count(&step.id, to))) }
             } }
-            @for end in counted.ended_early(step) { li.apart { span { "exited here: " bdi { (spaced(&end.name)) } } span.num.soft { (number(end.count)) } } } }
+            @for end in view.ended_early(step) { li.apart { span { "exited here: " bdi { (spaced(&end.name)) } } span.num.soft { (number(end.count)) } } } }
         }
     } } }
 }
@@ -34,16 +34,16 @@ pub(super) fn name(step: &pb::JourneyStep) -> &str {
     if step.name.is_empty() { &step.id } else { &step.name }
 }
 
-/// Each step that it leads to, once, with when.
-pub(super) fn ways(step: &pb::JourneyStep) -> Vec<(&str, String)> {
-    let mut ways: Vec<(&str, String)> = Vec::new();
-    for way in &step.ways {
-        match ways.iter_mut().find(|(to, _)| *to == way.to) {
-            // The usual way needs no word, whatever else leads there.
+/// Returns each distinct target of a step, with the conditions that lead there.
+pub(super) fn successors(step: &pb::JourneyStep) -> Vec<(&str, String)> {
+    let mut targets: Vec<(&str, String)> = Vec::new();
+    for edge in &step.ways {
+        match targets.iter_mut().find(|(to, _)| *to == edge.to) {
+            // The default edge needs no label, even if other edges have the same target.
             Some((_, when)) if when.is_empty() => {}
-            Some((_, when)) => *when = format!("{when}, {}", way.when),
-            None => ways.push((&way.to, way.when.clone())),
+            Some((_, when)) => *when = format!("{when}, {}", edge.when),
+            None => targets.push((&edge.to, edge.when.clone())),
         }
     }
-    ways
+    targets
 }

@@ -3,18 +3,18 @@
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use crate::acts::Act;
-use crate::address::Address;
-use crate::api::{Api, within};
-use crate::pages::publish::PUBLISH_MAX;
-use crate::parts::clock::Clock;
-use crate::parts::forms::Forms;
-use crate::parts::text::number;
-use crate::problem::Problem;
-use crate::visitor::Visitor;
+use crate::actions::FormAction;
+use crate::api::{ConsoleApi, with_timeout};
+use crate::components::clock::TimeFormatter;
+use crate::components::forms::PageContext;
+use crate::components::text::number;
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
+use crate::pages::publish::PUBLISH_TIMEOUT;
+use crate::visitor::ConsoleVisitor;
 
-/// One broadcast, or all published ones if `id` is empty. Pages do without them if the call fails.
-pub(crate) async fn list(api: &Api, id: &str) -> Vec<pb::Broadcast> {
+/// Returns one broadcast, or all published ones if `id` is empty. Returns none if the call fails.
+pub(crate) async fn list(api: &ConsoleApi, id: &str) -> Vec<pb::Broadcast> {
     let listed = api.broadcasts().list(pb::ListBroadcastsRequest { workspace: 0, id: id.to_owned() }).await;
     listed.map(|listed| listed.into_inner().broadcasts).unwrap_or_default()
 }
@@ -29,7 +29,7 @@ pub(super) fn pill(broadcast: &pb::Broadcast) -> Markup {
     html! { span class={ "pill " (tone) } { (broadcast.state) } }
 }
 
-pub(super) fn controls(forms: Forms<'_>, broadcast: &pb::Broadcast) -> Markup {
+pub(super) fn controls(context: PageContext<'_>, broadcast: &pb::Broadcast) -> Markup {
     let about = [("id", broadcast.id.as_str())];
     let terms = |text: &str| html! { p.soft { (text) } };
     let pausing = terms("Its messages wait until you resume it. They then use the newest text.");
@@ -45,34 +45,34 @@ pub(super) fn controls(forms: Forms<'_>, broadcast: &pb::Broadcast) -> Markup {
             progress value=(done) max=((done + waiting).max(1)) aria-label="Progress of the customers who have entered" {}
             p { (number(sent)) " sent, " (number(waiting)) " waiting, " (number(not_sent)) " not sent." }
         }
-        @if broadcast.state == "sending" { p.hint { "Last entry: " (Clock::UTC.full(broadcast.end_time)) } }
+        @if broadcast.state == "sending" { p.hint { "Last entry: " (TimeFormatter::UTC.full(broadcast.end_time)) } }
         div.acts {
             @if broadcast.state == "cancelled" {
-                (forms.confirmed(Act::ResumeBroadcast, &about, "Resume", &restarting))
+                (context.confirmed(FormAction::ResumeBroadcast, &about, "Resume", &restarting))
             } @else if broadcast.pause.is_some() {
-                (forms.button(Act::ResumeBroadcast, &about, "Resume"))
+                (context.button(FormAction::ResumeBroadcast, &about, "Resume"))
             } @else if broadcast.state != "finished" {
-                (forms.with_reason(Act::PauseBroadcast, &about, "Pause", &pausing))
+                (context.with_reason(FormAction::PauseBroadcast, &about, "Pause", &pausing))
             }
             @if !["cancelled", "finished"].contains(&broadcast.state.as_str()) {
-                (forms.confirmed(Act::CancelBroadcast, &about, "Cancel", &cancelling))
+                (context.confirmed(FormAction::CancelBroadcast, &about, "Cancel", &cancelling))
             }
         }
     } }
 }
 
-pub(crate) async fn act(visitor: &Visitor, form: &Address, act: Act) -> Result<(), Problem> {
+pub(crate) async fn perform(visitor: &ConsoleVisitor, form: &PageUrl, action: FormAction) -> Result<(), ConsoleError> {
     let request = pb::ChangeBroadcastRequest {
         workspace: 0,
-        id: form.owned("id"),
+        id: form.get_owned("id"),
         by: visitor.name.clone(),
-        reason: form.owned("reason"),
+        reason: form.get_owned("reason"),
     };
-    let request = within(PUBLISH_MAX, request);
+    let request = with_timeout(PUBLISH_TIMEOUT, request);
     let mut broadcasts = visitor.api.broadcasts();
-    match act {
-        Act::PauseBroadcast => broadcasts.pause(request).await?,
-        Act::CancelBroadcast => broadcasts.cancel(request).await?,
+    match action {
+        FormAction::PauseBroadcast => broadcasts.pause(request).await?,
+        FormAction::CancelBroadcast => broadcasts.cancel(request).await?,
         _ => broadcasts.resume(request).await?,
     };
     Ok(())

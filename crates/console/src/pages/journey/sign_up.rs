@@ -4,14 +4,14 @@ use baton_ports::public_paths::SIGN_UP;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use crate::api::Api;
+use crate::api::ConsoleApi;
 
-/// `None` if the journey has no form.
-pub(super) async fn links(api: &Api, journey: &pb::Journey) -> Option<Markup> {
+/// Renders the links to the form. Returns `None` if the journey has no form.
+pub(super) async fn links(api: &ConsoleApi, journey: &pb::Journey) -> Option<Markup> {
     if journey.category != "transactional" {
         return None;
     }
-    let document = api.parsed("Journey", &journey.id).await.ok()?;
+    let document = api.document_json("Journey", &journey.id).await.ok()?;
     let confirm = document["steps"]
         .as_array()?
         .iter()

@@ -1,21 +1,21 @@
-//! One step: what it has done, its message, its reasons, and some customers to look at.
+//! The details of one step: its statistics, its message, why messages were not sent, and example customers.
 
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::Counted;
+use super::JourneyView;
 use super::list::name;
-use crate::address::Address;
-use crate::api::Api;
-use crate::parts::figures::{counts, customers, reasons};
-use crate::parts::text::{number, percent, spaced};
+use crate::api::ConsoleApi;
+use crate::components::stats::{counts, customers, reasons};
+use crate::components::text::{number, percent, spaced};
+use crate::page_url::PageUrl;
 
-pub(super) async fn detail(api: &Api, counted: &Counted<'_>, step: &pb::JourneyStep) -> Markup {
-    let journey = &counted.journey.id;
-    let row = counted.at(&step.id);
+pub(super) async fn detail(api: &ConsoleApi, view: &JourneyView<'_>, step: &pb::JourneyStep) -> Markup {
+    let journey = &view.journey.id;
+    let row = view.step_stats(&step.id);
     let is_message = step.kind == "message";
-    let letter = if is_message {
-        letter(api, counted.journey, step, row).await
+    let preview = if is_message {
+        message_preview(api, view.journey, step, row).await
     } else {
         html! {}
     };
@@ -37,13 +37,13 @@ pub(super) async fn detail(api: &Api, counted: &Counted<'_>, step: &pb::JourneyS
         ("unsubscribed", row.unsubscribed),
         ("complained", row.complained),
     ];
-    let ways = row.left.iter().map(|way| {
-        (format!("{} → {}", spaced(&way.name), if way.to.is_empty() { "the end" } else { &way.to }), way.clone())
+    let edges = row.left.iter().map(|edge| {
+        (format!("{} → {}", spaced(&edge.name), if edge.to.is_empty() { "the end" } else { &edge.to }), edge.clone())
     });
     let ends = row.exited.iter().map(|end| (format!("exited: {}", spaced(&end.name)), end.clone()));
     html! {
         section.sheet {
-            div.apart { h2 { bdi { (name(step)) } } a href=(counted.page.clone().with("step", "")) { "Close" } }
+            div.apart { h2 { bdi { (name(step)) } } a href=(view.page.clone().with("step", "")) { "Close" } }
             p.soft { bdi { (step.summary) } }
             dl.onward {
                 dt { "entered" } dd.num { (number(row.entered)) }
@@ -51,19 +51,19 @@ pub(super) async fn detail(api: &Api, counted: &Counted<'_>, step: &pb::JourneyS
                 @for (what, count) in reported { @if count > 0 { dt { (what) } dd.num { span.soft { (percent(count, row.sent)) " · " } (number(count)) } } }
                 @for (what, count) in now { @if count > 0 { dt { (what) } dd.num { (number(count)) } } }
             }
-            @if is_message { p.onward { a.button href=(Address::of("audience").with("journey", journey).with("step", &step.id)) { "Who would get this?" } } }
+            @if is_message { p.onward { a.button href=(PageUrl::new("audience").with("journey", journey).with("step", &step.id)) { "Who would get this?" } } }
         }
-        (letter)
+        (preview)
         (counts("Not sent, by reason", journey, reasons(&row.not_sent)))
         (counts("Deferred now, by reason", journey, reasons(&row.held_now)))
         (counts("Deferred so far, by reason", journey, reasons(&row.held)))
-        (counts("How customers left this step", journey, ways.chain(ends)))
+        (counts("How customers left this step", journey, edges.chain(ends)))
         @if !row.customer_ids.is_empty() { section.sheet { h2 { "Recent customers" } (customers(journey, &row.customer_ids)) } }
     }
 }
 
-/// The message as it would go out to somebody who got it; without one, its template.
-async fn letter(api: &Api, journey: &pb::Journey, step: &pb::JourneyStep, row: &pb::Figures) -> Markup {
+/// Renders the message as an earlier recipient would get it today, or else its template.
+async fn message_preview(api: &ConsoleApi, journey: &pb::Journey, step: &pb::JourneyStep, row: &pb::Figures) -> Markup {
     let mut shown = None;
     if let Some(customer_id) = row.recipient_ids.first().cloned() {
         let template = step.template.clone();
@@ -80,7 +80,7 @@ async fn letter(api: &Api, journey: &pb::Journey, step: &pb::JourneyStep, row: &
             let pb::TemplatePreview { subject, text, .. } = preview.into_inner();
             html! {
                 div.letter dir="auto" { @if !subject.is_empty() { p { b { (subject) } } } p.typed { (text) } }
-                p.soft { "As it would be sent to " a href=(Address::customer(&customer_id)) { bdi { (customer_id) } } " today." }
+                p.soft { "As it would be sent to " a href=(PageUrl::customer(&customer_id)) { bdi { (customer_id) } } " today." }
             }
         });
     }
@@ -91,5 +91,5 @@ async fn letter(api: &Api, journey: &pb::Journey, step: &pb::JourneyStep, row: &
             .ok()
             .map(|template| html! { p.letter.typed { code { (template.text) } } });
     }
-    html! { section.sheet { h2 { "Template " a href=(Address::editor("Template", &step.template)) { bdi { (step.template) } } } @if let Some(shown) = shown { (shown) } } }
+    html! { section.sheet { h2 { "Template " a href=(PageUrl::editor("Template", &step.template)) { bdi { (step.template) } } } @if let Some(shown) = shown { (shown) } } }
 }

@@ -1,48 +1,48 @@
-//! Files that somebody edits, and their form. The script adds those that are dropped or chosen.
+//! The YAML files that a user is editing, and their form. The browser script adds files that the user drops or selects.
 
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 use sha2::{Digest, Sha256};
 
-use crate::acts::Act;
-use crate::address::Address;
-use crate::parts::forms::Forms;
+use crate::actions::FormAction;
+use crate::components::forms::PageContext;
+use crate::page_url::PageUrl;
 
-/// The name of what is written here.
+/// The file name of text that is typed into the page.
 const UNNAMED: &str = "new.yaml";
 
-pub(super) struct Draft {
+pub(super) struct YamlDraft {
     pub(super) files: Vec<pb::DocumentFile>,
     /// The newest version when the editing began.
-    pub(super) edited: u64,
+    pub(super) base_version: u64,
 }
 
-impl Draft {
-    /// Fields `name0`, `text0` and so on. A file that was emptied is left out.
-    pub(super) fn of(form: &Address) -> Self {
+impl YamlDraft {
+    /// Reads the fields `name0`, `text0` and so on. A file that was emptied is left out.
+    pub(super) fn from_form(form: &PageUrl) -> Self {
         let mut texts: Vec<(u32, _)> =
             form.fields().filter_map(|(field, text)| Some((field.strip_prefix("text")?.parse().ok()?, text))).collect();
         texts.sort_unstable();
         let file = |(number, text): (u32, &String)| {
-            let name = Some(form.owned(&format!("name{number}"))).filter(|name| !name.is_empty());
-            // Forms end every line so.
+            let name = Some(form.get_owned(&format!("name{number}"))).filter(|name| !name.is_empty());
+            // Browsers submit every line break as CR LF.
             pb::DocumentFile { name: name.unwrap_or_else(|| UNNAMED.to_owned()), text: text.replace("\r\n", "\n") }
         };
         Self {
             files: texts.into_iter().filter(|(_, text)| !text.trim().is_empty()).map(file).collect(),
-            edited: form.number("edited"),
+            base_version: form.number("edited"),
         }
     }
 
-    /// Tells it from every other draft.
+    /// Returns a hash of the files' contents, which identifies the draft.
     pub(super) fn digest(&self) -> String {
         let texts: Vec<_> = self.files.iter().map(|file| file.text.as_str()).collect();
         let digest = Sha256::digest(texts.join("\0"));
         digest.iter().take(16).fold(0_u128, |number, byte| number << 8 | u128::from(*byte)).to_string()
     }
 
-    /// With what a check has found above it.
-    pub(super) fn form(&self, forms: Forms<'_>, review: &Markup) -> Markup {
+    /// Renders the form, with the results of the check (`review`) above the files.
+    pub(super) fn form(&self, context: PageContext<'_>, review: &Markup) -> Markup {
         let inputs = html! {
             (review)
             div #files {
@@ -56,7 +56,7 @@ impl Draft {
                 label #choose hidden { "Add files, or drop them anywhere" input type="file" multiple accept=".yaml,.yml,.json"; }
             }
         };
-        html! { div.draft { (forms.of(Act::Publish, &[("edited", &self.edited.to_string())], &inputs)) } }
+        html! { div.draft { (context.form(FormAction::Publish, &[("edited", &self.base_version.to_string())], &inputs)) } }
     }
 }
 

@@ -1,4 +1,5 @@
-//! What a draft would change: in documents, for running customers, and of what somebody else has published meanwhile.
+//! Shows what publishing a draft would change: the documents, running enrolments, and changes that other users have
+//! published meanwhile.
 
 use std::time::Duration;
 
@@ -6,21 +7,21 @@ use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 use tonic::Status;
 
-use super::draft::Draft;
-use super::faults;
-use crate::address::Address;
-use crate::api::{Api, within};
+use super::draft::YamlDraft;
+use super::errors;
+use crate::api::{ConsoleApi, with_timeout};
+use crate::components::clock::TimeFormatter;
+use crate::components::diff::side_by_side;
+use crate::components::scan::table_with_numbers;
+use crate::components::text::{count_with_noun, number, prose};
 use crate::editor::panels::COUNTED_MAX;
+use crate::page_url::PageUrl;
 use crate::pages::audience;
-use crate::parts::clock::Clock;
-use crate::parts::diff::side_by_side;
-use crate::parts::scan::table_with_numbers;
-use crate::parts::text::{counted, number, prose};
 
-/// A preview asks every customer. Proxies commonly give up after a minute.
-pub(crate) const PREVIEW_MAX: Duration = Duration::from_secs(50);
+/// A preview evaluates every customer. Proxies commonly give up after a minute.
+pub(crate) const PREVIEW_TIMEOUT: Duration = Duration::from_secs(50);
 
-pub(super) async fn of(api: &Api, draft: &Draft) -> Result<Markup, Status> {
+pub(super) async fn render(api: &ConsoleApi, draft: &YamlDraft) -> Result<Markup, Status> {
     if draft.files.is_empty() {
         return Ok(
             html! { p.note.wait role="alert" { "There is nothing to check: write a document below, or drop a file." } },
@@ -30,7 +31,7 @@ pub(super) async fn of(api: &Api, draft: &Draft) -> Result<Markup, Status> {
     let pb::ValidateResponse { errors, changes, warnings, messages, .. } =
         api.definitions().validate(request).await?.into_inner();
     if !errors.is_empty() {
-        return Ok(faults::of(&draft.files, &errors));
+        return Ok(errors::render(&draft.files, &errors));
     }
     if changes.is_empty() {
         return Ok(
@@ -38,43 +39,43 @@ pub(super) async fn of(api: &Api, draft: &Draft) -> Result<Markup, Status> {
         );
     }
     let preview = if changes.iter().all(|change| change.name.starts_with("Template/")) {
-        // A text moves nobody.
+        // Changing a template moves no enrolment.
         Ok(pb::PreviewResponse::default())
     } else {
         api.journeys()
-            .preview(within(PREVIEW_MAX, pb::PreviewRequest { files: draft.files.clone(), sample_size: 0 }))
+            .preview(with_timeout(PREVIEW_TIMEOUT, pb::PreviewRequest { files: draft.files.clone(), sample_size: 0 }))
             .await
             .map(tonic::Response::into_inner)
     };
     let newer: Vec<_> = changes
         .iter()
         .filter_map(|change| change.published.as_ref())
-        .filter(|published| published.version > draft.edited)
+        .filter(|published| published.version > draft.base_version)
         .collect();
     let mut samples = Vec::new();
     for pb::MessageStep { journey, step } in messages.into_iter().take(COUNTED_MAX) {
         let title = format!("{journey} {step}");
         let request = pb::GetAudienceRequest { journey, step, files: draft.files.clone(), ..Default::default() };
         samples.extend(
-            audience::count(api, &Address::of("publish"), request).await.ok().map(|audience| (title, audience)),
+            audience::count(api, &PageUrl::new("publish"), request).await.ok().map(|audience| (title, audience)),
         );
     }
     let mut overtaken = Vec::new();
     for published in &newer {
-        overtaken.push(meanwhile(api, published, draft.edited).await);
+        overtaken.push(concurrent_changes(api, published, draft.base_version).await);
     }
     Ok(html! {
-        p.note.good role="status" { "No errors. " (counted(changes.len() as u64, "document")) " would be published." }
+        p.note.good role="status" { "No errors. " (count_with_noun(changes.len() as u64, "document")) " would be published." }
         @for warning in &warnings { p.note.wait { (prose(warning)) } }
         @for (title, sample) in samples.iter().filter(|(_, sample)| !sample.missing_values.is_empty()) {
             section.sheet {
                 h2 { "Missing values in " bdi { (title) } }
-                p.hint { "From a sample of " (counted(sample.sample.unwrap_or_default().customers, "customer")) "." }
+                p.hint { "From a sample of " (count_with_noun(sample.sample.unwrap_or_default().customers, "customer")) "." }
                 (audience::missing_values(sample, number))
             }
         }
         @for one in overtaken { (one) }
-        section.sheet { h2 { "Immediate effect on customers" } (customers(preview.as_ref(), &changes)) }
+        section.sheet { h2 { "Immediate effect on customers" } (effect_on_customers(preview.as_ref(), &changes)) }
         @for change in &changes { section.sheet {
             h2 { bdi { (change.name) } @if change.published.is_none() { " " span.pill.good { "new" } } }
             @if let Some(published) = &change.published { (side_by_side((&format!("Version {}", published.version), &published.text), ("Your draft", &change.text))) }
@@ -90,20 +91,24 @@ pub(super) async fn of(api: &Api, draft: &Draft) -> Result<Markup, Status> {
     })
 }
 
-/// What somebody else has made of a document since the editing began.
-pub(crate) async fn meanwhile(api: &Api, published: &pb::Definition, edited: u64) -> Markup {
-    let then = if edited == 0 { None } else { api.document(&published.kind, &published.id, edited).await.ok() };
+/// Renders the changes that other users have published to a document since the editing began.
+pub(crate) async fn concurrent_changes(api: &ConsoleApi, published: &pb::Definition, base_version: u64) -> Markup {
+    let then =
+        if base_version == 0 { None } else { api.document(&published.kind, &published.id, base_version).await.ok() };
     html! { section.sheet {
         p.note.wait role="alert" {
             "While you were editing, version " (published.version) " changed "
-            bdi { (published.kind) "/" (published.id) } " on " (Clock::UTC.full(published.publish_time))
+            bdi { (published.kind) "/" (published.id) } " on " (TimeFormatter::UTC.full(published.publish_time))
             ". Publishing your draft will undo any of those changes that it does not include."
         }
         (side_by_side(("When you started editing", then.as_ref().map_or("", |then| &then.text)), (&format!("Version {}", published.version), &published.text)))
     } }
 }
 
-pub(crate) fn customers(preview: Result<&pb::PreviewResponse, &Status>, changes: &[pb::DocumentChange]) -> Markup {
+pub(crate) fn effect_on_customers(
+    preview: Result<&pb::PreviewResponse, &Status>,
+    changes: &[pb::DocumentChange],
+) -> Markup {
     let journeys = match preview {
         Ok(preview) => &preview.journeys,
         Err(status) => {

@@ -8,18 +8,18 @@ use baton_wire::proposal::new_file;
 use serde_json::json;
 use tonic::{Code, Status};
 
-use crate::address::Address;
-use crate::api::{Api, within};
+use crate::api::{ConsoleApi, with_timeout};
 use crate::editor::starters::{SUBSCRIBERS, blank};
-use crate::pages::publish::PUBLISH_MAX;
-use crate::problem::Problem;
-use crate::visitor::Visitor;
+use crate::error::ConsoleError;
+use crate::page_url::PageUrl;
+use crate::pages::publish::PUBLISH_TIMEOUT;
+use crate::visitor::ConsoleVisitor;
 
 pub(super) const TOPIC: &str = "newsletter";
 pub(super) const CHANNEL: &str = "email";
 const PURPOSE: &str = "marketing";
 
-pub(crate) async fn save(visitor: &Visitor, form: &Address) -> Result<(), Problem> {
+pub(crate) async fn save(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<(), ConsoleError> {
     let api = &visitor.api;
     let (kind, id, fields): (_, _, &[_]) = match form.get("step") {
         "list" => ("Topic", TOPIC, &["name", "description"]),
@@ -41,7 +41,7 @@ pub(crate) async fn save(visitor: &Visitor, form: &Address) -> Result<(), Proble
     }
     let mut files = vec![file(kind, id, text)];
     if kind == "Topic" {
-        files.extend(companions(api).await?);
+        files.extend(missing_list_documents(api).await?);
     }
     let request = pb::ApplyRequest {
         files,
@@ -49,7 +49,7 @@ pub(crate) async fn save(visitor: &Visitor, form: &Address) -> Result<(), Proble
         edited_version: Some(form.number("version")),
         ..Default::default()
     };
-    api.definitions().apply(within(PUBLISH_MAX, request)).await.map_err(|status| {
+    api.definitions().apply(with_timeout(PUBLISH_TIMEOUT, request)).await.map_err(|status| {
         let fault = document_faults::find(status.details()).and_then(|invalid| invalid.errors.into_iter().next());
         fault.map_or(status, |fault| {
             Status::invalid_argument(format!("Check the {}: {}", fault.path.replace('_', " "), fault.message))
@@ -58,8 +58,8 @@ pub(crate) async fn save(visitor: &Visitor, form: &Address) -> Result<(), Proble
     Ok(())
 }
 
-/// The channel, purpose and segment of the list, where they are missing.
-async fn companions(api: &Api) -> Result<Vec<pb::DocumentFile>, Status> {
+/// Returns those of the mailing list's channel, purpose and segment that are not published yet.
+async fn missing_list_documents(api: &ConsoleApi) -> Result<Vec<pb::DocumentFile>, Status> {
     let purposes = api.ids("Purpose").await?;
     let purpose = if let [only] = &purposes[..] { only } else { PURPOSE };
     let segment = format!(
@@ -79,7 +79,7 @@ async fn companions(api: &Api) -> Result<Vec<pb::DocumentFile>, Status> {
     Ok(files)
 }
 
-async fn published(api: &Api, kind: &str, id: &str) -> Result<Option<String>, Status> {
+async fn published(api: &ConsoleApi, kind: &str, id: &str) -> Result<Option<String>, Status> {
     match api.document(kind, id, 0).await {
         Err(status) if status.code() == Code::NotFound => Ok(None),
         found => Ok(Some(found?.text)),

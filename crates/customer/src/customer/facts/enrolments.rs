@@ -4,7 +4,7 @@ use baton_model::decision::{DecisionOutcome, DecisionRecord, EnrolmentRef};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::send::MessageStatus;
 use baton_model::text_id::StepId;
-use baton_stats::{Amount, Bound, DURATION_BOUNDS, Fact, Figure, Measure};
+use baton_stats::{BucketBound, CounterDelta, CounterKey, CounterKind, CounterValue, DURATION_BOUNDS};
 
 use super::{FactCollector, FactDimensions};
 use crate::{Enrolment, EnrolmentVariant, Enrolments, WaitState};
@@ -22,7 +22,7 @@ pub(super) fn count_records(
     for (number, DecisionRecord { verdict, at, definitions_version, .. }) in records.iter().enumerate() {
         if let DecisionOutcome::EntryRefused { journey, reason } = verdict {
             let dimensions = FactDimensions::for_journey(journey, *definitions_version);
-            facts.count_occurrence(dimensions, *at, Measure::Refused(reason.name().to_owned()), 0.0);
+            facts.count_occurrence(dimensions, *at, CounterKind::Refused(reason.name().to_owned()), 0.0);
         }
         let Some(EnrolmentRef { enrolment, journey, version }) = verdict.enrolled() else { continue };
         let earlier = &records[..number];
@@ -36,8 +36,8 @@ pub(super) fn count_records(
         {
             // In whole seconds, so that a delay of an hour whose timer is a moment late counts as an hour.
             let seconds = at.duration_since(since).as_secs_f64().floor();
-            let stayed = Measure::Stayed(Bound::of(seconds, &DURATION_BOUNDS));
-            let amount = Amount { value: seconds, ..Amount::of(1) };
+            let stayed = CounterKind::Stayed(BucketBound::for_value(seconds, &DURATION_BOUNDS));
+            let amount = CounterValue { value: seconds, ..CounterValue::from_count(1) };
             facts.add(FactDimensions { step: Some(step), ..dimensions }, Some(*at), stayed, amount);
         }
         let mut count = |dimensions: FactDimensions<'_>, step: Option<&StepId>, measure| {
@@ -46,8 +46,8 @@ pub(super) fn count_records(
         match verdict {
             DecisionOutcome::Entered(_) => {
                 let entered = library.version(*version).and_then(|definitions| definitions.journeys.get(journey));
-                count(dimensions, None, Measure::Entered);
-                count(dimensions, entered.and_then(|it| it.steps.first()).map(|first| &first.id), Measure::Arrived);
+                count(dimensions, None, CounterKind::Entered);
+                count(dimensions, entered.and_then(|it| it.steps.first()).map(|first| &first.id), CounterKind::Arrived);
             }
             DecisionOutcome::StepLeft { step, to, by, .. } => {
                 // The error message may contain customer data.
@@ -60,30 +60,35 @@ pub(super) fn count_records(
                 facts.count_occurrence(
                     FactDimensions { step: Some(step), ..onward },
                     *at,
-                    Measure::Left { by, to: to.clone() },
+                    CounterKind::Left { by, to: to.clone() },
                     0.0,
                 );
                 if to.is_some() {
-                    facts.count_occurrence(FactDimensions { step: to.as_ref(), ..onward }, *at, Measure::Arrived, 0.0);
+                    facts.count_occurrence(
+                        FactDimensions { step: to.as_ref(), ..onward },
+                        *at,
+                        CounterKind::Arrived,
+                        0.0,
+                    );
                 }
             }
             DecisionOutcome::Followed { from, step, to, .. } => {
                 count(
                     FactDimensions { version: *from, ..dimensions },
                     Some(step),
-                    Measure::Left { by: MOVED.to_owned(), to: Some(to.clone()) },
+                    CounterKind::Left { by: MOVED.to_owned(), to: Some(to.clone()) },
                 );
-                count(dimensions, Some(to), Measure::Arrived);
+                count(dimensions, Some(to), CounterKind::Arrived);
             }
             DecisionOutcome::Exited { step, reason, goal, .. } => {
-                count(dimensions, final_step(*enrolment, earlier, step.as_ref()), Measure::Exited(reason.clone()));
+                count(dimensions, final_step(*enrolment, earlier, step.as_ref()), CounterKind::Exited(reason.clone()));
                 if *goal && !has_reached_goal(*enrolment, earlier, before) {
-                    count(dimensions, None, Measure::Goal);
+                    count(dimensions, None, CounterKind::Goal);
                 }
             }
             DecisionOutcome::NoSend { step, reason, .. } => {
-                count(dimensions, Some(step), Measure::Message(MessageStatus::Decided));
-                count(dimensions, Some(step), Measure::NotSent(reason.name().to_owned()));
+                count(dimensions, Some(step), CounterKind::Message(MessageStatus::Decided));
+                count(dimensions, Some(step), CounterKind::NotSent(reason.name().to_owned()));
             }
 
             _ => {}
@@ -96,11 +101,11 @@ impl FactCollector<'_> {
     fn entered_variant(&mut self, dimensions: FactDimensions<'_>, at: jiff::Timestamp) {
         let variant = dimensions.variants.last().map(|newest| newest.variant.clone());
         let subject = self.subject(dimensions.journey, dimensions.version);
-        let amount = Amount::of(1);
-        self.all.push(Fact {
+        let amount = CounterValue::from_count(1);
+        self.all.push(CounterDelta {
             subject,
             at: Some(at),
-            figure: Figure { variant, ..Figure::of(Measure::Entered) },
+            key: CounterKey { variant, ..CounterKey::new(CounterKind::Entered) },
             amount,
         });
     }
@@ -162,7 +167,7 @@ pub(super) fn count_gauges(
         }
         let (version, step, extra_gauge) = gauge_key(live);
         let variants: Vec<_> = assignments(enrolments, live.id).collect();
-        for measure in [Measure::Waiting].into_iter().chain(extra_gauge) {
+        for measure in [CounterKind::Waiting].into_iter().chain(extra_gauge) {
             facts.add(
                 FactDimensions {
                     step: Some(step),
@@ -171,17 +176,17 @@ pub(super) fn count_gauges(
                 },
                 None,
                 measure,
-                Amount::of(count),
+                CounterValue::from_count(count),
             );
         }
     }
 }
 
 /// Returns the version, the step, and the extra gauge of an enrolment that is faulted or awaits approval.
-fn gauge_key(live: &Enrolment) -> (DefinitionsVersion, &StepId, Option<Measure>) {
+fn gauge_key(live: &Enrolment) -> (DefinitionsVersion, &StepId, Option<CounterKind>) {
     let extra_gauge = match live.position.waiting {
-        WaitState::Faulted { .. } => Some(Measure::Stuck),
-        WaitState::Approval { .. } => Some(Measure::Asking),
+        WaitState::Faulted { .. } => Some(CounterKind::Stuck),
+        WaitState::Approval { .. } => Some(CounterKind::Asking),
         _ => None,
     };
     (live.version, &live.position.step, extra_gauge)

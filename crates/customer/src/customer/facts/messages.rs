@@ -10,7 +10,9 @@ use baton_model::money::Money;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, OutboundMessage, SendState};
 use baton_model::time::saturating_add;
-use baton_stats::{Amount, Fact, Figure, Horizon, Measure, Statistic, Subject};
+use baton_stats::{
+    CounterDelta, CounterKey, CounterKind, CounterValue, ObservationHorizon, ParticipantStat, StatsSubject,
+};
 use jiff::Timestamp;
 
 use super::{FactCollector, FactDimensions};
@@ -50,7 +52,7 @@ pub(super) fn count_changes(
         let new_outcomes = outcomes(&send, &after.ledger);
         let dimensions = send_dimensions(&send, &variants, &after.enrolments);
         for (at, measure) in old_outcomes.iter().filter(|outcome| !new_outcomes.contains(outcome)) {
-            facts.add(dimensions, Some(*at), measure.clone(), Amount::of(-1));
+            facts.add(dimensions, Some(*at), measure.clone(), CounterValue::from_count(-1));
         }
         for (at, measure) in new_outcomes.into_iter().filter(|outcome| !old_outcomes.contains(outcome)) {
             facts.count_occurrence(dimensions, at, measure, 0.0);
@@ -66,7 +68,7 @@ pub(super) fn count_changes(
         if let Some(reason) =
             deferral_reason(&send).filter(|reason| known.as_ref().and_then(deferral_reason) != Some(reason))
         {
-            facts.count_occurrence(dimensions, decision.at, Measure::Held(reason.to_owned()), 0.0);
+            facts.count_occurrence(dimensions, decision.at, CounterKind::Held(reason.to_owned()), 0.0);
         }
     }
 }
@@ -99,7 +101,7 @@ fn charge(
         }
         charged.push(send.clone());
     }
-    for (measure, cost) in [(Measure::SendingCost, sending), (Measure::StepCost, step)] {
+    for (measure, cost) in [(CounterKind::SendingCost, sending), (CounterKind::StepCost, step)] {
         if cost > Money::ZERO {
             facts.add(dimensions, Some(at), measure, amount_of(cost));
         }
@@ -109,10 +111,10 @@ fn charge(
         let Some(stratum) = assignment.trial.as_ref().and_then(|trial| trial.stratum.as_ref()) else { continue };
         let variant = Some(assignment.variant.clone());
         let weighting = Some(Arc::clone(&stratum.weighting));
-        facts.all.push(Fact {
-            subject: Subject { scope: assignment.arm().scope(), version: stratum.version },
+        facts.all.push(CounterDelta {
+            subject: StatsSubject { scope: assignment.arm().scope(), version: stratum.version },
             at: stratum.until,
-            figure: Figure { variant, weighting, ..Figure::of(Measure::Spent) },
+            key: CounterKey { variant, weighting, ..CounterKey::new(CounterKind::Spent) },
             amount: amount_of(cost),
         });
     }
@@ -153,44 +155,47 @@ fn charge_participant(
     let continues = participant.continues(facts.library, at);
     let amount = amount_of(cost).count;
     let mut count = |horizon, at, statistic, amount| {
-        facts.all.extend(participant.facts(horizon, at, statistic, Amount::of(amount)));
+        facts.all.extend(participant.facts(horizon, at, statistic, CounterValue::from_count(amount)));
     };
     if is_in_window || is_of_first_entry {
-        count(Horizon::FirstWindow, at, Statistic::Cost, amount);
+        count(ObservationHorizon::FirstWindow, at, ParticipantStat::Cost, amount);
     }
     if !is_in_window && is_of_first_entry {
-        count(Horizon::FirstWindow, at, Statistic::PendingCost, amount);
+        count(ObservationHorizon::FirstWindow, at, ParticipantStat::PendingCost, amount);
     }
     if continues {
-        count(Horizon::Continuous, at, Statistic::Cost, amount);
+        count(ObservationHorizon::Continuous, at, ParticipantStat::Cost, amount);
 
         let observed_at = saturating_add(at, participant.until.duration_since(participant.since));
-        count(Horizon::Continuous, at, Statistic::PendingCost, amount);
-        count(Horizon::Continuous, observed_at, Statistic::PendingCost, -amount);
+        count(ObservationHorizon::Continuous, at, ParticipantStat::PendingCost, amount);
+        count(ObservationHorizon::Continuous, observed_at, ParticipantStat::PendingCost, -amount);
     }
 }
 
-fn amount_of(cost: Money) -> Amount {
-    Amount::of(cost.0.try_into().unwrap_or(i64::MAX))
+fn amount_of(cost: Money) -> CounterValue {
+    CounterValue::from_count(cost.0.try_into().unwrap_or(i64::MAX))
 }
 
 /// Counts the pending messages of an erased customer as not sent, or as unknown if an attempt has begun.
 pub(super) fn count_erased(facts: &mut FactCollector<'_>, at: Timestamp, ledger: &SendLedger, enrolments: &Enrolments) {
     for send in ledger.pending().filter(|send| send.kind.channel.as_str() != CALL_CHANNEL) {
         let is_attempted = matches!(send.state, SendState::Attempting { .. });
-        let end =
-            if is_attempted { Measure::Unknown } else { Measure::NotSent(ReasonCode::Erased.as_str().to_owned()) };
+        let end = if is_attempted {
+            CounterKind::Unknown
+        } else {
+            CounterKind::NotSent(ReasonCode::Erased.as_str().to_owned())
+        };
         facts.count_occurrence(send_dimensions(send, &variants(send, enrolments), enrolments), at, end, 0.0);
     }
 }
 
 /// Returns the outcomes that a message has reached, each with the instant under which it is counted.
-fn outcomes(send: &OutboundMessage, ledger: &SendLedger) -> Vec<(Timestamp, Measure)> {
-    let not_sent = |at, reason: &str| Some((at, Measure::NotSent(reason.to_owned())));
+fn outcomes(send: &OutboundMessage, ledger: &SendLedger) -> Vec<(Timestamp, CounterKind)> {
+    let not_sent = |at, reason: &str| Some((at, CounterKind::NotSent(reason.to_owned())));
     let end = match &send.state {
         // `ledger.unknown()` overrides this below, except for unknown sends that an earlier format has counted as sent.
         SendState::Accepted { at, .. } | SendState::Unknown { at, .. } => {
-            Some((*at, Measure::Message(MessageStatus::Accepted)))
+            Some((*at, CounterKind::Message(MessageStatus::Accepted)))
         }
         SendState::Failed { at, reason }
         | SendState::Dropped { at, reason }
@@ -203,13 +208,13 @@ fn outcomes(send: &OutboundMessage, ledger: &SendLedger) -> Vec<(Timestamp, Meas
         | SendState::Attempting { .. }
         | SendState::Dead { .. } => None,
     };
-    let end = ledger.unknown().get(&send.id).map(|at| (*at, Measure::Unknown)).or(end);
+    let end = ledger.unknown().get(&send.id).map(|at| (*at, CounterKind::Unknown)).or(end);
     let at = end.as_ref().map_or(send.decided_at, |(at, _)| *at);
     let reported = MessageStatus::REPORTED
         .into_iter()
         .filter(|status| send.reached_at(*status).is_some())
-        .map(|status| (at, Measure::Message(status)));
-    [(send.decided_at, Measure::Message(MessageStatus::Decided))].into_iter().chain(end).chain(reported).collect()
+        .map(|status| (at, CounterKind::Message(status)));
+    [(send.decided_at, CounterKind::Message(MessageStatus::Decided))].into_iter().chain(end).chain(reported).collect()
 }
 
 /// Adds `count` to the gauge of each pending message's state, skipping messages that are unchanged in `others`.
@@ -229,11 +234,16 @@ pub(super) fn count_gauges(
             continue;
         }
         let measure = match gauge_key(send) {
-            (true, _) => Measure::Dead,
-            (false, Some(reason)) => Measure::HeldNow(reason.to_owned()),
-            (false, None) => Measure::Underway,
+            (true, _) => CounterKind::Dead,
+            (false, Some(reason)) => CounterKind::HeldNow(reason.to_owned()),
+            (false, None) => CounterKind::Underway,
         };
-        facts.add(send_dimensions(send, &variants(send, enrolments), enrolments), None, measure, Amount::of(count));
+        facts.add(
+            send_dimensions(send, &variants(send, enrolments), enrolments),
+            None,
+            measure,
+            CounterValue::from_count(count),
+        );
     }
 }
 

@@ -6,7 +6,7 @@
 
 use baton_model::erasure::{ErasureId, RetainedState, Tombstone};
 use baton_model::ids::{Run, Slot};
-use baton_stats::{JournalEntry, Measure};
+use baton_stats::{CounterKind, StatsJournalEntry};
 
 use super::*;
 use crate::HistoryInput;
@@ -143,12 +143,12 @@ fn opt_outs_and_the_run_floor_survive_every_erasure() {
 #[test]
 fn the_gauges_return_to_zero_and_count_a_customer_who_returns_once() {
     let mut fixture = new_fixture();
-    let mut sum = JournalEntry::default();
+    let mut sum = StatsJournalEntry::default();
     let mut gauges_after = |command: CustomerCommand| {
         let before = fixture.customer.stats_baseline();
         let decision = fixture.apply(command);
         let facts = fixture.customer.facts(&before, &decision, &fixture.library);
-        sum.extend(facts.into_iter().filter(|fact| fact.figure.measure.is_gauge()));
+        sum.extend(facts.into_iter().filter(|fact| fact.key.measure.is_gauge()));
         let counts = sum.0.values().flatten().filter(|(_, amount)| amount.count != 0);
         counts.map(|(figure, amount)| (figure.measure.clone(), amount.count)).collect::<Vec<_>>()
     };
@@ -157,13 +157,15 @@ fn the_gauges_return_to_zero_and_count_a_customer_who_returns_once() {
         gauges_after(command);
     }
     let parked = gauges_after(fail("m4"));
-    for measure in [Measure::Customers, Measure::Parked, Measure::Waiting, Measure::Asking, Measure::Underway] {
+    for measure in
+        [CounterKind::Customers, CounterKind::Parked, CounterKind::Waiting, CounterKind::Asking, CounterKind::Underway]
+    {
         assert!(parked.contains(&(measure, 1)), "{parked:?}");
     }
     for (index, command) in [erase(), erase(), track("Seen"), allow_return()].into_iter().enumerate() {
         assert_eq!(gauges_after(command), [], "command {index}");
     }
-    assert_eq!(gauges_after(track("Seen")), [(Measure::Customers, 1)]);
+    assert_eq!(gauges_after(track("Seen")), [(CounterKind::Customers, 1)]);
     assert_eq!(gauges_after(erase()), []);
 }
 

@@ -9,7 +9,7 @@ use baton_model::decision::SendStatusChange;
 use baton_model::format::DataFormat;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::MessageStatus;
-use baton_stats::Measure;
+use baton_stats::CounterKind;
 
 use super::*;
 use crate::replay::{RecordedHistory, ReplayDocuments, recover_enrolment_data, replay};
@@ -243,8 +243,8 @@ fn an_unknown_message_that_is_delivered_counts_once_whichever_format_counted_it_
             let decision = recording.apply(command);
             facts.extend(recording.inner.customer.facts(&before, &decision, &recording.inner.library));
             recording.inner.settings.format = DataFormat::UNKNOWN_COUNTED;
-            [Measure::Message(MessageStatus::Accepted), Measure::Unknown].map(|measure| {
-                facts.iter().filter(|fact| fact.figure.measure == measure).map(|fact| fact.amount.count).sum::<i64>()
+            [CounterKind::Message(MessageStatus::Accepted), CounterKind::Unknown].map(|measure| {
+                facts.iter().filter(|fact| fact.key.measure == measure).map(|fact| fact.amount.count).sum::<i64>()
             })
         };
         let outcome = AttemptOutcome::Unknown(Reason::new(ReasonCode::Provider, "no answer"));

@@ -149,7 +149,7 @@ fn a_late_order_reaches_a_goal_unless_it_is_unsigned() {
     assert_eq!(fixture.ingest_json(true, r#"{"name": "Paid"}"#).counted, []);
     let late = Event { historical: true, ..event("late", EventKind::Track, "Paid") };
     assert_eq!(
-        fixture.apply(CustomerCommand::Ingest(Box::new(late))).counted[0].figure.measure,
-        baton_stats::Measure::Goal
+        fixture.apply(CustomerCommand::Ingest(Box::new(late))).counted[0].key.measure,
+        baton_stats::CounterKind::Goal
     );
 }

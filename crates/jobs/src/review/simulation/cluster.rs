@@ -14,7 +14,7 @@ use baton_journey::text::SourceText;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch};
 use baton_model::value::{EncodedFields, Fields};
-use baton_stats::{Calendar, Depth, JournalEntry, Measure, Period, Query, pages};
+use baton_stats::{CounterKind, StatsCalendar, StatsDepth, StatsJournalEntry, StatsPeriod, StatsQuery, pages};
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -34,7 +34,7 @@ pub(super) struct InMemoryCluster {
     library: DefinitionsLibrary,
     settings: DecisionSettings,
     customers: BTreeMap<String, Customer>,
-    journal: JournalEntry,
+    journal: StatsJournalEntry,
     events: u64,
 }
 
@@ -104,29 +104,30 @@ impl InMemoryCluster {
 
     /// The journey's experiment, and what the review finds.
     pub fn review(&self) -> (pb::Experiment, Vec<ProposedFinding>) {
-        let calendar = Calendar { zone: TimeZone::UTC, now: self.now };
+        let calendar = StatsCalendar { zone: TimeZone::UTC, now: self.now };
         let journey = Arc::clone(&self.library.current().journeys["offer"]);
         let version = self.library.last_changed(&journey.id, self.library.current().version);
         let selection = selection(Some(&journey), None, &calendar);
         let mut participants = ParticipantCounts::default();
         let mut days = Vec::new();
-        for (page, counts) in pages(&self.journal, Depth::Steps, &calendar) {
-            if matches!(page.period, Period::Hour(_)) {
+        for (page, counts) in pages(&self.journal, StatsDepth::Steps, &calendar) {
+            if matches!(page.period, StatsPeriod::Hour(_)) {
                 continue;
             }
             participants.add_page(&selection, page.subject.version, page.period, &counts);
-            let count =
-                |measure| counts.get(&baton_stats::Figure::of(measure)).map_or(0, |amount| amount.count.unsigned_abs());
+            let count = |measure| {
+                counts.get(&baton_stats::CounterKey::new(measure)).map_or(0, |amount| amount.count.unsigned_abs())
+            };
             days.extend(calendar.start(page.period).map(|start| pb::Figures {
                 start_time: Some(baton_wire::instant::to_pb(start)),
                 version: page.subject.version.0,
-                entered: count(Measure::Entered),
-                goals: count(Measure::Goal),
+                entered: count(CounterKind::Entered),
+                goals: count(CounterKind::Goal),
                 ..Default::default()
             }));
         }
         let mut experiments =
-            experiments::experiments(&self.library, (version, &journey), &Query::default(), &participants);
+            experiments::experiments(&self.library, (version, &journey), &StatsQuery::default(), &participants);
         experiments::judge(&mut experiments[0]);
         verdicts::check_tracking(&mut experiments[0], &days, &(Timestamp::MIN..Timestamp::MAX), self.now);
         let ever = pb::Figures { entered: days.iter().map(|day| day.entered).sum(), ..Default::default() };

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use baton_model::value::{EncodedFields, Value};
-use baton_testkit::seeded::Seeded;
+use baton_testkit::seeded::SimRng;
 use baton_wire::pb::v1 as pb;
 use jiff::{SignedDuration, Timestamp};
 
@@ -34,7 +34,7 @@ pub(super) struct ShopReport {
 
 pub(super) struct Shop {
     seed: u64,
-    random: Seeded,
+    random: SimRng,
     cluster: InMemoryCluster,
     people: Vec<Shopper>,
     /// The share of the hold-out. `None` if the offer is tested as a variant.
@@ -84,7 +84,7 @@ struct Arrival {
 
 impl Shop {
     pub fn new(seed: u64) -> Self {
-        let mut random = Seeded::new(seed);
+        let mut random = SimRng::new(seed);
         let people = (0..1_000 + random.below(800))
             .map(|_| Shopper { loyalty: between(&mut random, 0.2, 1.8), ..Shopper::default() })
             .collect();
@@ -277,7 +277,7 @@ impl Shop {
     }
 }
 
-fn between(random: &mut Seeded, low: f64, high: f64) -> f64 {
+fn between(random: &mut SimRng, low: f64, high: f64) -> f64 {
     low + (high - low) * (random.below(1 << 30) + 1) as f64 / f64::from(1 << 30)
 }
 

@@ -1,8 +1,8 @@
 //! Computes the weights of a split that learns or has guardrails. They follow from its document and its *fit*, which
 //! has the learned weights and the variants that guardrails have stopped.
 
-use baton_learning::guardrail::{Guardrail, Stop};
-use baton_learning::split::Weight;
+use baton_learning::guardrail::{Guardrail, StoppedVariant};
+use baton_learning::split::LearnedWeight;
 use baton_learning::{Fit, to_share};
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{FitId, SegmentId};
@@ -47,9 +47,9 @@ impl SplitStep {
     }
 
     /// The stops of a fit that still apply: the split has their variant and their guardrail.
-    pub fn stops<'f>(&self, fit: Option<&'f Fit>) -> Vec<&'f Stop> {
+    pub fn stops<'f>(&self, fit: Option<&'f Fit>) -> Vec<&'f StoppedVariant> {
         let guardrails = self.adaptation.as_ref().map_or(&[][..], |adaptation| &adaptation.guardrails);
-        let applies = |stop: &&Stop| {
+        let applies = |stop: &&StoppedVariant| {
             self.variants.iter().any(|variant| variant.id == stop.variant)
                 && guardrails.iter().any(|it| it.has_caused(stop))
         };
@@ -58,7 +58,11 @@ impl SplitStep {
 
     /// What a fit has learned for the customers of a group, in the order of the variants. `None` if it has not learned
     /// about exactly these variants.
-    pub fn learned_weights<'f>(&self, fit: Option<&'f Fit>, group: Option<&SegmentId>) -> Option<Vec<&'f Weight>> {
+    pub fn learned_weights<'f>(
+        &self,
+        fit: Option<&'f Fit>,
+        group: Option<&SegmentId>,
+    ) -> Option<Vec<&'f LearnedWeight>> {
         let all = &fit.filter(|_| self.learn().is_some())?.split.as_ref()?.weights;
         let segment = group.filter(|group| all.iter().any(|weight| weight.segment.as_ref() == Some(*group)));
         let of_group = || all.iter().filter(|weight| weight.segment.as_ref() == segment);
@@ -76,7 +80,7 @@ impl SplitStep {
 
     /// Redistributes the weight of stopped variants to the others. If those all have zero weight, the control gets
     /// everything, or else the first of them.
-    pub fn redistribute_stopped(&self, mut weights: Vec<f64>, stops: &[&Stop]) -> Vec<f64> {
+    pub fn redistribute_stopped(&self, mut weights: Vec<f64>, stops: &[&StoppedVariant]) -> Vec<f64> {
         let runs = |index: &usize| stops.iter().all(|stop| stop.variant != self.variants[*index].id);
         let fallback = [self.control].into_iter().chain(0..weights.len()).find(runs).unwrap_or(self.control);
         (0..weights.len()).filter(|index| !runs(index)).for_each(|index| weights[index] = 0.0);
@@ -87,7 +91,7 @@ impl SplitStep {
     }
 
     /// The variant of a unit under these weights. A unit that takes no part avoids a stopped variant, too.
-    pub fn assign_avoiding_stopped(&self, weights: &[f64], stops: &[&Stop], unit: &str) -> VariantAssignment {
+    pub fn assign_avoiding_stopped(&self, weights: &[f64], stops: &[&StoppedVariant], unit: &str) -> VariantAssignment {
         let assigned = self.assign_by(weights.iter().copied(), unit);
         let is_stopped = stops.iter().any(|stop| stop.variant == self.variants[assigned.variant].id);
         let other = weights.iter().position(|weight| *weight > 0.0).filter(|_| is_stopped);

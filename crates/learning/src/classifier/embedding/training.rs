@@ -6,20 +6,20 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Centroids, Embedding, ExampleSums, ModelIdentity, add};
 use crate::classifier::training::f1;
-use crate::classifier::{ABSTAIN_MAX, Example, Labelling};
-use crate::fit::Quality;
+use crate::classifier::{ABSTAIN_MAX, LabellingConfig, TrainingExample};
+use crate::fit::FitQuality;
 use crate::rounded;
 
 /// About how many examples are embedded. A mean gains nothing from more.
 const SAMPLE_SIZE: usize = 2_000;
 
-/// The sample has at least so many examples of each label, if there are as many.
+/// The sample has at least this many examples of each label, if they exist.
 const LABEL_SAMPLE_MIN: usize = 10;
 
 const FOLDS: usize = 5;
 
-/// The different examples that are worth embedding, sorted by their labels.
-pub fn sample(examples: &[Example]) -> Vec<Example> {
+/// Returns a sample of distinct examples to embed, sorted by their labels.
+pub fn sample(examples: &[TrainingExample]) -> Vec<TrainingExample> {
     let mut all: Vec<_> = examples.iter().collect();
     all.sort_by_cached_key(|example| (&example.labels, xxh3_64(example.text.as_bytes())));
     all.dedup();
@@ -38,11 +38,11 @@ pub fn sample(examples: &[Example]) -> Vec<Example> {
 
 /// The sums of a [`sample`] and their quality, the overall result first.
 pub fn train(
-    cases: &[(Example, Embedding)],
-    labelling: &Labelling,
+    cases: &[(TrainingExample, Embedding)],
+    labelling: &LabellingConfig,
     described: &BTreeMap<String, Embedding>,
     model: ModelIdentity,
-) -> (ExampleSums, Vec<Quality>) {
+) -> (ExampleSums, Vec<FitQuality>) {
     let mut predicted = vec![BTreeSet::new(); cases.len()];
     let mut similarities = Vec::new();
     for fold in 0..FOLDS {
@@ -69,12 +69,12 @@ pub fn train(
     let [mut quality, of_lists] =
         [predicted, listed].map(|given| quality(&learned, &truth, &given, labelling.is_exclusive));
     for (own, list) in quality.iter_mut().zip(of_lists).filter(|(own, list)| list.fit > own.baseline) {
-        *own = Quality { fit: own.fit, baseline: list.fit, baseline_method: "the word lists".to_owned(), ..list };
+        *own = FitQuality { fit: own.fit, baseline: list.fit, baseline_method: "the word lists".to_owned(), ..list };
     }
     (learned, quality)
 }
 
-fn sums<'c>(cases: impl Iterator<Item = &'c (Example, Embedding)>) -> ExampleSums {
+fn sums<'c>(cases: impl Iterator<Item = &'c (TrainingExample, Embedding)>) -> ExampleSums {
     let mut sums = ExampleSums::default();
     for (example, embedding) in cases {
         add(&mut sums.all, embedding, 1.0);
@@ -95,9 +95,9 @@ fn quality(
     truth: &[&BTreeSet<String>],
     predicted: &[BTreeSet<String>],
     is_exclusive: bool,
-) -> Vec<Quality> {
+) -> Vec<FitQuality> {
     let cases = truth.len();
-    let row = |metric: &str, fit, baseline, method: &str| Quality {
+    let row = |metric: &str, fit, baseline, method: &str| FitQuality {
         metric: metric.to_owned(),
         fit: rounded(fit),
         baseline: rounded(baseline),
@@ -121,7 +121,7 @@ fn quality(
         row(&format!("F1 of {label}"), f1(hits, with, given.len()), f1(with, with, cases), "labelling every text")
     };
     let by_label: Vec<_> = learned.labels.iter().map(of_label).collect();
-    let mean = |of: fn(&Quality) -> f64| by_label.iter().map(of).sum::<f64>() / by_label.len().max(1) as f64;
+    let mean = |of: fn(&FitQuality) -> f64| by_label.iter().map(of).sum::<f64>() / by_label.len().max(1) as f64;
     [row("Mean F1", mean(|label| label.fit), mean(|label| label.baseline), "that of each label")]
         .into_iter()
         .chain(by_label)

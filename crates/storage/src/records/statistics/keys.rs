@@ -15,7 +15,7 @@ use std::ops::Range;
 
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::record_store::KeyRange;
-use baton_stats::{Depth, Page, Period, Scope, Subject};
+use baton_stats::{StatsDepth, StatsPageKey, StatsPeriod, StatsScope, StatsSubject};
 use bytes::Bytes;
 use jiff::Timestamp;
 use jiff::civil::Date;
@@ -55,29 +55,29 @@ pub(super) fn read_entry(key: &[u8]) -> Result<u64, MalformedKeyError> {
     number.map(u64::from_be_bytes).ok_or_else(|| MalformedKeyError::new("statistics", key))
 }
 
-pub(super) fn page(page: &Page) -> Bytes {
+pub(super) fn page(page: &StatsPageKey) -> Bytes {
     let start = period_prefix(page.depth, &page.subject.scope, page.period);
     [start.as_slice(), &page.subject.version.0.to_be_bytes()].concat().into()
 }
 
-pub(super) fn totals(depth: Depth, filter: SubjectFilter<'_>) -> KeyRange {
+pub(super) fn totals(depth: StatsDepth, filter: SubjectFilter<'_>) -> KeyRange {
     KeyRange::prefix(match filter {
-        SubjectFilter::All => grain_prefix(depth, Period::Total),
-        SubjectFilter::Only(scope) => scope_prefix(depth, scope, Period::Total),
+        SubjectFilter::All => grain_prefix(depth, StatsPeriod::Total),
+        SubjectFilter::Only(scope) => scope_prefix(depth, scope, StatsPeriod::Total),
     })
 }
 
 /// Returns the key range of the daily or hourly pages in `periods`.
-pub(super) fn within(depth: Depth, scope: &Scope, periods: &Range<Period>) -> KeyRange {
+pub(super) fn within(depth: StatsDepth, scope: &StatsScope, periods: &Range<StatsPeriod>) -> KeyRange {
     KeyRange::between(period_prefix(depth, scope, periods.start), period_prefix(depth, scope, periods.end))
 }
 
 /// Returns the key range of the pages that precede `period` and have the same grain.
-pub(super) fn before(depth: Depth, scope: &Scope, period: Period) -> KeyRange {
+pub(super) fn before(depth: StatsDepth, scope: &StatsScope, period: StatsPeriod) -> KeyRange {
     KeyRange::between(scope_prefix(depth, scope, period), period_prefix(depth, scope, period))
 }
 
-pub(super) fn read_page(key: &[u8]) -> Result<Page, MalformedKeyError> {
+pub(super) fn read_page(key: &[u8]) -> Result<StatsPageKey, MalformedKeyError> {
     let read = || {
         let ([depth, grain], rest) = key.get(part_prefix(PAGES).len()..)?.split_first_chunk()?;
         let (rest, version) = rest.split_last_chunk()?;
@@ -85,23 +85,23 @@ pub(super) fn read_page(key: &[u8]) -> Result<Page, MalformedKeyError> {
         let scope = str::from_utf8(scope.strip_suffix(&[0])?).ok()?;
         let time = i64::from_be_bytes(*time) ^ i64::MIN;
         let scope = match scope.chars().next() {
-            None => Scope::Customers,
-            Some(MEASURE) => Scope::Measure(scope[1..].parse().ok()?),
-            Some(SEGMENT) => Scope::Segment(scope[1..].parse().ok()?),
-            Some(POLICY) => Scope::Policy(scope[1..].parse().ok()?),
-            Some(_) => Scope::Journey(scope.parse().ok()?),
+            None => StatsScope::Customers,
+            Some(MEASURE) => StatsScope::Measure(scope[1..].parse().ok()?),
+            Some(SEGMENT) => StatsScope::Segment(scope[1..].parse().ok()?),
+            Some(POLICY) => StatsScope::Policy(scope[1..].parse().ok()?),
+            Some(_) => StatsScope::Journey(scope.parse().ok()?),
         };
         let period = match grain {
-            1 => Period::Total,
-            2 => Period::Day(date(time)?),
-            3 => Period::Hour(Timestamp::from_second(time).ok()?),
+            1 => StatsPeriod::Total,
+            2 => StatsPeriod::Day(date(time)?),
+            3 => StatsPeriod::Hour(Timestamp::from_second(time).ok()?),
             _ => return None,
         };
-        let depth = [Depth::Journey, Depth::Steps].into_iter().find(|known| depth_byte(*known) == *depth)?;
-        Some(Page {
+        let depth = [StatsDepth::Journey, StatsDepth::Steps].into_iter().find(|known| depth_byte(*known) == *depth)?;
+        Some(StatsPageKey {
             depth,
             period,
-            subject: Subject { scope, version: DefinitionsVersion(u64::from_be_bytes(*version)) },
+            subject: StatsSubject { scope, version: DefinitionsVersion(u64::from_be_bytes(*version)) },
         })
     };
     read().ok_or_else(|| MalformedKeyError::new("statistics", key))
@@ -113,45 +113,45 @@ fn date(time: i64) -> Option<Date> {
     Date::new(year.try_into().ok()?, (rest / 100).try_into().ok()?, (rest % 100).try_into().ok()?).ok()
 }
 
-fn period_prefix(depth: Depth, scope: &Scope, period: Period) -> Vec<u8> {
+fn period_prefix(depth: StatsDepth, scope: &StatsScope, period: StatsPeriod) -> Vec<u8> {
     let time = match period {
-        Period::Total => 0,
-        Period::Day(day) => i64::from(day.year()) * 10_000 + i64::from(day.month()) * 100 + i64::from(day.day()),
-        Period::Hour(start) => start.as_second(),
+        StatsPeriod::Total => 0,
+        StatsPeriod::Day(day) => i64::from(day.year()) * 10_000 + i64::from(day.month()) * 100 + i64::from(day.day()),
+        StatsPeriod::Hour(start) => start.as_second(),
     };
     [scope_prefix(depth, scope, period).as_slice(), &(time ^ i64::MIN).to_be_bytes()].concat()
 }
 
 /// Returns the key prefix of a scope's pages that have the same grain as `period`.
-fn scope_prefix(depth: Depth, scope: &Scope, period: Period) -> Vec<u8> {
+fn scope_prefix(depth: StatsDepth, scope: &StatsScope, period: StatsPeriod) -> Vec<u8> {
     let mut key = grain_prefix(depth, period);
     let (mark, id) = match scope {
-        Scope::Customers => (None, ""),
-        Scope::Journey(id) => (None, id.as_str()),
-        Scope::Measure(id) => (Some(MEASURE as u8), id.as_str()),
-        Scope::Segment(id) => (Some(SEGMENT as u8), id.as_str()),
-        Scope::Policy(id) => (Some(POLICY as u8), id.as_str()),
+        StatsScope::Customers => (None, ""),
+        StatsScope::Journey(id) => (None, id.as_str()),
+        StatsScope::Measure(id) => (Some(MEASURE as u8), id.as_str()),
+        StatsScope::Segment(id) => (Some(SEGMENT as u8), id.as_str()),
+        StatsScope::Policy(id) => (Some(POLICY as u8), id.as_str()),
     };
     key.extend(mark);
     put_text(&mut key, id);
     key
 }
 
-fn grain_prefix(depth: Depth, period: Period) -> Vec<u8> {
+fn grain_prefix(depth: StatsDepth, period: StatsPeriod) -> Vec<u8> {
     let grain = match period {
-        Period::Total => 1,
-        Period::Day(_) => 2,
-        Period::Hour(_) => 3,
+        StatsPeriod::Total => 1,
+        StatsPeriod::Day(_) => 2,
+        StatsPeriod::Hour(_) => 3,
     };
     let mut key = part_prefix(PAGES);
     key.extend([depth_byte(depth), grain]);
     key
 }
 
-fn depth_byte(depth: Depth) -> u8 {
+fn depth_byte(depth: StatsDepth) -> u8 {
     match depth {
-        Depth::Journey => 1,
-        Depth::Steps => 2,
+        StatsDepth::Journey => 1,
+        StatsDepth::Steps => 2,
     }
 }
 

@@ -1,7 +1,10 @@
 //! The binary layouts of statistics: their subjects, dimensions and amounts.
 
-use baton_stats::{Amount, Attribution, Bound, Figure, Measure, Scope, Subject, Variant, Weighting};
-use baton_stats::{Cohort, Evidence, Horizon, Statistic, Unvalued};
+use baton_stats::{
+    AssignmentWeighting, AttributionModel, BucketBound, CounterKey, CounterKind, CounterValue, StatsScope,
+    StatsSubject, VariantRef,
+};
+use baton_stats::{ExperimentCohort, ExperimentEvidence, ObservationHorizon, ParticipantStat, UnvaluedReason};
 
 use crate::records::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_newtypes, layout_struct};
 
@@ -13,22 +16,22 @@ const SLICED: u8 = 2;
 /// fields follow.
 const WEIGHTED: u8 = 3;
 
-layout_struct!(Subject { scope, version });
-layout_enum!(Scope { 0 => Customers, 1 => Journey(id), 2 => Measure(id), 3 => Segment(id), 4 => Policy(id) });
-layout_enum!(Weighting { 1 => Fit { number, group }, 2 => Trial { design, waived }, 3 => Arm { cohort, name } });
-layout_struct!(Cohort { design, version, fit, group, is_returning });
-layout_struct!(Evidence { selected, to_date });
-layout_enum!(Horizon { 1 => FirstWindow, 2 => Continuous });
-layout_enum!(Unvalued { 1 => MissingValue, 2 => UnknownCurrency });
-layout_enum!(Statistic {
+layout_struct!(StatsSubject { scope, version });
+layout_enum!(StatsScope { 0 => Customers, 1 => Journey(id), 2 => Measure(id), 3 => Segment(id), 4 => Policy(id) });
+layout_enum!(AssignmentWeighting { 1 => Fit { number, group }, 2 => Trial { design, waived }, 3 => Arm { cohort, name } });
+layout_struct!(ExperimentCohort { design, version, fit, group, is_returning });
+layout_struct!(ExperimentEvidence { selected, to_date });
+layout_enum!(ObservationHorizon { 1 => FirstWindow, 2 => Continuous });
+layout_enum!(UnvaluedReason { 1 => MissingValue, 2 => UnknownCurrency });
+layout_enum!(ParticipantStat {
     1 => Units, 2 => Converted, 3 => Reentries, 4 => Valued, 5 => Unvalued, 6 => Totals(bucket), 7 => Squares(bucket),
     8 => Cost, 9 => PendingCost,
 });
-layout_struct!(Variant { split, id });
-layout_struct!(Amount { count, value, last });
-layout_newtypes!(Bound);
-layout_enum!(Attribution { 1 => FirstTouch, 2 => LastTouch, 3 => EqualShares });
-layout_enum!(Measure {
+layout_struct!(VariantRef { split, id });
+layout_struct!(CounterValue { count, value, last_customer });
+layout_newtypes!(BucketBound);
+layout_enum!(AttributionModel { 1 => FirstTouch, 2 => LastTouch, 3 => EqualShares });
+layout_enum!(CounterKind {
     1 => Entered, 2 => Refused(reason), 3 => Arrived, 4 => Left { by, to }, 5 => Exited(reason), 6 => Goal,
     7 => Message(status), 8 => Held(reason), 9 => NotSent(reason), 10 => Units { held_out }, 11 => Converted { held_out },
     12 => Waiting, 13 => Stuck, 14 => Asking, 15 => HeldNow(reason), 16 => Underway, 17 => Dead, 18 => Parked, 19 => Customers,
@@ -38,7 +41,7 @@ layout_enum!(Measure {
     34 => Participants(horizon, statistic), 35 => Unvalued(reason),
 });
 
-impl Layout for Figure {
+impl Layout for CounterKey {
     fn put(&self, out: &mut Vec<u8>) {
         let Self { variant, step, measure, segment, channel, weighting } = self;
         if weighting.is_some() {
@@ -66,7 +69,7 @@ impl Layout for Figure {
 }
 
 #[cfg(test)]
-impl crate::records::tests::made_up::MadeUp for Figure {
+impl crate::records::tests::made_up::MadeUp for CounterKey {
     fn make_up(choices: &mut crate::records::tests::made_up::Choices<'_>) -> Self {
         let ((segment, channel), ((variant, weighting), (step, measure))) =
             crate::records::tests::made_up::MadeUp::make_up(choices);

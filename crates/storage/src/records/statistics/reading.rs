@@ -7,7 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use baton_ports::record_store::{KeyRange, Records};
-use baton_stats::{Calendar, Counts, Depth, JournalEntry, Page, Period, Query, Scope, Subject, Table, pages};
+use baton_stats::{
+    CounterMap, StatsCalendar, StatsDepth, StatsJournalEntry, StatsPageKey, StatsPeriod, StatsQuery, StatsScope,
+    StatsSubject, StatsTable, pages,
+};
 
 use super::{keys, last_folded, read, sum_journal};
 use crate::records::ReadRowError;
@@ -18,13 +21,13 @@ pub enum SubjectFilter<'w> {
     /// Every subject.
     All,
     /// All versions of one scope.
-    Only(&'w Scope),
+    Only(&'w StatsScope),
 }
 
 /// Reads the statistics of one shard from a snapshot.
 pub struct StatsReader<'r> {
     records: &'r dyn Records,
-    journal: JournalEntry,
+    journal: StatsJournalEntry,
 }
 
 impl<'r> StatsReader<'r> {
@@ -34,7 +37,11 @@ impl<'r> StatsReader<'r> {
     }
 
     /// Returns the all-time totals, by subject.
-    pub fn totals(&self, depth: Depth, filter: SubjectFilter<'_>) -> Result<BTreeMap<Subject, Counts>, ReadRowError> {
+    pub fn totals(
+        &self,
+        depth: StatsDepth,
+        filter: SubjectFilter<'_>,
+    ) -> Result<BTreeMap<StatsSubject, CounterMap>, ReadRowError> {
         let mut totals = BTreeMap::new();
         self.for_each_page(keys::totals(depth, filter), |page, counts| drop(totals.insert(page.subject, counts)))?;
         for ((subject, _), increment) in &self.journal.0 {
@@ -43,7 +50,7 @@ impl<'r> StatsReader<'r> {
                 SubjectFilter::Only(scope) => subject.scope == *scope,
             };
             if is_wanted {
-                Page { depth, period: Period::Total, subject: subject.clone() }
+                StatsPageKey { depth, period: StatsPeriod::Total, subject: subject.clone() }
                     .add(totals.entry(subject.clone()).or_default(), increment);
             }
         }
@@ -53,19 +60,19 @@ impl<'r> StatsReader<'r> {
     /// Returns the per-step daily pages of `scope` for the range `days`.
     pub fn days(
         &self,
-        scope: &Scope,
-        days: &Range<Period>,
-        calendar: &Calendar,
-    ) -> Result<BTreeMap<Page, Counts>, ReadRowError> {
+        scope: &StatsScope,
+        days: &Range<StatsPeriod>,
+        calendar: &StatsCalendar,
+    ) -> Result<BTreeMap<StatsPageKey, CounterMap>, ReadRowError> {
         let mut by_page = BTreeMap::new();
         if !days.is_empty() {
-            self.for_each_page(keys::within(Depth::Steps, scope, days), |page, counts| {
+            self.for_each_page(keys::within(StatsDepth::Steps, scope, days), |page, counts| {
                 drop(by_page.insert(page, counts))
             })?;
         }
         for ((subject, at), increment) in self.journal.0.iter().filter(|((subject, _), _)| subject.scope == *scope) {
-            if let Some(period) = at.map(|at| Period::Day(calendar.day(at))).filter(|day| days.contains(day)) {
-                let page = Page { depth: Depth::Steps, period, subject: subject.clone() };
+            if let Some(period) = at.map(|at| StatsPeriod::Day(calendar.day(at))).filter(|day| days.contains(day)) {
+                let page = StatsPageKey { depth: StatsDepth::Steps, period, subject: subject.clone() };
                 page.add(by_page.entry(page.clone()).or_default(), increment);
             }
         }
@@ -73,15 +80,15 @@ impl<'r> StatsReader<'r> {
     }
 
     /// Computes the result of `query`.
-    pub fn table(&self, query: &Query, calendar: &Calendar) -> Result<Table, ReadRowError> {
+    pub fn table(&self, query: &StatsQuery, calendar: &StatsCalendar) -> Result<StatsTable, ReadRowError> {
         let depth = query.depth();
         let periods = query.periods(calendar);
-        let mut table = Table::default();
+        let mut table = StatsTable::default();
         let mut journeys = BTreeSet::new();
-        let only = query.journey.clone().map(Scope::Journey);
+        let only = query.journey.clone().map(StatsScope::Journey);
         for (subject, counts) in self.totals(depth, only.as_ref().map_or(SubjectFilter::All, SubjectFilter::Only))? {
-            journeys.extend(subject.scope.journey().cloned().map(Scope::Journey));
-            table.add(query, periods.as_ref(), &Page { depth, period: Period::Total, subject }, &counts);
+            journeys.extend(subject.scope.journey().cloned().map(StatsScope::Journey));
+            table.add(query, periods.as_ref(), &StatsPageKey { depth, period: StatsPeriod::Total, subject }, &counts);
         }
         let Some(periods) = periods.filter(|periods| !periods.is_empty()) else { return Ok(table) };
         for journey in &journeys {
@@ -90,14 +97,18 @@ impl<'r> StatsReader<'r> {
             })?;
         }
         for (page, counts) in
-            pages(&self.journal, depth, calendar).iter().filter(|(page, _)| page.period != Period::Total)
+            pages(&self.journal, depth, calendar).iter().filter(|(page, _)| page.period != StatsPeriod::Total)
         {
             table.add(query, Some(&periods), page, counts);
         }
         Ok(table)
     }
 
-    fn for_each_page(&self, range: KeyRange, mut visit: impl FnMut(Page, Counts)) -> Result<(), ReadRowError> {
+    fn for_each_page(
+        &self,
+        range: KeyRange,
+        mut visit: impl FnMut(StatsPageKey, CounterMap),
+    ) -> Result<(), ReadRowError> {
         for row in self.records.range(range) {
             let row = row?;
             visit(keys::read_page(&row.key)?, read(&row.key, &row.value)?);

@@ -6,7 +6,7 @@
 use baton_customer::Customer;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
-use baton_stats::{Amount, Depth, Fact, JournalEntry};
+use baton_stats::{CounterDelta, CounterValue, StatsDepth, StatsJournalEntry};
 
 use super::{StatsReader, SubjectFilter};
 use crate::records::{CustomerScan, ReadRowError, ScanDetail};
@@ -15,14 +15,17 @@ use crate::records::{CustomerScan, ReadRowError, ScanDetail};
 #[derive(Debug, Default)]
 pub struct GaugeRecount {
     /// The amounts to add to the gauges; `None` if they are correct.
-    pub correction: Option<JournalEntry>,
+    pub correction: Option<StatsJournalEntry>,
     /// The customers who have a dead letter (a failed decision) or are parked (suspended).
     pub needing_attention: Vec<CustomerId>,
 }
 
 /// Scans all customers and compares them with the stored gauges. `gauges` returns one customer's contribution.
-pub fn recount(records: &dyn Records, gauges: impl Fn(&Customer) -> Vec<Fact>) -> Result<GaugeRecount, ReadRowError> {
-    let mut actual = JournalEntry::default();
+pub fn recount(
+    records: &dyn Records,
+    gauges: impl Fn(&Customer) -> Vec<CounterDelta>,
+) -> Result<GaugeRecount, ReadRowError> {
+    let mut actual = StatsJournalEntry::default();
     let mut needing_attention = Vec::new();
     for customer in CustomerScan::new(records, None, ScanDetail::State).with_aliases() {
         let customer = customer?;
@@ -33,11 +36,19 @@ pub fn recount(records: &dyn Records, gauges: impl Fn(&Customer) -> Vec<Fact>) -
 }
 
 /// Returns `actual` minus the stored gauges, or `None` if they are equal.
-pub fn gauge_correction(records: &dyn Records, mut actual: JournalEntry) -> Result<Option<JournalEntry>, ReadRowError> {
-    for (subject, counts) in StatsReader::new(records)?.totals(Depth::Steps, SubjectFilter::All)? {
+pub fn gauge_correction(
+    records: &dyn Records,
+    mut actual: StatsJournalEntry,
+) -> Result<Option<StatsJournalEntry>, ReadRowError> {
+    for (subject, counts) in StatsReader::new(records)?.totals(StatsDepth::Steps, SubjectFilter::All)? {
         for (figure, counted) in counts.into_iter().filter(|(figure, _)| figure.measure.is_gauge()) {
-            actual.add(Fact { subject: subject.clone(), at: None, figure, amount: Amount::of(-counted.count) });
+            actual.add(CounterDelta {
+                subject: subject.clone(),
+                at: None,
+                key: figure,
+                amount: CounterValue::from_count(-counted.count),
+            });
         }
     }
-    Ok(actual.settled())
+    Ok(actual.without_zeros())
 }

@@ -6,7 +6,10 @@ use std::sync::Arc;
 
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName, RecordStore};
-use baton_stats::{Amount, By, Fact, Figure, Measure, Period, Query, Scope, Subject, Table};
+use baton_stats::{
+    CounterDelta, CounterKey, CounterKind, CounterValue, StatsGrouping, StatsPeriod, StatsQuery, StatsScope,
+    StatsSubject, StatsTable,
+};
 use jiff::{SignedDuration, Timestamp};
 
 use super::*;
@@ -27,31 +30,37 @@ impl Fixture {
 
     /// Writes one journal entry in which `count` customers enter `version` of a journey, reach a step and wait there.
     fn record_entries(&self, at: Timestamp, version: u64, count: i64) {
-        let subject = Subject { scope: Scope::Journey("cart".parse().unwrap()), version: DefinitionsVersion(version) };
-        let mut entry = JournalEntry::default();
+        let subject =
+            StatsSubject { scope: StatsScope::Journey("cart".parse().unwrap()), version: DefinitionsVersion(version) };
+        let mut entry = StatsJournalEntry::default();
         for (at, step, measure) in [
-            (Some(at), None, Measure::Entered),
-            (Some(at), Some("a"), Measure::Arrived),
-            (None, Some("a"), Measure::Waiting),
+            (Some(at), None, CounterKind::Entered),
+            (Some(at), Some("a"), CounterKind::Arrived),
+            (None, Some("a"), CounterKind::Waiting),
         ] {
-            let figure = Figure { step: step.map(|step| step.parse().unwrap()), ..Figure::of(measure) };
-            entry.add(Fact { subject: subject.clone(), at, figure, amount: Amount::of(count) });
+            let figure = CounterKey { step: step.map(|step| step.parse().unwrap()), ..CounterKey::new(measure) };
+            entry.add(CounterDelta {
+                subject: subject.clone(),
+                at,
+                key: figure,
+                amount: CounterValue::from_count(count),
+            });
         }
         self.rows.write(&[journal_write(journal_bounds(&*self.rows).unwrap().written + 1, &entry)]).unwrap();
     }
 
-    fn fold_and_expire(&self, calendar: &Calendar) {
+    fn fold_and_expire(&self, calendar: &StatsCalendar) {
         self.rows.write(&fold_journal(&*self.rows, calendar).unwrap().writes).unwrap();
         self.rows.write(&expired_page_deletions(&*self.rows, calendar).unwrap()).unwrap();
     }
 
-    fn table(&self, query: &Query, calendar: &Calendar) -> Table {
+    fn table(&self, query: &StatsQuery, calendar: &StatsCalendar) -> StatsTable {
         StatsReader::new(&*self.rows).unwrap().table(query, calendar).unwrap()
     }
 
     /// Runs `query`, and returns the start of each period (empty for a total) with its count of `measure`.
-    fn cells(&self, query: &Query, calendar: &Calendar, measure: &Measure) -> Vec<(String, i64)> {
-        let start = |period: Period| calendar.start(period).map(|start| start.to_string()).unwrap_or_default();
+    fn cells(&self, query: &StatsQuery, calendar: &StatsCalendar, measure: &CounterKind) -> Vec<(String, i64)> {
+        let start = |period: StatsPeriod| calendar.start(period).map(|start| start.to_string()).unwrap_or_default();
         self.table(query, calendar)
             .0
             .iter()
@@ -60,13 +69,17 @@ impl Fixture {
     }
 }
 
-fn berlin_calendar(now: &str) -> Calendar {
-    Calendar { zone: baton_model::time::zone("Europe/Berlin").unwrap(), now: now.parse().unwrap() }
+fn berlin_calendar(now: &str) -> StatsCalendar {
+    StatsCalendar { zone: baton_model::time::zone("Europe/Berlin").unwrap(), now: now.parse().unwrap() }
 }
 
 /// Returns a query over the last `days` days (0 for no limit), grouped by `time`.
-fn query_by(time: Option<Grain>, days: u32) -> Query {
-    Query { days: NonZeroU32::new(days), by: By { time, ..By::default() }, ..Query::default() }
+fn query_by(time: Option<TimeGrain>, days: u32) -> StatsQuery {
+    StatsQuery {
+        days: NonZeroU32::new(days),
+        by: StatsGrouping { time, ..StatsGrouping::default() },
+        ..StatsQuery::default()
+    }
 }
 
 #[test]
@@ -85,12 +98,15 @@ fn folding_does_not_change_query_results() {
         }
     }
     assert_eq!(journal_bounds(&*folded.rows).unwrap(), JournalBounds { folded: 186, written: 200 });
-    assert_eq!(folded.cells(&Query::default(), &calendar, &Measure::Entered), [(String::new(), 600)]);
-    for (time, days, step) in
-        [None, Some(Grain::Day), Some(Grain::Hour)].into_iter().flat_map(|time| [(time, 0, true), (time, 3, false)])
+    assert_eq!(folded.cells(&StatsQuery::default(), &calendar, &CounterKind::Entered), [(String::new(), 600)]);
+    for (time, days, step) in [None, Some(TimeGrain::Day), Some(TimeGrain::Hour)]
+        .into_iter()
+        .flat_map(|time| [(time, 0, true), (time, 3, false)])
     {
-        let query =
-            Query { by: By { step, version: step, time, variant: false, ..By::default() }, ..query_by(time, days) };
+        let query = StatsQuery {
+            by: StatsGrouping { step, version: step, time, variant: false, ..StatsGrouping::default() },
+            ..query_by(time, days)
+        };
         assert_eq!(folded.table(&query, &calendar), unfolded.table(&query, &calendar), "{query:?}");
     }
 }
@@ -109,9 +125,9 @@ fn hours_are_kept_for_two_weeks_days_for_two_years_and_totals_forever() {
     ] {
         let calendar = berlin_calendar(now);
         shard.fold_and_expire(&calendar);
-        let entered = |time| shard.cells(&query_by(time, 0), &calendar, &Measure::Entered);
+        let entered = |time| shard.cells(&query_by(time, 0), &calendar, &CounterKind::Entered);
         assert_eq!(
-            [entered(Some(Grain::Hour)), entered(Some(Grain::Day)), entered(None)],
+            [entered(Some(TimeGrain::Hour)), entered(Some(TimeGrain::Day)), entered(None)],
             [hours, days, cell("")],
             "{now}"
         );
@@ -125,13 +141,19 @@ fn date_range_limits_counters_but_not_gauges() {
     let calendar = berlin_calendar("2024-03-10T12:00:00Z");
     shard.record_entries("2024-03-08T22:59:00Z".parse().unwrap(), 1, 1);
     shard.record_entries("2024-03-08T23:00:00Z".parse().unwrap(), 1, 2);
-    let count = |query: &Query, measure| shard.cells(query, &calendar, &measure)[0].1;
-    assert_eq!([count(&query_by(None, 2), Measure::Entered), count(&query_by(None, 2), Measure::Waiting)], [2, 3]);
+    let count = |query: &StatsQuery, measure| shard.cells(query, &calendar, &measure)[0].1;
     assert_eq!(
-        count(&Query { last_day: Some(jiff::civil::date(2024, 3, 8)), ..Query::default() }, Measure::Entered),
+        [count(&query_by(None, 2), CounterKind::Entered), count(&query_by(None, 2), CounterKind::Waiting)],
+        [2, 3]
+    );
+    assert_eq!(
+        count(
+            &StatsQuery { last_day: Some(jiff::civil::date(2024, 3, 8)), ..StatsQuery::default() },
+            CounterKind::Entered
+        ),
         1
     );
-    assert_eq!(count(&query_by(None, u32::MAX), Measure::Entered), 3);
+    assert_eq!(count(&query_by(None, u32::MAX), CounterKind::Entered), 3);
 }
 
 #[test]
@@ -144,7 +166,7 @@ fn large_journal_takes_several_folds() {
     let mut folds = 0;
     while journal_bounds(&*shard.rows).unwrap().folded < 2_000 {
         shard.fold_and_expire(&calendar);
-        assert_eq!(shard.cells(&query_by(None, 1), &calendar, &Measure::Entered)[0].1, 2_000);
+        assert_eq!(shard.cells(&query_by(None, 1), &calendar, &CounterKind::Entered)[0].1, 2_000);
         folds += 1;
     }
     assert!(folds > 1);

@@ -61,7 +61,7 @@ proptest! {
         check::<CustomerId>(&choices, flip);
         check::<OutboxRow>(&choices, flip);
         check::<baton_customer::RenderInputs>(&choices, flip);
-        check::<baton_stats::Figure>(&choices, flip);
+        check::<baton_stats::CounterKey>(&choices, flip);
         check::<Tombstone>(&choices, flip);
         check::<baton_customer::CustomerIdentity>(&choices, flip);
         check::<baton_customer::CrossCustomerRequest>(&choices, flip);

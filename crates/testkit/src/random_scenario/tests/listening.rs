@@ -1,35 +1,37 @@
-//! Nobody who waits overlooks anything: not because a rule was not evaluated, and not because a decision came late.
+//! Tests with generated scenarios that a waiting enrolment misses nothing, either through a skipped rule evaluation or
+//! through a late decision.
 
 use std::ops::Range;
 use std::path::Path;
 
 use super::seeds;
 use crate::random_scenario::{listeners, random_scenario};
-use baton_scenario::{Scenario, decisions, decisions_asking_everybody};
+use baton_scenario::{Scenario, decisions, decisions_evaluating_all_rules};
 
-/// How many scenarios of each kind are played; `BATON_SEEDS` plays others, as `from..to`.
+/// The default seeds for each kind of scenario. Set `BATON_SEEDS=from..to` to run others.
 const SEEDS: Range<u64> = 0..12;
 
-/// Usually a rule is evaluated when a fact has changed that it reads. Whoever evaluates all of them with every input comes to the same.
+/// A rule is normally evaluated only when a fact that it reads has changed. Evaluating all rules on every input must
+/// give the same decisions.
 #[test]
-fn whoever_asks_every_rule_each_time_decides_alike() {
-    let folder = tempfile::tempdir().unwrap();
+fn evaluating_all_rules_gives_the_same_decisions() {
+    let directory = tempfile::tempdir().unwrap();
     for seed in seeds(SEEDS) {
-        for text in [listeners::scenario(seed), edited(seed, folder.path()), random_scenario(seed)] {
-            let scenario = Scenario::parse(&folder.path().join("made-up.txt"), &text);
+        for text in [listeners::scenario(seed), with_publish_halfway(seed, directory.path()), random_scenario(seed)] {
+            let scenario = Scenario::parse(&directory.path().join("made-up.txt"), &text);
             let usual = decisions(&scenario);
-            let asked = decisions_asking_everybody(&scenario);
-            let [usual, asked] = [usual, asked]
+            let exhaustive = decisions_evaluating_all_rules(&scenario);
+            let [usual, exhaustive] = [usual, exhaustive]
                 .map(|decided| decided.unwrap_or_else(|failure| panic!("seed {seed}: {failure}\n{text}")));
-            assert_same(seed, "asks_every_rule", &text, &usual, &asked);
+            assert_same(seed, "asks_every_rule", &text, &usual, &exhaustive);
         }
     }
 }
 
-/// Before each line the shard had no leader since the line above, so whatever was due is late. Everybody goes the ways that they would
-/// have gone in time.
+/// The shard is down between all lines of the script, so every timer fires late. Enrolments must take the same branches
+/// as with punctual timers.
 #[test]
-fn whoever_decides_late_decides_alike() {
+fn late_timers_give_the_same_decisions() {
     for seed in seeds(SEEDS) {
         let text = listeners::scenario(seed);
         let (documents, script) = text.split_once("====\n").unwrap();
@@ -38,22 +40,29 @@ fn whoever_decides_late_decides_alike() {
             _ => format!("{line}\n"),
         };
         let late: String = script.lines().map(late).collect();
-        let ways = |text: &str| {
+        let untimed_decisions = |text: &str| {
             let decided = decisions(&parse(text)).unwrap_or_else(|failure| panic!("seed {seed}: {failure}\n{text}"));
-            decided.iter().map(|line| way(line)).collect::<Vec<_>>()
+            decided.iter().map(|line| without_times(line)).collect::<Vec<_>>()
         };
-        assert_same(seed, "decides_late", &text, &ways(&text), &ways(&format!("{documents}====\n{late}")));
+        assert_same(
+            seed,
+            "decides_late",
+            &text,
+            &untimed_decisions(&text),
+            &untimed_decisions(&format!("{documents}====\n{late}")),
+        );
     }
 }
 
-/// A scenario in which the documents of another one are published half-way, and running enrolments go on under them, or do not.
-fn edited(seed: u64, folder: &Path) -> String {
+/// Returns a scenario that publishes another scenario's documents halfway. Depending on the seed, running enrolments
+/// follow the new version or stay pinned.
+fn with_publish_halfway(seed: u64, directory: &Path) -> String {
     let text = listeners::scenario(seed);
     let other = listeners::scenario(seed + 1_000);
     let (documents, _) = other.split_once("====\n").unwrap();
     let policy = if seed.is_multiple_of(3) { "pin" } else { "follow" };
     std::fs::write(
-        folder.join("next.yaml"),
+        directory.join("next.yaml"),
         documents.replace("\nsteps:", &format!("\nrunning: {{policy: {policy}}}\nsteps:")),
     )
     .unwrap();
@@ -67,8 +76,8 @@ fn parse(text: &str) -> Scenario {
     Scenario::parse(Path::new("made-up.txt"), text)
 }
 
-/// What a line says apart from when it was and what is next.
-fn way(line: &str) -> String {
+/// Removes the time and the `until` attribute from a printed decision.
+fn without_times(line: &str) -> String {
     let (_, what) = line.split_once("  ").unwrap();
     what.split_once(" until=").map_or(what, |(what, _)| what).to_owned()
 }

@@ -1,4 +1,4 @@
-//! What clients and operators do. Each repeats a call until it has a final answer.
+//! The clients and operators of the merge simulation. Each repeats a call until it has a final response.
 
 use baton_customer::{CommandResponse, CustomerCommand, IngestVerdict, MergeCause, MergeStep};
 use baton_model::event::{Event, EventKind};
@@ -8,8 +8,8 @@ use baton_model::text_id::{CustomerId, EventName, Owner};
 use baton_model::value::{EncodedFields, Value};
 use baton_storage::records::merged_into;
 
-use super::jobs::RETRY;
-use super::node::{Failed, Node};
+use super::jobs::RETRY_WAIT_MS;
+use super::node::{MergeNode, SimCallError};
 use crate::simulation::documents::{message, sign_up};
 
 /// Each sign-up leads to two messages, under a frequency cap.
@@ -52,12 +52,12 @@ steps:
 /// The limit of that cap, and its window in milliseconds.
 pub(super) const CAP: (usize, i64) = (2, 3_000);
 
-/// An event of this size fills a piece, so the merge needs another one.
+/// An event of this size fills one batch of transferred history, so the merge needs another one.
 const LARGE_BYTES: usize = 256 * 1024;
 
 /// One call, with the ids that it names.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Act {
+pub(super) enum MergeClientAction {
     /// Grants consent, and starts the journey.
     SignUp(&'static str),
     /// Sends a large event that starts no journey.
@@ -69,39 +69,43 @@ pub(super) enum Act {
     Erase(&'static str),
 }
 
-impl Node {
-    pub async fn act(self, number: usize, act: Act) {
-        let (Act::SignUp(id) | Act::Upload(id) | Act::Identify(_, id) | Act::Merge(_, id) | Act::Erase(id)) = act;
+impl MergeNode {
+    pub async fn perform(self, number: usize, act: MergeClientAction) {
+        let (MergeClientAction::SignUp(id)
+        | MergeClientAction::Upload(id)
+        | MergeClientAction::Identify(_, id)
+        | MergeClientAction::Merge(_, id)
+        | MergeClientAction::Erase(id)) = act;
         let named = CustomerId::new(id).unwrap();
         let mut id = named.clone();
         loop {
-            match self.remote(|node| node.answer(number, act, named.clone(), id.clone())).await {
+            match self.remote(|node| node.handle_action(number, act, named.clone(), id.clone())).await {
                 Ok(Some(primary)) => id = primary,
                 Ok(None) => break,
-                Err(Failed) => {
+                Err(SimCallError) => {
                     id = named.clone();
-                    self.sleep(RETRY).await;
+                    self.sleep(RETRY_WAIT_MS).await;
                 }
             }
         }
-        if let Act::Erase(_) = act {
-            self.world().judge.erasure_acknowledged(&named);
+        if let MergeClientAction::Erase(_) = act {
+            self.cluster().oracle.erasure_acknowledged(&named);
         }
     }
 
-    /// Answers a call at the customer `id`, or returns the primary to whom that customer refers it.
-    async fn answer(
+    /// Handles a call at the customer `id`. If that is an alias, returns the primary to which the call must go.
+    async fn handle_action(
         self,
         number: usize,
-        act: Act,
+        act: MergeClientAction,
         named: CustomerId,
         id: CustomerId,
-    ) -> Result<Option<CustomerId>, Failed> {
+    ) -> Result<Option<CustomerId>, SimCallError> {
         let field = |name: &str, value: &str| EncodedFields::default().with(name, Value::from(value));
         let name = |name| EventName::new(name).unwrap();
         let event = sign_up(&message(0, number));
         let event = match act {
-            Act::SignUp(_) => {
+            MergeClientAction::SignUp(_) => {
                 let properties = field("purpose", "offers").with("status", Value::from("granted"));
                 let consent = Event { name: name("Consent Changed"), properties, ..sign_up(&message(1, number)) };
                 if let Some(primary) = self.ingest(consent, &named, &id).await? {
@@ -109,15 +113,17 @@ impl Node {
                 }
                 event
             }
-            Act::Upload(_) => {
+            MergeClientAction::Upload(_) => {
                 Event { name: name("Uploaded"), properties: field("file", &"x".repeat(LARGE_BYTES)), ..event }
             }
-            Act::Identify(visitor, _) => {
+            MergeClientAction::Identify(visitor, _) => {
                 let context = field(ANONYMOUS_ID, visitor);
                 Event { kind: EventKind::Identify, name: name("identify"), context, ..event }
             }
-            Act::Merge(secondary, _) => return self.merge_here(CustomerId::new(secondary).unwrap(), &id).await,
-            Act::Erase(_) => return self.erase_here(id).await,
+            MergeClientAction::Merge(secondary, _) => {
+                return self.merge_here(CustomerId::new(secondary).unwrap(), &id).await;
+            }
+            MergeClientAction::Erase(_) => return self.erase_here(id).await,
         };
         self.ingest(event, &named, &id).await
     }
@@ -127,7 +133,7 @@ impl Node {
         mut event: Event,
         named: &CustomerId,
         id: &CustomerId,
-    ) -> Result<Option<CustomerId>, Failed> {
+    ) -> Result<Option<CustomerId>, SimCallError> {
         if id != named {
             event.context = with_merged_from(&event.context, named);
         }
@@ -138,19 +144,24 @@ impl Node {
             CommandResponse::Ingest(IngestVerdict::Rejected(rejection)) if rejection.reason == ReasonCode::Erased => {}
             CommandResponse::Ingest(answer @ (IngestVerdict::Accepted | IngestVerdict::Duplicate)) => {
                 if id != named && answer == IngestVerdict::Duplicate {
-                    self.note("an event under an alias is a duplicate");
+                    self.record_case("an event under an alias is a duplicate");
                 }
-                self.world().judge.acknowledged.insert(event.message_id, (named.clone(), event.name));
+                self.cluster().oracle.acknowledged.insert(event.message_id, (named.clone(), event.name));
             }
             other => panic!("an event was answered {other:?}"),
         }
         Ok(None)
     }
 
-    /// The product also previews the merge, but the result of that may be outdated by the time of the claim.
-    async fn merge_here(&self, secondary: CustomerId, primary: &CustomerId) -> Result<Option<CustomerId>, Failed> {
+    /// Merges `secondary` into `primary`. The product also previews the merge, but that result may be outdated by the
+    /// time of the claim.
+    async fn merge_here(
+        &self,
+        secondary: CustomerId,
+        primary: &CustomerId,
+    ) -> Result<Option<CustomerId>, SimCallError> {
         if let Some((into, is_confirmed)) = self.read(primary, |rows| merged_into(rows, primary)).await {
-            return if is_confirmed { Ok(Some(into)) } else { Err(Failed) };
+            return if is_confirmed { Ok(Some(into)) } else { Err(SimCallError) };
         }
         if secondary == *primary {
             return Ok(None);

@@ -1,8 +1,11 @@
-//! Rules of merges and erasures that a simulated node can be made to break, one at a time.
+//! Bugs in merges and erasures that can be injected into a simulated node, one at a time.
+//!
+//! In a merge, the primary customer claims the secondary. The secondary is sealed, absorbed piece by piece, and
+//! confirmed as an alias.
 
-/// A broken rule.
+/// A deliberate violation of the merge or erasure protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fault {
+pub(super) enum MergeBug {
     /// A new leader ignores the stored requests.
     ForgetsRequests,
     /// The secondary is read without being sealed.

@@ -14,21 +14,21 @@ use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{self, erasures};
 
 use super::jobs::JobId;
-use crate::simulation::rows::MemoryRows;
+use crate::simulation::rows::SimRows;
 
 /// A shard. Only its rows outlive a leader.
 #[derive(Default)]
-pub(super) struct Shard {
-    pub rows: MemoryRows,
-    pub leader: Leader,
+pub(super) struct MergeShard {
+    pub rows: SimRows,
+    pub leader: LeaderMemory,
 }
 
-/// The memory of a leader.
+/// The state that is lost with a leader.
 #[derive(Default)]
-pub(super) struct Leader {
+pub(super) struct LeaderMemory {
     pub epoch: u64,
     /// The batches that are not committed yet, in order.
-    pub proposed: VecDeque<Batch>,
+    pub proposed: VecDeque<SimBatch>,
     /// The customers whose erasure is in progress.
     pub erasing: BTreeSet<CustomerId>,
     pub running: BTreeSet<JobId>,
@@ -36,18 +36,18 @@ pub(super) struct Leader {
 }
 
 /// The rows of at most one decision, so that a leader can be killed between any two decisions.
-pub(super) struct Batch {
+pub(super) struct SimBatch {
     pub customer: CustomerId,
     pub writes: Vec<RowWrite>,
     pub decision: Option<Decision>,
-    pub step: Option<Step>,
+    pub step: Option<ProtocolStep>,
     /// Whether the leader saw the batch committed. If it did not, the batch may be committed all the same.
     pub is_confirmed: Rc<OnceCell<bool>>,
 }
 
 /// What a batch does for a merge or an erasure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Step {
+pub(super) enum ProtocolStep {
     Claim,
     Refuse,
     Seal,
@@ -61,14 +61,14 @@ pub(super) enum Step {
     EndErasure,
 }
 
-impl Shard {
+impl MergeShard {
     /// Replaces the leader. The batches that it has proposed are lost.
     pub fn elect(&mut self) {
         for batch in self.leader.proposed.drain(..) {
             batch.is_confirmed.get_or_init(|| false);
         }
         let erasing = erasures::pending(&self.rows).unwrap().into_keys().collect();
-        self.leader = Leader { epoch: self.epoch().0, erasing, ..Leader::default() };
+        self.leader = LeaderMemory { epoch: self.epoch().0, erasing, ..LeaderMemory::default() };
     }
 
     pub fn epoch(&self) -> Epoch {
@@ -86,13 +86,13 @@ impl Shard {
         self.leader.customers.entry(id.clone()).or_insert_with(load)
     }
 
-    /// Has a customer decide. Returns the answer, and the batch that must be committed first.
+    /// Applies a command to a customer. Returns the result, and the batch that must be committed before responding.
     pub fn decide(
         &mut self,
         id: &CustomerId,
         command: CustomerCommand,
         environment: &DecisionEnvironment<'_>,
-    ) -> (CommandResponse, Batch) {
+    ) -> (CommandResponse, SimBatch) {
         let is_confirm = matches!(&command, CustomerCommand::Merge(step) if **step == MergeStep::Confirm);
         let mut decision = self.customer(id).apply(command.clone(), environment);
         if decision.response == CommandResponse::EventsNeeded {
@@ -102,19 +102,20 @@ impl Shard {
             decision = self.customer(id).apply(command, environment);
         }
         let writes = records::decision_writes(self.customer(id), &decision, environment.settings.format);
-        let step = if is_confirm { Some(Step::Confirm) } else { Step::of(&decision) }.filter(|_| !writes.is_empty());
-        (decision.response.clone(), Batch { decision: Some(decision), ..Batch::of_rows(id, writes, step) })
+        let step = if is_confirm { Some(ProtocolStep::Confirm) } else { ProtocolStep::from_decision(&decision) }
+            .filter(|_| !writes.is_empty());
+        (decision.response.clone(), SimBatch { decision: Some(decision), ..SimBatch::from_rows(id, writes, step) })
     }
 }
 
-impl Batch {
-    pub fn of_rows(customer: &CustomerId, writes: Vec<RowWrite>, step: Option<Step>) -> Self {
+impl SimBatch {
+    pub fn from_rows(customer: &CustomerId, writes: Vec<RowWrite>, step: Option<ProtocolStep>) -> Self {
         Self { customer: customer.clone(), writes, decision: None, step, is_confirmed: Rc::default() }
     }
 }
 
-impl Step {
-    fn of(decision: &Decision) -> Option<Self> {
+impl ProtocolStep {
+    fn from_decision(decision: &Decision) -> Option<Self> {
         let merge = decision.history.iter().find_map(|row| match &row.input {
             HistoryInput::Merge(step) => Some(match &**step {
                 MergeStep::Claim { .. } => Self::Claim,

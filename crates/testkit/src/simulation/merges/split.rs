@@ -1,6 +1,7 @@
 //! Splits a shard while it commits the batches of a run, with the product's own copy steps, seal, gate and states.
 //!
-//! The children are judged by the customer of each batch, which the product has to find in the rows.
+//! The expected rows of each child follow from the known customer of each batch. The product has to derive the customer
+//! from the rows.
 
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq, ShardId, Slot, WorkspaceId};
 use baton_model::slots::SlotTable;
@@ -12,17 +13,17 @@ use baton_storage::records::kinds::Kind;
 use baton_storage::records::split_copy::{CopyProgress, ReplicaSnapshot, SplitCopier, seal};
 use jiff::Timestamp;
 
-use super::shard::Batch;
-use crate::simulation::rows::MemoryRows;
+use super::shard::SimBatch;
+use crate::simulation::rows::SimRows;
 
 const PARENT: usize = 2;
 
 /// What happens when a step is next to be committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Mishap {
+pub(super) enum SplitDisruption {
     /// The leader crashes, and its entry is lost.
     CrashBefore,
-    /// The entry is committed first.
+    /// The leader crashes after its entry is committed.
     CrashAfter,
     /// The next leader has purged the log.
     CrashWithoutLog,
@@ -32,21 +33,21 @@ pub(super) enum Mishap {
     Cancel,
 }
 
-impl Mishap {
+impl SplitDisruption {
     pub const ALL: [Self; 5] =
         [Self::CrashBefore, Self::CrashAfter, Self::CrashWithoutLog, Self::Deposed, Self::Cancel];
 }
 
 #[derive(Clone, Default)]
-struct Group {
-    rows: MemoryRows,
+struct SplitGroup {
+    rows: SimRows,
     gate: EpochGate,
     /// The rows that each entry has written.
     log: Vec<Vec<RowWrite>>,
     purged: u64,
 }
 
-impl Group {
+impl SplitGroup {
     fn apply(&mut self, entry: &GroupEntry) -> ApplyOutcome {
         let applied = self.gate.apply(self.log.len() as u64 + 1, entry);
         let writes = if let (GroupEntry::Batch(batch), ApplyOutcome::Accepted) = (entry, applied) {
@@ -80,38 +81,41 @@ impl Group {
     }
 }
 
-struct Run<'a> {
-    groups: [Group; 3],
+struct SplitRun<'a> {
+    groups: [SplitGroup; 3],
     copiers: [SplitCopier; 2],
     state: SplitState,
-    batches: &'a [(i64, Batch)],
-    expected: [MemoryRows; 2],
+    batches: &'a [(i64, SimBatch)],
+    expected: [SimRows; 2],
     steps: usize,
-    mishap: Option<(usize, Mishap)>,
+    disruption: Option<(usize, SplitDisruption)>,
     /// The parent on a deposed node, and the entry that this node had proposed to a group.
-    deposed: Option<(Group, usize, GroupEntry)>,
+    deposed: Option<(SplitGroup, usize, GroupEntry)>,
 }
 
 /// Begins a split after a third of the batches. Returns its number of steps.
-pub(super) fn split(batches: &[(i64, Batch)], mishap: Option<(usize, Mishap)>) -> Result<usize, String> {
+pub(super) fn split(
+    batches: &[(i64, SimBatch)],
+    disruption: Option<(usize, SplitDisruption)>,
+) -> Result<usize, String> {
     let halves = SlotTable::initial(1).halves(ShardId(0)).unwrap();
     let copiers =
         halves.map(|slots| SplitCopier { node: NodeId(1), is_first: slots.start == Slot(0), slots, scan_bytes: 2_000 });
-    let mut run = Run {
+    let mut run = SplitRun {
         groups: Default::default(),
         copiers,
         state: SplitState::Copying,
         batches,
         expected: Default::default(),
         steps: 0,
-        mishap,
+        disruption,
         deposed: None,
     };
     run.groups[PARENT].elect();
     run.commit(batches.len() / 3);
     for round in 0..1_000 {
         if run.state.is_finished() {
-            run.judge()?;
+            run.check()?;
             if run.batches.is_empty() {
                 return Ok(run.steps);
             }
@@ -122,10 +126,10 @@ pub(super) fn split(batches: &[(i64, Batch)], mishap: Option<(usize, Mishap)>) -
     Err(format!("it is stuck in {:?}", run.state))
 }
 
-impl Run<'_> {
-    /// A batch that is refused is decided again later.
+impl SplitRun<'_> {
+    /// Commits the next `count` batches. A batch that is refused is decided again later.
     fn commit(&mut self, count: usize) {
-        for (_, Batch { customer, writes, .. }) in self.batches.iter().take(count) {
+        for (_, SimBatch { customer, writes, .. }) in self.batches.iter().take(count) {
             let half = usize::from(self.copiers[1].slots.contains(&Slot::for_customer(WorkspaceId(0), customer)));
             let group = &mut self.groups[if self.state == SplitState::Done { half } else { PARENT }];
             let EpochGate { epoch, seq, at, .. } = group.gate;
@@ -170,26 +174,28 @@ impl Run<'_> {
     }
 
     fn propose(&mut self, group: usize, entry: GroupEntry) {
-        let mishap = self.mishap.filter(|(step, _)| *step == self.steps).map(|(_, mishap)| mishap);
+        let disruption = self.disruption.filter(|(step, _)| *step == self.steps).map(|(_, disruption)| disruption);
         self.steps += 1;
-        match mishap {
-            Some(Mishap::CrashBefore) => {}
-            Some(Mishap::CrashWithoutLog) => {
+        match disruption {
+            Some(SplitDisruption::CrashBefore) => {}
+            Some(SplitDisruption::CrashWithoutLog) => {
                 self.commit(20);
                 self.groups[PARENT].purged = self.groups[PARENT].log.len() as u64;
             }
-            Some(Mishap::Deposed) => self.deposed = Some((self.groups[PARENT].clone(), group, entry)),
-            None | Some(Mishap::CrashAfter | Mishap::Cancel) => drop(self.groups[group].apply(&entry)),
+            Some(SplitDisruption::Deposed) => self.deposed = Some((self.groups[PARENT].clone(), group, entry)),
+            None | Some(SplitDisruption::CrashAfter | SplitDisruption::Cancel) => {
+                drop(self.groups[group].apply(&entry))
+            }
         }
-        match mishap {
-            Some(Mishap::Cancel) if self.state.may_be_cancelled() => self.state = SplitState::Cancelled,
-            None | Some(Mishap::Cancel) => {}
+        match disruption {
+            Some(SplitDisruption::Cancel) if self.state.may_be_cancelled() => self.state = SplitState::Cancelled,
+            None | Some(SplitDisruption::Cancel) => {}
             Some(_) => self.groups[PARENT].elect(),
         }
     }
 
-    fn judge(&self) -> Result<(), String> {
-        let rows = |all: &MemoryRows| -> Vec<Row> {
+    fn check(&self) -> Result<(), String> {
+        let rows = |all: &SimRows| -> Vec<Row> {
             all.range(KeyRange::all())
                 .map(Result::unwrap)
                 .filter(|row| Kind::of(&row.key) != Some(Kind::CopyProgress))

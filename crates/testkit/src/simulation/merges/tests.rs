@@ -1,23 +1,24 @@
-//! The invariants hold when a leader is lost at any step and in random storms, and each check finds a rule that is broken on purpose.
+//! The invariants hold when a leader is lost at any step and in random storms, and each check finds a rule that is
+//! broken on purpose.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_storage::records::kinds::Kind;
 
-use super::clients::Act::{self, Erase, Identify, Merge, SignUp, Upload};
-use super::fault::Fault;
+use super::clients::MergeClientAction::{self, Erase, Identify, Merge, SignUp, Upload};
+use super::cluster::{LeaderLoss, MergeDisruption};
+use super::fault::MergeBug;
 use super::restore::restore;
-use super::split::{Mishap, split};
-use super::world::{Loss, Trouble};
-use super::{Plan, simulate};
-use crate::seeded::Seeded;
+use super::split::{SplitDisruption, split};
+use super::{RunPlan, simulate};
+use crate::seeded::SimRng;
 use crate::simulation::tests::seeds_or;
 
 /// The last digit of an id decides its shard.
 const USERS: [&str; 4] = ["user-0", "user-1", "user-2", "user-3"];
 const VISITORS: [&str; 2] = ["anonymous:v0", "anonymous:v1"];
 
-/// `BATON_SEEDS` runs others, as `from..to`.
+/// The default seeds. Set `BATON_SEEDS=from..to` to run others.
 const SEEDS: std::ops::Range<u64> = 0..100;
 
 /// Each of these occurs in at least three of those seeds. The first three are the reasons of refused merges.
@@ -56,14 +57,14 @@ fn merges_and_erasures_survive_the_loss_of_a_leader_at_every_step() {
     let mut cases = BTreeSet::new();
     for acts in scripts {
         let run = |trouble| {
-            let plan = Plan { seed: 0, acts: acts.clone(), trouble, fault: None };
+            let plan = RunPlan { seed: 0, actions: acts.clone(), disruption: trouble, fault: None };
             simulate(&plan).unwrap_or_else(|found| panic!("{acts:?} with {trouble:?}: {found}"))
         };
-        let undisturbed = run(Trouble::None);
+        let undisturbed = run(MergeDisruption::None);
         cases.extend(undisturbed.cases);
         for (index, step) in undisturbed.steps.into_iter().enumerate() {
-            for loss in Loss::all() {
-                assert_eq!(run(Trouble::AtStep(index, loss)).steps[index], step, "runs are not repeatable");
+            for loss in LeaderLoss::all() {
+                assert_eq!(run(MergeDisruption::AtStep(index, loss)).steps[index], step, "runs are not repeatable");
             }
             covered.insert(step);
         }
@@ -99,7 +100,8 @@ fn shards_that_are_restored_from_different_moments_agree_about_merges_and_erasur
     ];
     let mut found = Vec::new();
     for (script, acts) in scripts.into_iter().enumerate() {
-        let log = simulate(&Plan { seed: 0, acts, trouble: Trouble::None, fault: None }).unwrap().log;
+        let log =
+            simulate(&RunPlan { seed: 0, actions: acts, disruption: MergeDisruption::None, fault: None }).unwrap().log;
         let steps: Vec<_> =
             (0..=log.len()).filter(|end| log.get(*end).is_none_or(|(_, batch)| batch.step.is_some())).collect();
         let mut cuts = steps.iter().flat_map(|first| steps.iter().map(|second| [*first, *second]));
@@ -125,7 +127,7 @@ fn a_split_survives_the_loss_of_a_node_at_every_step() {
             log[log.len() / 3..].iter().flat_map(|(_, batch)| &batch.writes).filter_map(|row| Kind::of(&row.key)),
         );
         for step in 0..split(&log, None).unwrap() {
-            for mishap in Mishap::ALL {
+            for mishap in SplitDisruption::ALL {
                 split(&log, Some((step, mishap)))
                     .unwrap_or_else(|found| panic!("seed {seed}, {mishap:?} at step {step}: {found}"));
             }
@@ -141,36 +143,36 @@ fn a_split_survives_the_loss_of_a_node_at_every_step() {
 #[test]
 fn each_check_finds_a_broken_rule() {
     let faults = [
-        (Fault::ForgetsRequests, "never finishes"),
-        (Fault::AbsorbsWithoutSeal, "is live twice"),
-        (Fault::AbsorbsWithoutSeal, "is sent twice"),
-        (Fault::ForcesSeals, "is in a cycle"),
-        (Fault::GivesUpClaims, "neither lists nor claims"),
-        (Fault::GivesUpClaims, "is incomplete"),
-        (Fault::ConfirmsEarly, "is decided twice"),
-        (Fault::SkipsPieces, "has 0 copies"),
-        (Fault::DropsEnrolments, "is live in no customer"),
-        (Fault::DropsEnrolments, "were delivered"),
-        (Fault::DropsSends, "exceeds the cap"),
-        (Fault::ErasesOnlyNamedId, "gets a permit"),
-        (Fault::SparesOpenClaims, "outlives the erasure"),
-        (Fault::ErasesOthersAliases, "is erased without its primary"),
-        (Fault::ErasesNewAliases, "is erased without its primary"),
-        (Fault::LeavesRecords, "still has a row"),
+        (MergeBug::ForgetsRequests, "never finishes"),
+        (MergeBug::AbsorbsWithoutSeal, "is live twice"),
+        (MergeBug::AbsorbsWithoutSeal, "is sent twice"),
+        (MergeBug::ForcesSeals, "is in a cycle"),
+        (MergeBug::GivesUpClaims, "neither lists nor claims"),
+        (MergeBug::GivesUpClaims, "is incomplete"),
+        (MergeBug::ConfirmsEarly, "is decided twice"),
+        (MergeBug::SkipsPieces, "has 0 copies"),
+        (MergeBug::DropsEnrolments, "is live in no customer"),
+        (MergeBug::DropsEnrolments, "were delivered"),
+        (MergeBug::DropsSends, "exceeds the cap"),
+        (MergeBug::ErasesOnlyNamedId, "gets a permit"),
+        (MergeBug::SparesOpenClaims, "outlives the erasure"),
+        (MergeBug::ErasesOthersAliases, "is erased without its primary"),
+        (MergeBug::ErasesNewAliases, "is erased without its primary"),
+        (MergeBug::LeavesRecords, "still has a row"),
     ];
     let is_missed = |fault: &_| SEEDS.clone().all(|seed| simulate(&storm(seed, Some(*fault))).is_ok());
     assert_eq!(faults.into_iter().filter(is_missed).collect::<Vec<_>>(), []);
 }
 
-/// Bursts of calls that conflict with each other.
-fn storm(seed: u64, fault: Option<(Fault, &'static str)>) -> Plan {
-    let mut seeded = Seeded::new(!seed);
+/// Returns a plan with random faults and bursts of conflicting calls.
+fn storm(seed: u64, fault: Option<(MergeBug, &'static str)>) -> RunPlan {
+    let mut rng = SimRng::new(!seed);
     let mut acts = Vec::new();
     for burst in 0..5 {
-        let first = seeded.below(USERS.len());
-        let visitor = seeded.one(&VISITORS);
+        let first = rng.below(USERS.len());
+        let visitor = rng.choose(&VISITORS);
         let [a, b, c] = [0, 1, 2].map(|offset| USERS[(first + offset) % USERS.len()]);
-        let mut calls: Vec<Act> = match seeded.below(6) {
+        let mut calls: Vec<MergeClientAction> = match rng.below(6) {
             0 => vec![SignUp(visitor), Identify(visitor, a), Identify(visitor, b)],
             1 => vec![SignUp(a), Merge(a, b), Merge(b, a)],
             2 => vec![SignUp(a), Identify(visitor, a), Merge(a, b), Merge(b, c)],
@@ -178,11 +180,11 @@ fn storm(seed: u64, fault: Option<(Fault, &'static str)>) -> Plan {
             4 => vec![Identify(visitor, a), Identify(visitor, b), Erase(b)],
             _ => vec![SignUp(visitor), Identify(visitor, a)],
         };
-        calls.push(SignUp(seeded.one(&[a, b, visitor])));
-        if seeded.once_in(4) {
-            calls.push(Erase(seeded.one(&[a, b, visitor])));
+        calls.push(SignUp(rng.choose(&[a, b, visitor])));
+        if rng.once_in(4) {
+            calls.push(Erase(rng.choose(&[a, b, visitor])));
         }
-        acts.extend(calls.into_iter().map(|act| (burst * 1_000 + i64::try_from(seeded.below(60)).unwrap(), act)));
+        acts.extend(calls.into_iter().map(|act| (burst * 1_000 + i64::try_from(rng.below(60)).unwrap(), act)));
     }
-    Plan { seed, acts, trouble: Trouble::Storm, fault }
+    RunPlan { seed, actions: acts, disruption: MergeDisruption::Storm, fault }
 }

@@ -1,4 +1,5 @@
-//! The outbox: a permit, an attempt, its outcome, and again later if that is not the last word.
+//! Delivery in the simulated server: it requests a permit from the customer, makes an attempt, reports the outcome, and
+//! retries unless that is final.
 
 use baton_customer::{AttemptOutcome, CommandResponse, CustomerCommand, DeliveryPermit, PermitResponse, ProviderReply};
 use baton_model::ids::{Epoch, SendId};
@@ -7,92 +8,94 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
 use baton_shard_protocol::outcome::CommitStatus;
 
-use super::{MOMENT, Purpose, Server, Setting};
-use crate::simulation::said::{Attempt, Said};
+use super::{CommandPurpose, RETRY_WAIT_MS, ServerContext, SimServer};
+use crate::simulation::output::{NodeOutput, SimAttempt};
 
 /// How an attempt ended.
 #[derive(Debug, Clone)]
-pub(in crate::simulation) struct Ended {
+pub(in crate::simulation) struct SimAttemptResult {
     customer: CustomerId,
     attempt: baton_customer::AttemptId,
     outcome: AttemptOutcome,
 }
 
-impl Server {
-    /// Asks for permits.
-    pub(super) fn deliver(&mut self, setting: &mut Setting<'_>) {
-        let Some(reign) = &mut self.reign else { return };
-        let epoch = reign.chain.epoch();
+impl SimServer {
+    /// Requests a permit for each send that is ready.
+    pub(super) fn deliver(&mut self, context: &mut ServerContext<'_>) {
+        let Some(open_epoch) = &mut self.open_epoch else { return };
+        let epoch = open_epoch.chain.epoch();
         let mut ready = Vec::new();
-        for (send, waiting) in &mut reign.outbox {
-            if waiting.from.is_some_and(|from| from <= setting.now) {
-                waiting.from = None;
+        for (send, waiting) in &mut open_epoch.outbox {
+            if waiting.ready_at.is_some_and(|from| from <= context.now) {
+                waiting.ready_at = None;
                 ready.push((*send, waiting.customer.clone()));
             }
         }
         for (send, customer) in ready {
             if self.attempts.begin(send, QueueId::Unnamed) {
-                self.send(&customer, Purpose::Permit(send), CustomerCommand::Permit { send, epoch });
+                self.send(&customer, CommandPurpose::Permit(send), CustomerCommand::Permit { send, epoch });
             }
         }
     }
 
-    /// An attempt that this process began has ended.
-    pub fn attempted(&mut self, attempt: &Attempt, outcome: AttemptOutcome) {
-        let Attempt { send, customer, which: attempt, .. } = attempt.clone();
-        self.attempts.end(send, Ended { customer, attempt, outcome });
+    /// Records the outcome of an attempt that this process began.
+    pub fn on_attempt_ended(&mut self, attempt: &SimAttempt, outcome: AttemptOutcome) {
+        let SimAttempt { send, customer, attempt_id: attempt, .. } = attempt.clone();
+        self.attempts.end(send, SimAttemptResult { customer, attempt, outcome });
     }
 
-    /// Tells customers how their attempts ended.
-    pub(super) fn tell_outcomes(&mut self) {
-        let untold: Vec<SendId> = self.attempts.unreported().map(|(send, _)| send).collect();
-        for send in untold {
-            let Some(Ended { customer, attempt, outcome }) = self.attempts.begin_report(send) else { continue };
+    /// Sends the unreported outcomes of attempts to their customers.
+    pub(super) fn report_outcomes(&mut self) {
+        let unreported: Vec<SendId> = self.attempts.unreported().map(|(send, _)| send).collect();
+        for send in unreported {
+            let Some(SimAttemptResult { customer, attempt, outcome }) = self.attempts.begin_report(send) else {
+                continue;
+            };
             let command =
                 CustomerCommand::Settle { send, attempt: Some(attempt), outcome, asked: ProviderReply::default() };
-            self.send(&customer, Purpose::Settle(send), command);
+            self.send(&customer, CommandPurpose::Settle(send), command);
         }
     }
 
-    /// The end of an attempt is applied: another one follows after a moment, or none.
-    pub(super) fn settled(&mut self, send: SendId, now: u64) {
+    /// Schedules a retry or removes the send from the outbox, once the outcome of its attempt is applied.
+    pub(super) fn on_outcome_applied(&mut self, send: SendId, now: u64) {
         let Some(ended) = self.attempts.report_applied(send) else { return };
-        let Some(reign) = &mut self.reign else { return };
-        if !comes_again(&ended.outcome) {
-            reign.outbox.remove(&send);
-        } else if let Some(waiting) = reign.outbox.get_mut(&send) {
-            waiting.from = Some(now + MOMENT);
+        let Some(open_epoch) = &mut self.open_epoch else { return };
+        if !is_retryable(&ended.outcome) {
+            open_epoch.outbox.remove(&send);
+        } else if let Some(waiting) = open_epoch.outbox.get_mut(&send) {
+            waiting.ready_at = Some(now + RETRY_WAIT_MS);
         }
     }
 
-    /// A permit of an epoch that is over: nobody is asked any more.
-    pub(super) fn permit_is_late(
+    /// Handles a permit whose epoch has ended. The provider is not called.
+    pub(super) fn on_late_permit(
         &mut self,
         send: SendId,
         customer: &CustomerId,
         answer: &CommandResponse,
-        told: CommitStatus,
+        status: CommitStatus,
     ) {
-        match (told, answer) {
+        match (status, answer) {
             (
                 CommitStatus::Applied(_) | CommitStatus::Unknown,
                 CommandResponse::Permit(PermitResponse::Given(permitted)),
             ) => {
                 let outcome = AttemptOutcome::NotAttempted(Reason::new(ReasonCode::Internal, "the epoch is over"));
-                self.attempts.end(send, Ended { customer: customer.clone(), attempt: permitted.attempt, outcome });
+                self.attempts
+                    .end(send, SimAttemptResult { customer: customer.clone(), attempt: permitted.attempt, outcome });
             }
             _ => self.attempts.cancel(send),
         }
     }
 }
 
-pub(super) fn begin(permitted: &DeliveryPermit, customer: CustomerId, epoch: Epoch, setting: &mut Setting<'_>) {
+pub(super) fn begin(permitted: &DeliveryPermit, customer: CustomerId, epoch: Epoch, context: &mut ServerContext<'_>) {
     let send = permitted.send;
     let which = permitted.attempt;
-    setting.said.push(Said::Attempted(Attempt { send, customer, epoch, which }));
+    context.outputs.push(NodeOutput::Attempted(SimAttempt { send, customer, epoch, attempt_id: which }));
 }
 
-/// Whether the sender makes another attempt after this.
-fn comes_again(outcome: &AttemptOutcome) -> bool {
+fn is_retryable(outcome: &AttemptOutcome) -> bool {
     matches!(outcome, AttemptOutcome::Failed(_) | AttemptOutcome::NotAttempted(_) | AttemptOutcome::Unknown(_))
 }

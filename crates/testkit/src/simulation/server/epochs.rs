@@ -1,4 +1,5 @@
-//! From one epoch to the next, as the course says.
+//! Opens and ends the epochs of the simulated server as leadership changes. An epoch is one activation of a shard by a
+//! leader.
 
 use std::collections::BTreeSet;
 
@@ -12,144 +13,153 @@ use baton_shard_protocol::outcome::ProposalOutcome;
 use baton_storage::records;
 use jiff::Timestamp;
 
-use super::{Alarm, BOUNDS, Heard, MOMENT, Proposal, Purpose, Reign, Server, Setting, Waiting};
-use crate::simulation::fault::Fault;
-use crate::simulation::said::{EventAnswer, Said};
+use super::{
+    Alarm, BATCH_LIMITS, CommandPurpose, KnownLeadership, OpenEpoch, OutboxEntry, Proposal, RETRY_WAIT_MS,
+    ServerContext, SimServer,
+};
+use crate::simulation::fault::ProtocolBug;
+use crate::simulation::output::{NodeOutput, SimEventStatus};
 
 /// More rows than a simulated shard has.
 const ROWS_MAX: usize = 100_000;
 
-impl Server {
-    pub(super) fn hear_who_leads(&mut self, setting: &mut Setting<'_>) {
-        let leads = setting.replica.raft.leads();
-        self.heard = Heard::Leads(leads);
-        self.end_epoch(setting);
+impl SimServer {
+    pub(super) fn observe_leadership(&mut self, context: &mut ServerContext<'_>) {
+        let leads = context.replica.raft.leader_term();
+        self.known_leadership = KnownLeadership::Term(leads);
+        self.end_epoch(context);
         match leads {
-            Some(_) => self.activate(setting),
-            None => self.course.follow(),
+            Some(_) => self.activate(context),
+            None => self.leadership.follow(),
         }
     }
 
-    /// A change that was short is told late: soon after, who leads is told again.
-    pub(super) fn hear_of_no_leader(&mut self, setting: &mut Setting<'_>) {
-        self.heard = Heard::Leads(None);
-        self.end_epoch(setting);
-        self.course.follow();
+    /// Simulates the late notification of a brief loss of leadership. A notification of the current leadership follows
+    /// soon.
+    pub(super) fn observe_brief_leader_loss(&mut self, context: &mut ServerContext<'_>) {
+        self.known_leadership = KnownLeadership::Term(None);
+        self.end_epoch(context);
+        self.leadership.follow();
     }
 
-    pub(super) fn alarm(&mut self, place: usize, setting: &mut Setting<'_>) {
-        match self.alarms.remove(place).1 {
-            Alarm::Again(round) if self.course.is_still_activating(round) => self.activate(setting),
-            Alarm::Open(round, epoch) if self.course.is_still_activating(round) => {
-                self.open_with_documents(round, epoch, setting)
+    pub(super) fn fire_alarm(&mut self, index: usize, context: &mut ServerContext<'_>) {
+        match self.alarms.remove(index).1 {
+            Alarm::Reactivate(round) if self.leadership.is_still_activating(round) => self.activate(context),
+            Alarm::Open(round, epoch) if self.leadership.is_still_activating(round) => {
+                self.open_with_documents(round, epoch, context)
             }
-            Alarm::Again(_) | Alarm::Open(..) => {}
+            Alarm::Reactivate(_) | Alarm::Open(..) => {}
         }
     }
 
-    fn activate(&mut self, setting: &mut Setting<'_>) {
-        let round = self.course.activate();
-        let node = NodeId(setting.node as u64);
-        let entry = GroupEntry::Activate(Activate { node, at: setting.at, above: Epoch(0) });
-        let index = self.propose(Proposal::Activate(round), entry, setting);
-        if let (Some(Fault::DecidesBeforeActivated), Some(index)) = (setting.fault, index) {
-            self.open(Epoch(index), setting);
+    fn activate(&mut self, context: &mut ServerContext<'_>) {
+        let round = self.leadership.activate();
+        let node = NodeId(context.node as u64);
+        let entry = GroupEntry::Activate(Activate { node, at: context.at, above: Epoch(0) });
+        let index = self.propose(Proposal::Activate(round), entry, context);
+        if let (Some(ProtocolBug::DecidesBeforeActivated), Some(index)) = (context.fault, index) {
+            self.open(Epoch(index), context);
         }
     }
 
-    pub(super) fn activated(&mut self, round: PhaseGeneration, outcome: &ProposalOutcome, setting: &mut Setting<'_>) {
-        match self.course.on_activate_outcome(round, outcome) {
+    pub(super) fn on_activate_outcome(
+        &mut self,
+        round: PhaseGeneration,
+        outcome: &ProposalOutcome,
+        context: &mut ServerContext<'_>,
+    ) {
+        match self.leadership.on_activate_outcome(round, outcome) {
             ActivationStep::Nothing => {}
-            ActivationStep::Open(epoch) => self.open_with_documents(round, epoch, setting),
-            ActivationStep::Wait => self.alarms.push((setting.now + MOMENT, Alarm::Again(round))),
+            ActivationStep::Open(epoch) => self.open_with_documents(round, epoch, context),
+            ActivationStep::Wait => self.alarms.push((context.now + RETRY_WAIT_MS, Alarm::Reactivate(round))),
         }
     }
 
-    fn open_with_documents(&mut self, round: PhaseGeneration, epoch: Epoch, setting: &mut Setting<'_>) {
-        if self.course.may_open(round, &setting.replica.standing.gate, setting.newest.current().version) {
-            self.open(epoch, setting);
+    fn open_with_documents(&mut self, round: PhaseGeneration, epoch: Epoch, context: &mut ServerContext<'_>) {
+        if self.leadership.may_open(round, &context.replica.state.gate, context.newest_library.current().version) {
+            self.open(epoch, context);
         } else {
-            self.alarms.push((setting.now + MOMENT, Alarm::Open(round, epoch)));
+            self.alarms.push((context.now + RETRY_WAIT_MS, Alarm::Open(round, epoch)));
         }
     }
 
-    fn open(&mut self, epoch: Epoch, setting: &mut Setting<'_>) {
-        let standing = &setting.replica.standing;
+    fn open(&mut self, epoch: Epoch, context: &mut ServerContext<'_>) {
+        let state = &context.replica.state;
         let read = || {
-            let timers = records::timers_between(&standing.rows, Timestamp::MIN, latest(), ROWS_MAX)?;
-            Ok::<_, records::ReadRowError>((timers, records::outbox(&standing.rows, ROWS_MAX)?))
+            let timers = records::timers_between(&state.rows, Timestamp::MIN, latest(), ROWS_MAX)?;
+            Ok::<_, records::ReadRowError>((timers, records::outbox(&state.rows, ROWS_MAX)?))
         };
         let (timers, outbox) = match read() {
             Ok(rows) => rows,
-            Err(error) => return setting.said.push(Said::Wrong(format!("rows cannot be read: {error}"))),
+            Err(error) => return context.outputs.push(NodeOutput::Violation(format!("rows cannot be read: {error}"))),
         };
-        let from = |send| (!self.attempts.contains(send)).then_some(setting.now);
-        let waiting = |(send, customer)| (send, Waiting { customer, from: from(send) });
-        self.reign = Some(Reign {
-            chain: BatchChain::new(epoch, BOUNDS),
-            library: setting.newest.clone(),
-            clock: setting.at.max(standing.gate.at),
-            active_customers: self.kept.take().unwrap_or_default(),
+        let from = |send| (!self.attempts.contains(send)).then_some(context.now);
+        let waiting = |(send, customer)| (send, OutboxEntry { customer, ready_at: from(send) });
+        self.open_epoch = Some(OpenEpoch {
+            chain: BatchChain::new(epoch, BATCH_LIMITS),
+            library: context.newest_library.clone(),
+            clock: context.at.max(state.gate.at),
+            active_customers: self.stale_customers.take().unwrap_or_default(),
             timers: timers.into_iter().collect(),
             waking: BTreeSet::new(),
             outbox: outbox.into_iter().map(waiting).collect(),
             lingered: false,
         });
-        self.course.open(epoch);
-        setting.said.push(Said::Opened { epoch });
+        self.leadership.open(epoch);
+        context.outputs.push(NodeOutput::EpochOpened { epoch });
     }
 
-    /// Stops deciding, and tells whoever can be told.
-    pub(super) fn end_epoch(&mut self, setting: &mut Setting<'_>) {
-        let (Some(epoch), Some(reign)) = (self.course.stop(), self.reign.take()) else { return };
-        let (told, past) = reign.chain.end();
+    /// Stops making decisions, and responds to the commands whose status is already known.
+    pub(super) fn end_epoch(&mut self, context: &mut ServerContext<'_>) {
+        let (Some(epoch), Some(open_epoch)) = (self.leadership.stop(), self.open_epoch.take()) else { return };
+        let (resolved, past) = open_epoch.chain.end();
         if !past.is_resolved() {
-            self.past.insert(epoch, past);
+            self.ended_chains.insert(epoch, past);
         }
-        if setting.fault == Some(Fault::ForgetsOutcomes) {
+        if context.fault == Some(ProtocolBug::ForgetsOutcomes) {
             self.attempts = AttemptTracker::default();
         }
-        if setting.fault == Some(Fault::KeepsCustomers) {
-            self.kept = Some(reign.active_customers);
+        if context.fault == Some(ProtocolBug::KeepsCustomers) {
+            self.stale_customers = Some(open_epoch.active_customers);
         }
-        self.tell(told, setting);
-        let unplaced = |(number, command): (&u64, &super::InFlight)| {
-            (command.epoch == epoch && command.placed.is_none()).then_some(*number)
+        self.respond_without_effects(resolved, context);
+        let unplaced = |(number, command): (&u64, &super::PendingCommand)| {
+            (command.epoch == epoch && command.batch.is_none()).then_some(*number)
         };
         for number in self.commands.iter().filter_map(unplaced).collect::<Vec<u64>>() {
-            self.reply(number, EventAnswer::Retry, setting);
+            self.reply(number, SimEventStatus::Retry, context);
         }
-        self.alarms.push((setting.now + MOMENT, Alarm::Again(self.course.generation())));
+        self.alarms.push((context.now + RETRY_WAIT_MS, Alarm::Reactivate(self.leadership.generation())));
     }
 
-    /// Takes over newer documents, and makes them part of the shard's order.
-    pub(super) fn adopt(&mut self, setting: &mut Setting<'_>) {
-        let Some(reign) = &mut self.reign else { return };
-        reign.library = setting.newest.clone();
-        let customer = crate::simulation::nobody();
-        let number = self.begin(&customer, Purpose::Adopt);
-        let item = super::Item {
+    /// Adopts newer documents, and queues a barrier so that the change has a position in the shard's order.
+    pub(super) fn adopt(&mut self, context: &mut ServerContext<'_>) {
+        let Some(open_epoch) = &mut self.open_epoch else { return };
+        open_epoch.library = context.newest_library.clone();
+        let customer = crate::simulation::placeholder_customer();
+        let number = self.begin(&customer, CommandPurpose::Adopt);
+        let item = super::PendingDecision {
             command: number,
             customer,
             timers: Vec::new(),
             outbox: Vec::new(),
             answer: baton_customer::CommandResponse::Done,
         };
-        if let Some(reign) = &mut self.reign {
-            reign.chain.push_barrier(item);
+        if let Some(open_epoch) = &mut self.open_epoch {
+            open_epoch.chain.push_barrier(item);
         }
     }
 
     /// Evicts customers that have no command in flight.
-    pub(super) fn evict(&mut self, setting: &mut Setting<'_>) {
-        let Some(reign) = &mut self.reign else { return };
-        let epoch = reign.chain.epoch();
+    pub(super) fn evict(&mut self, context: &mut ServerContext<'_>) {
+        let Some(open_epoch) = &mut self.open_epoch else { return };
+        let epoch = open_epoch.chain.epoch();
         let current = self.commands.values().filter(|command| command.epoch == epoch);
         let busy: BTreeSet<&CustomerId> = current.map(|command| &command.customer).collect();
-        let careless = setting.fault == Some(Fault::EvictsBusyCustomers);
-        reign.active_customers.retain(|id, active| {
+        let careless = context.fault == Some(ProtocolBug::EvictsBusyCustomers);
+        open_epoch.active_customers.retain(|id, active| {
             let is_busy = if careless { !active.mailbox.is_empty() } else { busy.contains(id) };
-            is_busy || setting.seeded.once_in(2)
+            is_busy || context.rng.once_in(2)
         });
     }
 }

@@ -1,4 +1,4 @@
-//! What goes to the log and what is heard of it, as the chain says.
+//! Proposes the simulated server's batches to the log, and handles their outcomes.
 
 use std::time::Duration;
 
@@ -7,207 +7,225 @@ use baton_shard_protocol::chain::{BatchChain, BatchStamp, ChainAction, DecisionA
 use baton_shard_protocol::entry::{GroupEntry, RowBatch};
 use baton_shard_protocol::outcome::{CommitStatus, ProposalOutcome};
 
-use super::{Item, Proposal, Purpose, Server, Setting, Waiting};
-use crate::simulation::fault::Fault;
-use crate::simulation::said::{EventAnswer, Said};
+use super::{CommandPurpose, OutboxEntry, PendingDecision, Proposal, ServerContext, SimServer};
+use crate::simulation::fault::ProtocolBug;
+use crate::simulation::output::{NodeOutput, SimEventStatus};
 
-/// How rarely the log is too busy to take an entry.
+/// The log refuses one proposal in this many as too busy.
 const BUSY_ONCE_IN: usize = 60;
 
-impl Server {
-    pub(super) fn propose(&mut self, proposal: Proposal, entry: GroupEntry, setting: &mut Setting<'_>) -> Option<u64> {
+impl SimServer {
+    pub(super) fn propose(
+        &mut self,
+        proposal: Proposal,
+        entry: GroupEntry,
+        context: &mut ServerContext<'_>,
+    ) -> Option<u64> {
         self.proposed += 1;
         self.proposals.insert(self.proposed, proposal);
-        let busy = setting.seeded.once_in(BUSY_ONCE_IN);
-        setting.replica.propose(self.proposed, entry, busy)
+        let busy = context.rng.once_in(BUSY_ONCE_IN);
+        context.replica.propose(self.proposed, entry, busy)
     }
 
-    pub(super) fn propose_batches(&mut self, setting: &mut Setting<'_>) {
-        while let Some(reign) = &mut self.reign {
-            reign.clock = reign.clock.max(setting.at);
+    pub(super) fn propose_batches(&mut self, context: &mut ServerContext<'_>) {
+        while let Some(open_epoch) = &mut self.open_epoch {
+            open_epoch.clock = open_epoch.clock.max(context.at);
             let stamp = BatchStamp {
-                definitions_version: reign.library.current().version,
-                at: reign.clock,
-                machine_now: Duration::from_millis(setting.now),
+                definitions_version: open_epoch.library.current().version,
+                at: open_epoch.clock,
+                machine_now: Duration::from_millis(context.now),
             };
-            let arrivals = if std::mem::take(&mut reign.lingered) {
+            let arrivals = if std::mem::take(&mut open_epoch.lingered) {
                 DecisionArrivals::Blocked
             } else {
                 DecisionArrivals::Expected
             };
-            match reign.chain.next_action(stamp, arrivals) {
+            match open_epoch.chain.next_action(stamp, arrivals) {
                 ChainAction::Nothing => return,
                 ChainAction::Linger(_) => {
-                    reign.lingered = true;
+                    open_epoch.lingered = true;
                     return;
                 }
-                ChainAction::Propose(batch) => self.propose_batch(batch, setting),
-                ChainAction::TakeEffect(items) => self.take_effect(items, setting),
+                ChainAction::Propose(batch) => self.propose_batch(batch, context),
+                ChainAction::TakeEffect(items) => self.take_effect(items, context),
             }
         }
     }
 
-    fn propose_batch(&mut self, batch: RowBatch, setting: &mut Setting<'_>) {
-        let Some(reign) = &self.reign else { return };
+    fn propose_batch(&mut self, batch: RowBatch, context: &mut ServerContext<'_>) {
+        let Some(open_epoch) = &self.open_epoch else { return };
         let mut early = Vec::new();
-        for item in reign.chain.items(batch.seq) {
+        for item in open_epoch.chain.items(batch.seq) {
             if let Some(command) = self.commands.get_mut(&item.command) {
-                command.placed = Some(batch.seq);
+                command.batch = Some(batch.seq);
                 early.push((item.command, item.answer.clone()));
             }
         }
-        if let Some(fault @ (Fault::AnswersBeforeApplied | Fault::AttemptsBeforeApplied)) = setting.fault {
-            self.act_too_early(early, fault, setting);
+        if let Some(fault @ (ProtocolBug::RespondsBeforeApplied | ProtocolBug::AttemptsBeforeApplied)) = context.fault {
+            self.act_too_early(early, fault, context);
         }
-        self.propose(Proposal::Batch(batch.clone()), GroupEntry::Batch(batch), setting);
+        self.propose(Proposal::Batch(batch.clone()), GroupEntry::Batch(batch), context);
     }
 
-    fn act_too_early(&mut self, early: Vec<(u64, CommandResponse)>, fault: Fault, setting: &mut Setting<'_>) {
+    fn act_too_early(
+        &mut self,
+        early: Vec<(u64, CommandResponse)>,
+        fault: ProtocolBug,
+        context: &mut ServerContext<'_>,
+    ) {
         for (number, answer) in early {
-            let event = matches!(answer, CommandResponse::Ingest(_)) && fault == Fault::AnswersBeforeApplied;
-            let permit = matches!(answer, CommandResponse::Permit(_)) && fault == Fault::AttemptsBeforeApplied;
+            let event = matches!(answer, CommandResponse::Ingest(_)) && fault == ProtocolBug::RespondsBeforeApplied;
+            let permit = matches!(answer, CommandResponse::Permit(_)) && fault == ProtocolBug::AttemptsBeforeApplied;
             if event || permit {
-                self.effective(number, answer, setting);
+                self.complete_command(number, answer, context);
             }
         }
     }
 
-    /// Some outcome that came in is heard of: not the first, for they are heard of in any order.
-    pub(super) fn hear_outcome(&mut self, setting: &mut Setting<'_>) {
-        let place = setting.seeded.below(setting.replica.outcomes.len());
-        let (ticket, outcome) = setting.replica.outcomes.swap_remove(place);
+    /// Handles a random one of the available outcomes, because they can arrive in any order.
+    pub(super) fn receive_outcome(&mut self, context: &mut ServerContext<'_>) {
+        let index = context.rng.below(context.replica.outcomes.len());
+        let (ticket, outcome) = context.replica.outcomes.swap_remove(index);
         match self.proposals.remove(&ticket) {
-            Some(Proposal::Activate(round)) => self.activated(round, &outcome, setting),
-            Some(Proposal::Batch(batch)) => self.heard_of(batch, outcome, setting),
-            None => setting.said.push(Said::Wrong("an outcome was heard of twice".to_owned())),
+            Some(Proposal::Activate(round)) => self.on_activate_outcome(round, &outcome, context),
+            Some(Proposal::Batch(batch)) => self.on_batch_outcome(batch, outcome, context),
+            None => context.outputs.push(NodeOutput::Violation("an outcome was heard of twice".to_owned())),
         }
     }
 
-    fn heard_of(&mut self, batch: RowBatch, outcome: ProposalOutcome, setting: &mut Setting<'_>) {
+    fn on_batch_outcome(&mut self, batch: RowBatch, outcome: ProposalOutcome, context: &mut ServerContext<'_>) {
         let epoch = batch.epoch;
         let seq = batch.seq;
-        if setting.fault == Some(Fault::ProposesAgain) && matches!(outcome, ProposalOutcome::Unknown { .. }) {
-            self.propose(Proposal::Batch(batch.clone()), GroupEntry::Batch(batch), setting);
+        if context.fault == Some(ProtocolBug::ProposesAgain) && matches!(outcome, ProposalOutcome::Unknown { .. }) {
+            self.propose(Proposal::Batch(batch.clone()), GroupEntry::Batch(batch), context);
             return;
         }
-        match &mut self.reign {
-            Some(reign) if reign.chain.epoch() == epoch => {
-                reign.chain.record_outcome(seq, outcome);
-                self.settle(setting);
+        match &mut self.open_epoch {
+            Some(open_epoch) if open_epoch.chain.epoch() == epoch => {
+                open_epoch.chain.record_outcome(seq, outcome);
+                self.settle(context);
             }
             _ => {
-                let Some(past) = self.past.get_mut(&epoch) else { return };
-                let told = past.resolve(seq, &outcome);
+                let Some(past) = self.ended_chains.get_mut(&epoch) else { return };
+                let status = past.resolve(seq, &outcome);
                 if past.is_resolved() {
-                    self.past.remove(&epoch);
+                    self.ended_chains.remove(&epoch);
                 }
-                self.tell(told, setting);
+                self.respond_without_effects(status, context);
             }
         }
     }
 
-    fn settle(&mut self, setting: &mut Setting<'_>) {
-        while let Some(settled) = self.reign.as_mut().and_then(|reign| BatchChain::settle(&mut reign.chain)) {
+    fn settle(&mut self, context: &mut ServerContext<'_>) {
+        while let Some(settled) =
+            self.open_epoch.as_mut().and_then(|open_epoch| BatchChain::settle(&mut open_epoch.chain))
+        {
             match settled {
-                SettledBatch::Accepted(_, items) => self.take_effect(items, setting),
-                SettledBatch::Broken(..) => self.end_epoch(setting),
+                SettledBatch::Accepted(_, items) => self.take_effect(items, context),
+                SettledBatch::Broken(..) => self.end_epoch(context),
             }
         }
     }
 
-    /// Answers, and nothing else.
-    pub(super) fn tell(&mut self, told: Vec<(Item, CommitStatus)>, setting: &mut Setting<'_>) {
-        for (item, told) in told {
+    /// Completes the commands of an ended epoch, without arming timers or starting attempts.
+    pub(super) fn respond_without_effects(
+        &mut self,
+        status: Vec<(PendingDecision, CommitStatus)>,
+        context: &mut ServerContext<'_>,
+    ) {
+        for (item, status) in status {
             match self.commands.get(&item.command).map(|command| &command.purpose) {
-                Some(Purpose::Permit(send)) => {
+                Some(CommandPurpose::Permit(send)) => {
                     let send = *send;
-                    self.permit_is_late(send, &item.customer, &item.answer, told);
+                    self.on_late_permit(send, &item.customer, &item.answer, status);
                 }
-                Some(Purpose::Settle(send)) if matches!(told, CommitStatus::Applied(_)) => {
+                Some(CommandPurpose::Settle(send)) if matches!(status, CommitStatus::Applied(_)) => {
                     let send = *send;
-                    self.settled(send, setting.now);
+                    self.on_outcome_applied(send, context.now);
                 }
                 _ => {}
             }
-            let answer = match told {
-                CommitStatus::Applied(_) => event_answer(&item.answer),
-                CommitStatus::Retry => EventAnswer::Retry,
-                CommitStatus::Unknown if setting.fault == Some(Fault::TellsRetryForUnknown) => EventAnswer::Retry,
-                CommitStatus::Unknown => EventAnswer::Unknown,
+            let answer = match status {
+                CommitStatus::Applied(_) => event_status(&item.answer),
+                CommitStatus::Retry => SimEventStatus::Retry,
+                CommitStatus::Unknown if context.fault == Some(ProtocolBug::ReportsRetryForUnknown) => {
+                    SimEventStatus::Retry
+                }
+                CommitStatus::Unknown => SimEventStatus::Unknown,
             };
-            self.reply(item.command, answer, setting);
+            self.reply(item.command, answer, context);
         }
     }
 
-    fn take_effect(&mut self, items: Vec<Item>, setting: &mut Setting<'_>) {
-        for Item { command, customer, timers, outbox, answer } in items {
-            let Some(reign) = &mut self.reign else { return };
+    fn take_effect(&mut self, items: Vec<PendingDecision>, context: &mut ServerContext<'_>) {
+        for PendingDecision { command, customer, timers, outbox, answer } in items {
+            let Some(open_epoch) = &mut self.open_epoch else { return };
             for change in timers {
                 match change {
-                    TimerChange::Arm { due, timer } => reign.timers.insert((due, customer.clone(), timer)),
-                    TimerChange::Disarm { due, timer } => reign.timers.remove(&(due, customer.clone(), timer)),
+                    TimerChange::Arm { due, timer } => open_epoch.timers.insert((due, customer.clone(), timer)),
+                    TimerChange::Disarm { due, timer } => open_epoch.timers.remove(&(due, customer.clone(), timer)),
                 };
             }
             for change in outbox {
                 match change {
                     OutboxChange::Release(send) => {
-                        let from = (!self.attempts.contains(send)).then_some(setting.now);
-                        let waiting = || Waiting { customer: customer.clone(), from };
-                        reign.outbox.entry(send).or_insert_with(waiting);
+                        let from = (!self.attempts.contains(send)).then_some(context.now);
+                        let waiting = || OutboxEntry { customer: customer.clone(), ready_at: from };
+                        open_epoch.outbox.entry(send).or_insert_with(waiting);
                     }
-                    OutboxChange::Withdraw(send) => drop(reign.outbox.remove(&send)),
+                    OutboxChange::Withdraw(send) => drop(open_epoch.outbox.remove(&send)),
                 }
             }
-            self.effective(command, answer, setting);
+            self.complete_command(command, answer, context);
         }
     }
 
-    /// A command has come to its end.
-    fn effective(&mut self, number: u64, answer: CommandResponse, setting: &mut Setting<'_>) {
+    /// Completes a command whose decision is applied.
+    fn complete_command(&mut self, number: u64, answer: CommandResponse, context: &mut ServerContext<'_>) {
         let Some(command) = self.commands.get(&number) else { return };
-        let Some(reign) = &mut self.reign else { return };
+        let Some(open_epoch) = &mut self.open_epoch else { return };
         match (&command.purpose, answer) {
-            (Purpose::Event { .. }, answer) => return self.reply(number, event_answer(&answer), setting),
-            (Purpose::Permit(send), CommandResponse::Permit(PermitResponse::Given(permitted))) => {
+            (CommandPurpose::Event { .. }, answer) => return self.reply(number, event_status(&answer), context),
+            (CommandPurpose::Permit(send), CommandResponse::Permit(PermitResponse::Given(permitted))) => {
                 debug_assert_eq!(*send, permitted.send, "a permit is for the send that was asked about");
-                super::deliver::begin(&permitted, command.customer.clone(), command.epoch, setting);
+                super::deliver::begin(&permitted, command.customer.clone(), command.epoch, context);
             }
-            (Purpose::Settle(send), _) => {
+            (CommandPurpose::Settle(send), _) => {
                 let send = *send;
-                self.settled(send, setting.now);
+                self.on_outcome_applied(send, context.now);
             }
-            (Purpose::Permit(send), _) => {
-                reign.outbox.remove(send);
+            (CommandPurpose::Permit(send), _) => {
+                open_epoch.outbox.remove(send);
                 self.attempts.cancel(*send);
             }
-            (Purpose::Wake, _) => drop(reign.waking.remove(&command.customer)),
-            (Purpose::Adopt, _) => {}
+            (CommandPurpose::Wake, _) => drop(open_epoch.waking.remove(&command.customer)),
+            (CommandPurpose::Adopt, _) => {}
         }
         self.commands.remove(&number);
     }
 
-    /// Ends a command without more than an answer to whoever sent an event.
-    pub(super) fn reply(&mut self, number: u64, answer: EventAnswer, setting: &mut Setting<'_>) {
+    /// Removes a command, and responds to the client if it was an event.
+    pub(super) fn reply(&mut self, number: u64, answer: SimEventStatus, context: &mut ServerContext<'_>) {
         let Some(command) = self.commands.remove(&number) else { return };
         match command.purpose {
-            // What was decided about it is heard of before.
-            Purpose::Permit(send) => self.attempts.cancel(send),
-            Purpose::Settle(send) => self.attempts.report_failed(send, |_| ()),
-            Purpose::Event { .. } | Purpose::Wake | Purpose::Adopt => {}
+            // Any decision about this send has been handled before this call.
+            CommandPurpose::Permit(send) => self.attempts.cancel(send),
+            CommandPurpose::Settle(send) => self.attempts.report_failed(send, |_| ()),
+            CommandPurpose::Event { .. } | CommandPurpose::Wake | CommandPurpose::Adopt => {}
         }
-        if let (EventAnswer::Retry, Some(seq)) = (answer, command.placed) {
-            setting.said.push(Said::Denied { epoch: command.epoch, seq });
+        if let (SimEventStatus::Retry, Some(seq)) = (answer, command.batch) {
+            context.outputs.push(NodeOutput::Denied { epoch: command.epoch, seq });
         }
-        if let Purpose::Event { call, message } = command.purpose {
-            setting.said.push(Said::Answered { call, customer: command.customer, message, answer });
+        if let CommandPurpose::Event { call, message } = command.purpose {
+            context.outputs.push(NodeOutput::EventResponse { call, customer: command.customer, message, answer });
         }
     }
 }
 
-fn event_answer(answer: &CommandResponse) -> EventAnswer {
+fn event_status(answer: &CommandResponse) -> SimEventStatus {
     match answer {
-        CommandResponse::Ingest(IngestVerdict::Accepted | IngestVerdict::Warned(_)) => EventAnswer::Accepted,
-        CommandResponse::Ingest(IngestVerdict::Duplicate) => EventAnswer::Duplicate,
-        _ => EventAnswer::Unknown,
+        CommandResponse::Ingest(IngestVerdict::Accepted | IngestVerdict::Warned(_)) => SimEventStatus::Accepted,
+        CommandResponse::Ingest(IngestVerdict::Duplicate) => SimEventStatus::Duplicate,
+        _ => SimEventStatus::Unknown,
     }
 }

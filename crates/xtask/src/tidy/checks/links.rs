@@ -1,15 +1,15 @@
-//! The links of documents lead somewhere: to a file or folder of the project, and to a heading that it has.
+//! Checks that relative Markdown links point to existing files, directories and headings.
 
-use crate::tidy::document::Document;
-use crate::tidy::finding::Finding;
-use crate::tidy::tree::Tree;
+use crate::tidy::finding::TidyFinding;
+use crate::tidy::markdown::MarkdownFile;
+use crate::tidy::tree::SourceTree;
 
-pub fn check(tree: &Tree) -> Vec<Finding> {
+pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
     let mut findings = Vec::new();
     for document in &tree.documents {
-        for link in document.links.iter().filter(|link| !leads_outside(&link.text)) {
-            if let Err(what) = follow(tree, document, &link.text) {
-                findings.push(Finding::new(&document.path, link.line, what, "link to what is there"));
+        for link in document.links.iter().filter(|link| !is_external(&link.text)) {
+            if let Err(what) = check_link(tree, document, &link.text) {
+                findings.push(TidyFinding::new(&document.path, link.line, what, "link to what is there"));
             }
         }
     }
@@ -17,12 +17,12 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
 }
 
 /// Whether a link has a scheme or a host.
-fn leads_outside(link: &str) -> bool {
+fn is_external(link: &str) -> bool {
     let first = link.split(['/', '#', '?']).next().unwrap_or_default();
     first.contains(':') || link.starts_with("//")
 }
 
-fn follow(tree: &Tree, document: &Document, link: &str) -> Result<(), String> {
+fn check_link(tree: &SourceTree, document: &MarkdownFile, link: &str) -> Result<(), String> {
     let (destination, anchor) = link.split_once('#').unwrap_or((link, ""));
     let path = match destination {
         "" => Some(document.path.clone()),
@@ -32,7 +32,7 @@ fn follow(tree: &Tree, document: &Document, link: &str) -> Result<(), String> {
     if anchor.is_empty() {
         return Ok(());
     }
-    // GitHub shows the README of a folder below its files. Anchors of other files are lines.
+    // GitHub shows a directory's README below its files. In files other than Markdown, anchors are line numbers.
     let readme = format!("{path}/README.md");
     let shown = tree.documents.iter().find(|shown| shown.path == path || shown.path == readme.trim_start_matches('/'));
     match shown {
@@ -41,7 +41,8 @@ fn follow(tree: &Tree, document: &Document, link: &str) -> Result<(), String> {
     }
 }
 
-/// The path from the root of the checkout, of what the document at `from` calls `destination`. `None` for what lies outside.
+/// Resolves a link in the document `from` to a path from the root of the checkout. Returns `None` if it leaves the
+/// checkout.
 fn resolve(from: &str, destination: &str) -> Option<String> {
     let (folder, _) = from.rsplit_once('/').unwrap_or_default();
     let start = if destination.starts_with('/') { "" } else { folder };
@@ -58,8 +59,8 @@ fn resolve(from: &str, destination: &str) -> Option<String> {
     Some(parts.join("/"))
 }
 
-/// Whether a file or folder is called so; the root is the empty path.
-fn exists(tree: &Tree, path: &str) -> bool {
+/// Whether a file or directory has this path. The root is the empty path.
+fn exists(tree: &SourceTree, path: &str) -> bool {
     let holds = |known: &String| known.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
     path.is_empty() || tree.paths().any(holds)
 }

@@ -1,16 +1,16 @@
-//! The crates that decide see nothing but their arguments, so that every replica decides the same.
+//! Checks that the pure crates depend only on their arguments, so that every replica makes the same decisions.
 
-use crate::tidy::finding::Finding;
+use crate::tidy::finding::TidyFinding;
 use crate::tidy::imports::mentions;
-use crate::tidy::member::{Member, Section};
-use crate::tidy::source::Source;
+use crate::tidy::member::{DependencySection, WorkspaceMember};
+use crate::tidy::source::RustFile;
 use crate::tidy::tables::bans::IMPURE;
 use crate::tidy::tables::crates::{self, PURE_MAY_USE};
-use crate::tidy::tree::Tree;
+use crate::tidy::tree::SourceTree;
 
-pub fn check(tree: &Tree) -> Vec<Finding> {
-    let is_pure = |member: &&Member| crates::is_pure(&member.name);
-    let mut findings: Vec<Finding> = tree.members.iter().filter(is_pure).flat_map(foreign_crates).collect();
+pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
+    let is_pure = |member: &&WorkspaceMember| crates::is_pure(&member.name);
+    let mut findings: Vec<TidyFinding> = tree.members.iter().filter(is_pure).flat_map(foreign_crates).collect();
     for source in &tree.sources {
         if tree.member_of(&source.path).as_ref().is_some_and(is_pure) {
             findings.extend(impure_words(source));
@@ -19,20 +19,20 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-fn foreign_crates(member: &Member) -> Vec<Finding> {
+fn foreign_crates(member: &WorkspaceMember) -> Vec<TidyFinding> {
     let mut findings = Vec::new();
     for dependency in member.manifest.dependencies() {
         let is_ours = crates::find(dependency.name).is_some();
-        if dependency.section != Section::Dev && !is_ours && !PURE_MAY_USE.contains(&dependency.name) {
+        if dependency.section != DependencySection::Dev && !is_ours && !PURE_MAY_USE.contains(&dependency.name) {
             let what = format!("the pure crate `{}` may not use `{}`", member.name, dependency.name);
             let instead = "do it in a shell crate, or decide for it in crates/xtask/src/tidy/tables/crates.rs";
-            findings.push(Finding::new(&member.manifest.path, dependency.line, what, instead));
+            findings.push(TidyFinding::new(&member.manifest.path, dependency.line, what, instead));
         }
     }
     findings
 }
 
-fn impure_words(source: &Source) -> Vec<Finding> {
+fn impure_words(source: &RustFile) -> Vec<TidyFinding> {
     let mut findings = Vec::new();
     for mention in mentions(source) {
         if source.is_test_at(mention.line) {
@@ -44,7 +44,7 @@ fn impure_words(source: &Source) -> Vec<Finding> {
             let is_word = path.len() == 1 && mention.segments.iter().any(|segment| segment == path[0]);
             if begins || is_word {
                 let what = format!("`{}` in a pure crate", path.join("::"));
-                findings.push(Finding::new(&source.path, mention.line, what, *instead));
+                findings.push(TidyFinding::new(&source.path, mention.line, what, *instead));
             }
         }
     }

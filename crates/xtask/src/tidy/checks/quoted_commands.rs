@@ -1,31 +1,31 @@
-//! The commands that the documents quote exist.
+//! Checks that the commands quoted in Markdown files exist.
 
-use crate::tidy::document::{CodeBlock, Document};
-use crate::tidy::finding::Finding;
-use crate::tidy::program::CommandLine;
+use crate::tidy::finding::TidyFinding;
+use crate::tidy::markdown::{CodeBlock, MarkdownFile};
+use crate::tidy::program::CliGrammar;
 use crate::tidy::shell;
-use crate::tidy::tables::programs::{BATON, CARGO_VERBS, LOCAL_CLUSTER, XTASK};
-use crate::tidy::tree::Tree;
+use crate::tidy::tables::programs::{BATON, CARGO_SUBCOMMANDS, LOCAL_CLUSTER, XTASK};
+use crate::tidy::tree::SourceTree;
 
 /// The languages of code blocks that hold commands.
 const SHELLS: &[&str] = &["", "sh", "bash", "shell"];
-/// The language of a terminal with its answers, where `$ ` stands before what was typed.
+/// The language of code blocks that also show output. There, commands begin with `$ `.
 const TERMINAL: &str = "console";
-/// What code within running text begins with if it is a command.
+/// The prefixes that mark inline code as a command.
 const PROGRAMS: &[&str] = &["baton ", "cargo "];
 
-pub fn check(tree: &Tree) -> Vec<Finding> {
-    let judge = Judge {
+pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
+    let judge = CommandChecker {
         tree,
-        baton: CommandLine::of(&BATON, tree),
-        local_cluster: CommandLine::of(&LOCAL_CLUSTER, tree),
-        xtask: CommandLine::of(&XTASK, tree),
+        baton: CliGrammar::for_program(&BATON, tree),
+        local_cluster: CliGrammar::for_program(&LOCAL_CLUSTER, tree),
+        xtask: CliGrammar::for_program(&XTASK, tree),
     };
     let mut findings = Vec::new();
     for document in &tree.documents {
         for (line, command) in commands(document) {
             if let Err(what) = judge.command(&command) {
-                findings.push(Finding::new(&document.path, line, what, "quote a command that exists"));
+                findings.push(TidyFinding::new(&document.path, line, what, "quote a command that exists"));
             }
         }
     }
@@ -33,18 +33,20 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
 }
 
 /// The words of each command that a document quotes, with its line.
-fn commands(document: &Document) -> Vec<(usize, Vec<String>)> {
-    let blocks = document.blocks.iter().filter_map(|block| Some((block.line, typed(block)?)));
+fn commands(document: &MarkdownFile) -> Vec<(usize, Vec<String>)> {
+    let blocks = document.blocks.iter().filter_map(|block| Some((block.line, shell_input(block)?)));
     let inline = document.code.iter().filter(|code| PROGRAMS.iter().any(|program| code.text.starts_with(program)));
     let texts = blocks.chain(inline.map(|code| (code.line, code.text.clone())));
     let commands = texts.flat_map(|(line, text)| {
-        shell::commands(&text).into_iter().map(move |command| (line + command.line, bare(command.words)))
+        shell::commands(&text)
+            .into_iter()
+            .map(move |command| (line + command.line, strip_prompt_and_variables(command.words)))
     });
     commands.collect()
 }
 
-/// What a person types of a code block, line by line. `None` if it is no shell.
-fn typed(block: &CodeBlock) -> Option<String> {
+/// Returns the lines of a code block that a user would type, or `None` if it is not a shell block.
+fn shell_input(block: &CodeBlock) -> Option<String> {
     if SHELLS.contains(&block.language.as_str()) {
         return Some(block.text.clone());
     }
@@ -52,24 +54,23 @@ fn typed(block: &CodeBlock) -> Option<String> {
     (block.language == TERMINAL).then(|| typed.collect::<Vec<_>>().join("\n"))
 }
 
-/// Without the prompt and the variables set for the command.
-fn bare(words: Vec<String>) -> Vec<String> {
+fn strip_prompt_and_variables(words: Vec<String>) -> Vec<String> {
     words.into_iter().skip_while(|word| word == "$" || (word.contains('=') && !word.starts_with('-'))).collect()
 }
 
-struct Judge<'a> {
-    tree: &'a Tree,
-    baton: CommandLine,
-    local_cluster: CommandLine,
-    xtask: CommandLine,
+struct CommandChecker<'a> {
+    tree: &'a SourceTree,
+    baton: CliGrammar,
+    local_cluster: CliGrammar,
+    xtask: CliGrammar,
 }
 
-impl Judge<'_> {
+impl CommandChecker<'_> {
     fn command(&self, words: &[String]) -> Result<(), String> {
         let Some((program, arguments)) = words.split_first() else { return Ok(()) };
         match program.rsplit('/').next() {
-            Some("baton") => self.baton.accept(arguments),
-            Some("baton-local-cluster") => self.local_cluster.accept(arguments),
+            Some("baton") => self.baton.validate(arguments),
+            Some("baton-local-cluster") => self.local_cluster.validate(arguments),
             Some("cargo") => self.cargo(arguments),
             _ => Ok(()),
         }
@@ -80,18 +81,18 @@ impl Judge<'_> {
         let arguments = &arguments[arguments.iter().take_while(|word| is_toolchain(word)).count()..];
         let Some((verb, rest)) = arguments.split_first() else { return Ok(()) };
         if verb == "xtask" {
-            return self.xtask.accept(rest);
+            return self.xtask.validate(rest);
         }
-        let is_known = |verb: &str| verb.starts_with(['-', '<', '…']) || CARGO_VERBS.contains(&verb);
+        let is_known = |verb: &str| verb.starts_with(['-', '<', '…']) || CARGO_SUBCOMMANDS.contains(&verb);
         if let Some(unknown) = verb.split('|').find(|verb| !is_known(verb)) {
             return Err(format!("cargo has no verb `{unknown}`"));
         }
         let (for_cargo, for_program) = split_at_dashes(rest);
         match self.package(for_cargo)? {
             _ if verb != "run" => Ok(()),
-            None => self.baton.accept(for_program),
-            Some(package) if package == BATON.name => self.baton.accept(for_program),
-            Some(package) if package == LOCAL_CLUSTER.name => self.local_cluster.accept(for_program),
+            None => self.baton.validate(for_program),
+            Some(package) if package == BATON.name => self.baton.validate(for_program),
+            Some(package) if package == LOCAL_CLUSTER.name => self.local_cluster.validate(for_program),
             Some(_) => Ok(()),
         }
     }

@@ -1,19 +1,20 @@
-//! The files that the documents name exist. `writer.rs` alone may be any, `shard/writer.rs` is the end of a path in the tree.
+//! Checks that the paths quoted in Markdown files exist. A path with a directory must be the suffix of a tracked path.
+//! A bare file name could mean any file.
 
-use crate::tidy::finding::Finding;
-use crate::tidy::tree::Tree;
+use crate::tidy::finding::TidyFinding;
+use crate::tidy::tree::SourceTree;
 
-const SOURCES: &[&str] = &[".rs", ".proto", ".yaml", ".toml", ".txt", ".md"];
-/// What lies on the reader's machine, or is written by a build.
-const ELSEWHERE: &[&str] = &["/", "~", "$", "target/"];
+const SOURCE_EXTENSIONS: &[&str] = &[".rs", ".proto", ".yaml", ".toml", ".txt", ".md"];
+/// The prefixes of paths that are on the reader's machine, or are build output.
+const EXTERNAL_PREFIXES: &[&str] = &["/", "~", "$", "target/"];
 
-pub fn check(tree: &Tree) -> Vec<Finding> {
+pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
     let mut findings = Vec::new();
     for document in &tree.documents {
         for code in document.code.iter().filter(|code| is_path(&code.text)) {
             if !tree.paths().any(|path| ends_with(path, &code.text)) {
                 let what = format!("no file is called `{}`", code.text);
-                findings.push(Finding::new(&document.path, code.line, what, "name the end of its path"));
+                findings.push(TidyFinding::new(&document.path, code.line, what, "name the end of its path"));
             }
         }
     }
@@ -23,11 +24,11 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
 fn is_path(code: &str) -> bool {
     code.contains('/')
         && !code.contains([' ', ':'])
-        && SOURCES.iter().any(|ending| code.ends_with(ending))
-        && !ELSEWHERE.iter().any(|start| code.starts_with(start))
+        && SOURCE_EXTENSIONS.iter().any(|ending| code.ends_with(ending))
+        && !EXTERNAL_PREFIXES.iter().any(|start| code.starts_with(start))
 }
 
-/// Whether the last folders and the name of `path` are those of `end`, where `<name>` and `*` stand for anything.
+/// Whether the last components of `path` match `end`, in which `<name>` and `*` are wildcards.
 fn ends_with(path: &str, end: &str) -> bool {
     let mut parts = path.rsplit('/');
     end.trim_start_matches("./").rsplit('/').all(|pattern| parts.next().is_some_and(|part| matches(part, pattern)))

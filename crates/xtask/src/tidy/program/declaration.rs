@@ -5,56 +5,56 @@ use syn::parse::{Parse, ParseStream};
 use syn::punctuated::Punctuated;
 use syn::visit::{self, Visit};
 
-use crate::tidy::source::Source;
+use crate::tidy::source::RustFile;
 use crate::tidy::tokens;
 
-/// A type that takes part in a command line, or a variant with named fields, which declares as much as a type.
-pub struct Declaration {
-    pub name: Name,
+/// A type that derives a `clap` trait, or an enum variant with named fields, which `clap` treats like such a type.
+pub struct ClapDeclaration {
+    pub name: ClapTypeName,
     pub is_root: bool,
-    /// Verb and the type of what follows it.
-    pub verbs: Vec<(String, Name)>,
-    pub flags: Vec<Flag>,
-    /// Whether a word that is no verb may follow.
+    /// Each subcommand, with the type of its arguments.
+    pub subcommands: Vec<(String, ClapTypeName)>,
+    pub flags: Vec<ClapFlag>,
+    /// Whether it accepts a positional argument.
     pub takes_argument: bool,
-    /// Types whose verbs and flags are also this one's.
-    pub parts: Vec<Name>,
+    /// The types whose subcommands and flags this one includes.
+    pub parts: Vec<ClapTypeName>,
 }
 
-/// A type and the module it lies in, or the one it is mentioned in if it is mentioned without a path.
+/// A type and its module. For a type that is mentioned without a path, that is the module of the mention.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Name {
+pub struct ClapTypeName {
     pub module: String,
-    pub word: String,
+    pub identifier: String,
 }
 
-pub struct Flag {
-    /// With their dashes.
+pub struct ClapFlag {
+    /// The flag's names, including their dashes.
     pub names: Vec<String>,
     pub takes_value: bool,
-    /// May also stand behind the verbs below.
+    /// Whether the flag is also valid after nested subcommands.
     pub is_global: bool,
 }
 
-pub fn read(source: &Source) -> Vec<Declaration> {
-    let mut finder = Finder { module: module_of(source), found: Vec::new() };
+pub fn read(source: &RustFile) -> Vec<ClapDeclaration> {
+    let mut finder = DeclarationFinder { module: module_of(source), found: Vec::new() };
     finder.visit_file(&source.syntax);
     finder.found
 }
 
-/// The name of the module that a file is.
-fn module_of(source: &Source) -> String {
+/// Returns the module name of a file.
+fn module_of(source: &RustFile) -> String {
     let parts = source.path.trim_end_matches(".rs").rsplit('/');
     let mut names = parts.filter(|part| !matches!(*part, "mod" | "lib" | "main" | "src"));
     names.next().unwrap_or_default().to_owned()
 }
 
-struct Finder {
+struct DeclarationFinder {
     module: String,
-    found: Vec<Declaration>,
+    found: Vec<ClapDeclaration>,
 }
 
-impl<'ast> Visit<'ast> for Finder {
+impl<'ast> Visit<'ast> for DeclarationFinder {
     fn visit_item_struct(&mut self, item: &'ast syn::ItemStruct) {
         if derives(&item.attrs, &["Parser", "Args"]) {
             let declaration = self.declare(item.ident.to_string(), &item.attrs, &item.fields);
@@ -75,30 +75,30 @@ impl<'ast> Visit<'ast> for Finder {
     }
 }
 
-impl Finder {
-    fn declare(&self, word: String, attributes: &[syn::Attribute], fields: &syn::Fields) -> Declaration {
-        let mut flags: Vec<Flag> = fields.iter().filter_map(flag).collect();
-        if settings(attributes).iter().any(|setting| setting.word == "version") {
+impl DeclarationFinder {
+    fn declare(&self, word: String, attributes: &[syn::Attribute], fields: &syn::Fields) -> ClapDeclaration {
+        let mut flags: Vec<ClapFlag> = fields.iter().filter_map(flag).collect();
+        if settings(attributes).iter().any(|setting| setting.key == "version") {
             let names = vec!["--version".to_owned(), "-V".to_owned()];
-            flags.push(Flag { names, takes_value: false, is_global: false });
+            flags.push(ClapFlag { names, takes_value: false, is_global: false });
         }
         let is_part = |field: &&syn::Field| is_marked(&field.attrs, "subcommand") || is_marked(&field.attrs, "flatten");
         let is_argument = |field: &syn::Field| !is_part(&field) && field.ident.is_some() && flag(field).is_none();
-        Declaration {
+        ClapDeclaration {
             takes_argument: fields.iter().any(is_argument),
-            name: Name { module: self.module.clone(), word },
+            name: ClapTypeName { module: self.module.clone(), identifier: word },
             is_root: derives(attributes, &["Parser"]),
-            verbs: Vec::new(),
+            subcommands: Vec::new(),
             flags,
             parts: fields.iter().filter(is_part).filter_map(|field| self.name_of(&field.ty)).collect(),
         }
     }
 
-    fn add_variant(&mut self, declaration: &mut Declaration, variant: &syn::Variant) {
+    fn add_variant(&mut self, declaration: &mut ClapDeclaration, variant: &syn::Variant) {
         let inner = match &variant.fields {
             syn::Fields::Unnamed(fields) => fields.unnamed.first().and_then(|field| self.name_of(&field.ty)),
             fields => {
-                let word = format!("{}::{}", declaration.name.word, variant.ident);
+                let word = format!("{}::{}", declaration.name.identifier, variant.ident);
                 self.found.push(self.declare(word, &[], fields));
                 self.found.last().map(|found| found.name.clone())
             }
@@ -107,12 +107,12 @@ impl Finder {
         if is_marked(&variant.attrs, "flatten") {
             declaration.parts.push(inner);
         } else {
-            declaration.verbs.extend(verbs(variant).into_iter().map(|verb| (verb, inner.clone())));
+            declaration.subcommands.extend(subcommand_names(variant).into_iter().map(|verb| (verb, inner.clone())));
         }
     }
 
     /// The type that a field has, without `Option` and `Box` around it.
-    fn name_of(&self, kind: &syn::Type) -> Option<Name> {
+    fn name_of(&self, kind: &syn::Type) -> Option<ClapTypeName> {
         let syn::Type::Path(path) = kind else { return None };
         let last = path.path.segments.last()?;
         if let syn::PathArguments::AngleBracketed(inner) = &last.arguments {
@@ -122,26 +122,26 @@ impl Finder {
             });
         }
         let module = path.path.segments.iter().rev().nth(1).map(|segment| segment.ident.to_string());
-        Some(Name { module: module.unwrap_or_else(|| self.module.clone()), word: last.ident.to_string() })
+        Some(ClapTypeName { module: module.unwrap_or_else(|| self.module.clone()), identifier: last.ident.to_string() })
     }
 }
 
-/// The flag that a field is, if it is no argument.
-fn flag(field: &syn::Field) -> Option<Flag> {
+/// Returns the flag that a field declares, or `None` for a positional argument.
+fn flag(field: &syn::Field) -> Option<ClapFlag> {
     let name = field.ident.as_ref()?.unraw().to_string();
     let settings = settings(&field.attrs);
     let names: Vec<String> = settings.iter().filter_map(|setting| setting.flag_name(&name)).collect();
     let is_switch = matches!(&field.ty, syn::Type::Path(path) if path.path.is_ident("bool"));
-    let is_global = settings.iter().any(|setting| setting.word == "global");
-    (!names.is_empty()).then_some(Flag { names, takes_value: !is_switch, is_global })
+    let is_global = settings.iter().any(|setting| setting.key == "global");
+    (!names.is_empty()).then_some(ClapFlag { names, takes_value: !is_switch, is_global })
 }
 
-/// The verb of a variant and its aliases.
-fn verbs(variant: &syn::Variant) -> Vec<String> {
+/// Returns the subcommand name of a variant, and its aliases.
+fn subcommand_names(variant: &syn::Variant) -> Vec<String> {
     let settings = settings(&variant.attrs);
     let text_of = |words: &[&str]| {
-        let named = settings.iter().filter(|setting| words.contains(&setting.word.as_str()));
-        named.filter_map(|setting| setting.text.clone()).collect::<Vec<_>>()
+        let named = settings.iter().filter(|setting| words.contains(&setting.key.as_str()));
+        named.filter_map(|setting| setting.value.clone()).collect::<Vec<_>>()
     };
     let mut verbs = text_of(&["name"]);
     if verbs.is_empty() {
@@ -151,17 +151,17 @@ fn verbs(variant: &syn::Variant) -> Vec<String> {
     verbs
 }
 
-/// One word of `#[arg(…)]` or `#[command(…)]`, with the text or letter that it is set to.
-struct Setting {
-    word: String,
-    text: Option<String>,
+/// One key of `#[arg(…)]` or `#[command(…)]`, with its string or character value.
+struct ClapSetting {
+    key: String,
+    value: Option<String>,
 }
 
-impl Setting {
-    /// What the setting calls a flag whose field has this name.
+impl ClapSetting {
+    /// Returns the flag name that this setting gives to `field`, if any.
     fn flag_name(&self, field: &str) -> Option<String> {
-        let text = self.text.clone();
-        match self.word.as_str() {
+        let text = self.value.clone();
+        match self.key.as_str() {
             "long" => Some(format!("--{}", text.unwrap_or_else(|| field.replace('_', "-")))),
             "short" => Some(format!("-{}", text.or_else(|| field.get(..1).map(str::to_owned))?)),
             "alias" | "visible_alias" => Some(format!("--{}", text?)),
@@ -170,7 +170,7 @@ impl Setting {
     }
 }
 
-impl Parse for Setting {
+impl Parse for ClapSetting {
     fn parse(input: ParseStream<'_>) -> syn::Result<Self> {
         let word = syn::Ident::parse_any(input)?.to_string();
         let mut text = None;
@@ -183,20 +183,20 @@ impl Parse for Setting {
         } else if input.peek(syn::token::Paren) {
             input.parse::<proc_macro2::Group>()?;
         }
-        Ok(Self { word, text })
+        Ok(Self { key: word, value: text })
     }
 }
 
-/// What the attributes of clap say. One that does not parse says nothing: clap itself judges it when the program is built.
-fn settings(attributes: &[syn::Attribute]) -> Vec<Setting> {
+/// Parses the `clap` attributes. Invalid ones are skipped, because `clap` reports them when the program is built.
+fn settings(attributes: &[syn::Attribute]) -> Vec<ClapSetting> {
     let is_clap = |path: &syn::Path| ["command", "clap", "arg"].iter().any(|name| path.is_ident(name));
-    let parser = Punctuated::<Setting, syn::Token![,]>::parse_terminated;
+    let parser = Punctuated::<ClapSetting, syn::Token![,]>::parse_terminated;
     let attributes = attributes.iter().filter(|attribute| is_clap(attribute.path()));
     attributes.filter_map(|attribute| attribute.parse_args_with(parser).ok()).flatten().collect()
 }
 
 fn is_marked(attributes: &[syn::Attribute], word: &str) -> bool {
-    settings(attributes).iter().any(|setting| setting.word == word)
+    settings(attributes).iter().any(|setting| setting.key == word)
 }
 
 fn derives(attributes: &[syn::Attribute], names: &[&str]) -> bool {

@@ -1,18 +1,18 @@
-//! Calls that do not belong in the code, and where each may stand all the same. Tests may call anything.
+//! The banned calls, and where each is allowed nevertheless. Tests may call anything.
 
-pub struct Ban {
+pub struct BannedCall {
     /// The end of the full path, as the imports of the file resolve it.
     pub path: &'static [&'static str],
-    /// Full paths that start like this are not meant.
+    /// Full paths with this prefix are exempt.
     pub unless: &'static [&'static str],
-    /// Paths under which the call is at home.
+    /// The directories in which the call is allowed.
     pub home: &'static [&'static str],
     pub instead: &'static str,
 }
 
 /// Where the clock port is implemented by the machine's clock.
 const REAL_CLOCK: &str = "crates/control/src/clock/";
-/// Chance enters where the parts of a node are put together, and goes on as an argument.
+/// The code that assembles a node. Randomness is created there, and passed on as an argument.
 const WIRING: &str = "crates/node/src/";
 
 const CLOCK: &str = "take `now` as an argument, or read the clock port";
@@ -20,25 +20,25 @@ const RANDOM: &str = "take a seeded generator as an argument";
 const BOUNDED: &str = "use a channel with a named capacity";
 
 #[rustfmt::skip]
-pub const BANS: &[Ban] = &[
-    Ban { path: &["SystemTime", "now"],     unless: &[], home: &[REAL_CLOCK], instead: CLOCK },
-    Ban { path: &["Timestamp", "now"],      unless: &[], home: &[REAL_CLOCK], instead: CLOCK },
-    Ban { path: &["Zoned", "now"],          unless: &[], home: &[REAL_CLOCK], instead: CLOCK },
-    Ban { path: &["TimeZone", "system"],    unless: &[], home: &[], instead: "take the time zone as an argument: each customer has one" },
-    // The instants of tokio stand still in a test with paused time.
-    Ban { path: &["Instant", "now"],        unless: &["tokio", "time"], home: &[REAL_CLOCK], instead: "measure with `tokio::time::Instant`, or read the clock port" },
+pub const BANS: &[BannedCall] = &[
+    BannedCall { path: &["SystemTime", "now"],     unless: &[], home: &[REAL_CLOCK], instead: CLOCK },
+    BannedCall { path: &["Timestamp", "now"],      unless: &[], home: &[REAL_CLOCK], instead: CLOCK },
+    BannedCall { path: &["Zoned", "now"],          unless: &[], home: &[REAL_CLOCK], instead: CLOCK },
+    BannedCall { path: &["TimeZone", "system"],    unless: &[], home: &[], instead: "take the time zone as an argument: each customer has one" },
+    // Tokio's `Instant` is allowed, because tests can pause it.
+    BannedCall { path: &["Instant", "now"],        unless: &["tokio", "time"], home: &[REAL_CLOCK], instead: "measure with `tokio::time::Instant`, or read the clock port" },
     // openraft draws its timeouts itself, from the runtime that it is given.
-    Ban { path: &["thread_rng"],            unless: &["openraft"], home: &[WIRING], instead: RANDOM },
-    Ban { path: &["rand", "rng"],           unless: &[], home: &[WIRING], instead: RANDOM },
-    Ban { path: &["rand", "random"],        unless: &[], home: &[WIRING], instead: RANDOM },
-    Ban { path: &["do_send"],               unless: &[], home: &[], instead: "use `try_send` and answer when the mailbox is full" },
-    Ban { path: &["unbounded_channel"],     unless: &[], home: &[], instead: BOUNDED },
-    Ban { path: &["unbounded"],             unless: &[], home: &[], instead: BOUNDED },
-    Ban { path: &["std", "sync", "mpsc", "channel"], unless: &[], home: &[], instead: "use `sync_channel` with a named capacity" },
-    Ban { path: &["env", "var"],            unless: &[], home: PROGRAMS, instead: READ_SETTINGS },
-    Ban { path: &["env", "var_os"],         unless: &[], home: PROGRAMS, instead: READ_SETTINGS },
-    Ban { path: &["env", "vars"],           unless: &[], home: PROGRAMS, instead: READ_SETTINGS },
-    Ban { path: &["env", "vars_os"],        unless: &[], home: PROGRAMS, instead: READ_SETTINGS },
+    BannedCall { path: &["thread_rng"],            unless: &["openraft"], home: &[WIRING], instead: RANDOM },
+    BannedCall { path: &["rand", "rng"],           unless: &[], home: &[WIRING], instead: RANDOM },
+    BannedCall { path: &["rand", "random"],        unless: &[], home: &[WIRING], instead: RANDOM },
+    BannedCall { path: &["do_send"],               unless: &[], home: &[], instead: "use `try_send` and answer when the mailbox is full" },
+    BannedCall { path: &["unbounded_channel"],     unless: &[], home: &[], instead: BOUNDED },
+    BannedCall { path: &["unbounded"],             unless: &[], home: &[], instead: BOUNDED },
+    BannedCall { path: &["std", "sync", "mpsc", "channel"], unless: &[], home: &[], instead: "use `sync_channel` with a named capacity" },
+    BannedCall { path: &["env", "var"],            unless: &[], home: PROGRAMS, instead: READ_SETTINGS },
+    BannedCall { path: &["env", "var_os"],         unless: &[], home: PROGRAMS, instead: READ_SETTINGS },
+    BannedCall { path: &["env", "vars"],           unless: &[], home: PROGRAMS, instead: READ_SETTINGS },
+    BannedCall { path: &["env", "vars_os"],        unless: &[], home: PROGRAMS, instead: READ_SETTINGS },
 ];
 
 const PROGRAMS: &[&str] = &["crates/config/", "crates/baton/", "crates/xtask/"];

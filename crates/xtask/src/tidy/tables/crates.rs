@@ -1,86 +1,87 @@
-//! The crates and who may know whom. Lower crates first: a row names only rows above it, so that there are no cycles.
+//! The workspace crates and their allowed dependencies. A row names only earlier rows, so that there are no cycles.
 //!
-//! A new arrow is a decision: it changes a row here and, if it would surprise a reader, says why in a comment beside it.
+//! A new dependency needs a change here, with a comment if it would surprise a reader.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// Decides. No async, clock, randomness, I/O or hash order; everything comes in as an argument.
+pub enum CrateKind {
+    /// Business logic without async code, clock, randomness, I/O or hash order. All inputs are arguments.
     Pure,
-    /// What the core needs from the world: traits.
+    /// The traits through which the core reaches its environment.
     Ports,
     /// Binds one framework to the core.
     Adapter,
-    /// Is started by somebody, or is the wiring of what is.
+    /// An executable, or the wiring of one.
     Program,
     /// For developers only: never in the released binary.
     Developer,
 }
 
 #[derive(Debug)]
-pub struct Crate {
+pub struct CrateRule {
     pub name: &'static str,
-    pub kind: Kind,
-    /// The workspace crates that may stand under its `[dependencies]` and `[build-dependencies]`.
-    pub knows: &'static [&'static str],
+    pub kind: CrateKind,
+    /// The workspace crates that are allowed in its `[dependencies]` and `[build-dependencies]`.
+    pub dependencies: &'static [&'static str],
 }
 
-/// Tests may know more: everything above their own row, and this one.
+/// A crate's tests may also depend on every earlier row, and on this crate.
 pub const TEST_SUPPORT: &str = "baton-testkit";
 
 #[rustfmt::skip]
-pub const CRATES: &[Crate] = &[
-    row("baton-model",           Kind::Pure,      &[]),
-    row("baton-rules",           Kind::Pure,      &["baton-model"]),
-    row("baton-learning",        Kind::Pure,      &["baton-model"]),
-    row("baton-governance",      Kind::Pure,      &["baton-model", "baton-rules", "baton-learning"]),
-    row("baton-source",          Kind::Pure,      &["baton-model", "baton-rules"]),
-    row("baton-journey",         Kind::Pure,      &["baton-model", "baton-rules", "baton-learning", "baton-governance", "baton-source"]),
-    // Of journeys it takes YAML with positions, of sources their signatures and bodies.
-    row("baton-provider-recipe", Kind::Pure,      &["baton-model", "baton-rules", "baton-source", "baton-journey"]),
-    row("baton-importer",        Kind::Pure,      &[]),
-    row("baton-stats",           Kind::Pure,      &["baton-model"]),
-    row("baton-customer",        Kind::Pure,      &["baton-model", "baton-stats", "baton-rules", "baton-learning", "baton-governance", "baton-journey"]),
-    row("baton-shard-protocol",  Kind::Pure,      &["baton-model"]),
-    row("baton-placement",       Kind::Pure,      &["baton-model"]),
-    row("baton-ports",           Kind::Ports,     &["baton-model", "baton-shard-protocol"]),
-    row("baton-wire",            Kind::Adapter,   &["baton-model"]),
-    row("baton-net",             Kind::Adapter,   &["baton-model"]),
-    row("baton-client",          Kind::Adapter,   &["baton-model", "baton-wire", "baton-net"]),
-    row("baton-storage",         Kind::Adapter,   &["baton-model", "baton-stats", "baton-governance", "baton-customer", "baton-shard-protocol", "baton-placement", "baton-ports"]),
-    row("baton-consensus",       Kind::Adapter,   &["baton-model", "baton-shard-protocol", "baton-ports", "baton-wire", "baton-storage"]),
-    row("baton-telemetry",       Kind::Adapter,   &["baton-model"]),
-    row("baton-actors",          Kind::Adapter,   &["baton-model", "baton-stats", "baton-governance", "baton-journey", "baton-customer", "baton-shard-protocol", "baton-ports", "baton-storage", "baton-telemetry"]),
-    row("baton-providers",       Kind::Adapter,   &["baton-model", "baton-provider-recipe", "baton-ports", "baton-telemetry"]),
-    row("baton-brokers",         Kind::Adapter,   &["baton-model", "baton-ports"]),
-    // Of journeys it takes the nearest name, so that errors about templates advise as those about other documents do.
-    row("baton-templates",       Kind::Adapter,   &["baton-model", "baton-journey", "baton-ports"]),
-    row("baton-rpc",             Kind::Adapter,   &["baton-model", "baton-placement", "baton-ports", "baton-wire", "baton-net", "baton-consensus", "baton-telemetry"]),
-    // Of journeys it takes the edits of YAML that keep comments.
-    row("baton-files",           Kind::Adapter,   &["baton-model", "baton-wire"]),
-    row("baton-console",         Kind::Adapter,   &["baton-model", "baton-journey", "baton-ports", "baton-wire", "baton-net", "baton-files"]),
-    row("baton-http",            Kind::Adapter,   &["baton-model", "baton-ports", "baton-wire", "baton-net", "baton-telemetry", "baton-console"]),
-    row("baton-config",          Kind::Adapter,   &["baton-model", "baton-governance", "baton-source", "baton-journey", "baton-provider-recipe", "baton-placement", "baton-ports", "baton-consensus", "baton-actors", "baton-providers"]),
-    row("baton-control",         Kind::Adapter,   &["baton-model", "baton-learning", "baton-governance", "baton-source", "baton-journey", "baton-customer", "baton-shard-protocol", "baton-placement", "baton-ports", "baton-wire", "baton-net", "baton-storage", "baton-consensus", "baton-templates", "baton-telemetry", "baton-rpc", "baton-config"]),
-    row("baton-delivery",        Kind::Adapter,   &["baton-model", "baton-rules", "baton-learning", "baton-journey", "baton-provider-recipe", "baton-ports", "baton-storage", "baton-actors", "baton-providers", "baton-templates", "baton-telemetry", "baton-config", "baton-control"]),
-    row("baton-worker",          Kind::Adapter,   &["baton-model", "baton-journey", "baton-stats", "baton-customer", "baton-shard-protocol", "baton-placement", "baton-ports", "baton-storage", "baton-consensus", "baton-actors", "baton-telemetry", "baton-rpc", "baton-control"]),
-    row("baton-macros",          Kind::Adapter,   &[]),
-    row("baton-backup",          Kind::Adapter,   &["baton-model", "baton-shard-protocol", "baton-placement", "baton-ports", "baton-wire", "baton-storage"]),
-    row("baton-jobs",            Kind::Adapter,   &["baton-backup", "baton-config", "baton-consensus", "baton-customer", "baton-placement", "baton-model", "baton-learning", "baton-governance", "baton-journey", "baton-stats", "baton-shard-protocol", "baton-ports", "baton-wire", "baton-storage", "baton-telemetry", "baton-rpc", "baton-control", "baton-delivery", "baton-worker", "baton-providers"]),
-    row("baton-api",             Kind::Adapter,   &["baton-model", "baton-learning", "baton-governance", "baton-source", "baton-journey", "baton-stats", "baton-customer", "baton-shard-protocol", "baton-placement", "baton-ports", "baton-wire", "baton-net", "baton-storage", "baton-consensus", "baton-actors", "baton-templates", "baton-telemetry", "baton-rpc", "baton-config", "baton-control", "baton-delivery", "baton-worker", "baton-jobs", "baton-macros"]),
-    row("baton-ingress",         Kind::Adapter,   &["baton-model", "baton-governance", "baton-source", "baton-journey", "baton-provider-recipe", "baton-customer", "baton-ports", "baton-storage", "baton-telemetry", "baton-control", "baton-delivery", "baton-worker", "baton-api"]),
-    row("baton-node",            Kind::Program,   &["baton-model", "baton-source", "baton-ports", "baton-net", "baton-storage", "baton-consensus", "baton-actors", "baton-providers", "baton-brokers", "baton-telemetry", "baton-rpc", "baton-console", "baton-http", "baton-config", "baton-control", "baton-delivery", "baton-worker", "baton-api", "baton-ingress", "baton-jobs"]),
-    row("baton-scenario",        Kind::Program,   &["baton-model", "baton-stats", "baton-journey", "baton-customer"]),
-    row("baton-ctl",             Kind::Program,   &["baton-model", "baton-importer", "baton-wire", "baton-net", "baton-client", "baton-backup", "baton-files"]),
-    row("baton-local-cluster",   Kind::Program,   &[]),
-    row("baton",                 Kind::Program,   &["baton-model", "baton-journey", "baton-provider-recipe", "baton-ports", "baton-wire", "baton-client", "baton-providers", "baton-telemetry", "baton-config", "baton-control", "baton-delivery", "baton-node", "baton-ctl", "baton-local-cluster", "baton-customer", "baton-actors", "baton-templates", "baton-scenario"]),
-    row("baton-testkit",         Kind::Developer, &["baton-model", "baton-journey", "baton-customer", "baton-shard-protocol", "baton-ports", "baton-storage"]),
-    row("benches-core",          Kind::Developer, &["baton-model", "baton-stats", "baton-rules", "baton-journey", "baton-customer", "baton-shard-protocol", "baton-ports", "baton-wire", "baton-storage"]),
-    row("tests",                 Kind::Developer, &["baton-model", "baton-wire", "baton-client", "baton-providers", "baton-testkit", "baton-local-cluster"]),
-    row("benches",               Kind::Developer, &["baton-client", "baton-local-cluster"]),
-    row("xtask",                 Kind::Developer, &[]),
+pub const CRATES: &[CrateRule] = &[
+    row("baton-model",           CrateKind::Pure,      &[]),
+    row("baton-rules",           CrateKind::Pure,      &["baton-model"]),
+    row("baton-learning",        CrateKind::Pure,      &["baton-model"]),
+    row("baton-governance",      CrateKind::Pure,      &["baton-model", "baton-rules", "baton-learning"]),
+    row("baton-source",          CrateKind::Pure,      &["baton-model", "baton-rules"]),
+    row("baton-journey",         CrateKind::Pure,      &["baton-model", "baton-rules", "baton-learning", "baton-governance", "baton-source"]),
+    // Uses `baton-journey` for YAML with positions, and `baton-source` for webhook signatures and bodies.
+    row("baton-provider-recipe", CrateKind::Pure,      &["baton-model", "baton-rules", "baton-source", "baton-journey"]),
+    row("baton-importer",        CrateKind::Pure,      &[]),
+    row("baton-stats",           CrateKind::Pure,      &["baton-model"]),
+    row("baton-customer",        CrateKind::Pure,      &["baton-model", "baton-stats", "baton-rules", "baton-learning", "baton-governance", "baton-journey"]),
+    row("baton-shard-protocol",  CrateKind::Pure,      &["baton-model"]),
+    row("baton-placement",       CrateKind::Pure,      &["baton-model"]),
+    row("baton-ports",           CrateKind::Ports,     &["baton-model", "baton-shard-protocol"]),
+    row("baton-wire",            CrateKind::Adapter,   &["baton-model"]),
+    row("baton-net",             CrateKind::Adapter,   &["baton-model"]),
+    row("baton-client",          CrateKind::Adapter,   &["baton-model", "baton-wire", "baton-net"]),
+    row("baton-storage",         CrateKind::Adapter,   &["baton-model", "baton-stats", "baton-governance", "baton-customer", "baton-shard-protocol", "baton-placement", "baton-ports"]),
+    row("baton-consensus",       CrateKind::Adapter,   &["baton-model", "baton-shard-protocol", "baton-ports", "baton-wire", "baton-storage"]),
+    row("baton-telemetry",       CrateKind::Adapter,   &["baton-model"]),
+    row("baton-actors",          CrateKind::Adapter,   &["baton-model", "baton-stats", "baton-governance", "baton-journey", "baton-customer", "baton-shard-protocol", "baton-ports", "baton-storage", "baton-telemetry"]),
+    row("baton-providers",       CrateKind::Adapter,   &["baton-model", "baton-provider-recipe", "baton-ports", "baton-telemetry"]),
+    row("baton-brokers",         CrateKind::Adapter,   &["baton-model", "baton-ports"]),
+    // Uses `baton-journey` to suggest similar names, as errors about other documents do.
+    row("baton-templates",       CrateKind::Adapter,   &["baton-model", "baton-journey", "baton-ports"]),
+    row("baton-rpc",             CrateKind::Adapter,   &["baton-model", "baton-placement", "baton-ports", "baton-wire", "baton-net", "baton-consensus", "baton-telemetry"]),
+    // `baton-console` uses `baton-journey` for YAML edits that keep comments.
+    row("baton-files",           CrateKind::Adapter,   &["baton-model", "baton-wire"]),
+    row("baton-console",         CrateKind::Adapter,   &["baton-model", "baton-journey", "baton-ports", "baton-wire", "baton-net", "baton-files"]),
+    row("baton-http",            CrateKind::Adapter,   &["baton-model", "baton-ports", "baton-wire", "baton-net", "baton-telemetry", "baton-console"]),
+    row("baton-config",          CrateKind::Adapter,   &["baton-model", "baton-governance", "baton-source", "baton-journey", "baton-provider-recipe", "baton-placement", "baton-ports", "baton-consensus", "baton-actors", "baton-providers"]),
+    row("baton-control",         CrateKind::Adapter,   &["baton-model", "baton-learning", "baton-governance", "baton-source", "baton-journey", "baton-customer", "baton-shard-protocol", "baton-placement", "baton-ports", "baton-wire", "baton-net", "baton-storage", "baton-consensus", "baton-templates", "baton-telemetry", "baton-rpc", "baton-config"]),
+    row("baton-delivery",        CrateKind::Adapter,   &["baton-model", "baton-rules", "baton-learning", "baton-journey", "baton-provider-recipe", "baton-ports", "baton-storage", "baton-actors", "baton-providers", "baton-templates", "baton-telemetry", "baton-config", "baton-control"]),
+    row("baton-worker",          CrateKind::Adapter,   &["baton-model", "baton-journey", "baton-stats", "baton-customer", "baton-shard-protocol", "baton-placement", "baton-ports", "baton-storage", "baton-consensus", "baton-actors", "baton-telemetry", "baton-rpc", "baton-control"]),
+    row("baton-macros",          CrateKind::Adapter,   &[]),
+    row("baton-backup",          CrateKind::Adapter,   &["baton-model", "baton-shard-protocol", "baton-placement", "baton-ports", "baton-wire", "baton-storage"]),
+    row("baton-jobs",            CrateKind::Adapter,   &["baton-backup", "baton-config", "baton-consensus", "baton-customer", "baton-placement", "baton-model", "baton-learning", "baton-governance", "baton-journey", "baton-stats", "baton-shard-protocol", "baton-ports", "baton-wire", "baton-storage", "baton-telemetry", "baton-rpc", "baton-control", "baton-delivery", "baton-worker", "baton-providers"]),
+    row("baton-api",             CrateKind::Adapter,   &["baton-model", "baton-learning", "baton-governance", "baton-source", "baton-journey", "baton-stats", "baton-customer", "baton-shard-protocol", "baton-placement", "baton-ports", "baton-wire", "baton-net", "baton-storage", "baton-consensus", "baton-actors", "baton-templates", "baton-telemetry", "baton-rpc", "baton-config", "baton-control", "baton-delivery", "baton-worker", "baton-jobs", "baton-macros"]),
+    row("baton-ingress",         CrateKind::Adapter,   &["baton-model", "baton-governance", "baton-source", "baton-journey", "baton-provider-recipe", "baton-customer", "baton-ports", "baton-storage", "baton-telemetry", "baton-control", "baton-delivery", "baton-worker", "baton-api"]),
+    row("baton-node",            CrateKind::Program,   &["baton-model", "baton-source", "baton-ports", "baton-net", "baton-storage", "baton-consensus", "baton-actors", "baton-providers", "baton-brokers", "baton-telemetry", "baton-rpc", "baton-console", "baton-http", "baton-config", "baton-control", "baton-delivery", "baton-worker", "baton-api", "baton-ingress", "baton-jobs"]),
+    row("baton-scenario",        CrateKind::Program,   &["baton-model", "baton-stats", "baton-journey", "baton-customer"]),
+    row("baton-ctl",             CrateKind::Program,   &["baton-model", "baton-importer", "baton-wire", "baton-net", "baton-client", "baton-backup", "baton-files"]),
+    row("baton-local-cluster",   CrateKind::Program,   &[]),
+    row("baton",                 CrateKind::Program,   &["baton-model", "baton-journey", "baton-provider-recipe", "baton-ports", "baton-wire", "baton-client", "baton-providers", "baton-telemetry", "baton-config", "baton-control", "baton-delivery", "baton-node", "baton-ctl", "baton-local-cluster", "baton-customer", "baton-actors", "baton-templates", "baton-scenario"]),
+    row("baton-testkit",         CrateKind::Developer, &["baton-model", "baton-journey", "baton-customer", "baton-shard-protocol", "baton-ports", "baton-storage"]),
+    row("benches-core",          CrateKind::Developer, &["baton-model", "baton-stats", "baton-rules", "baton-journey", "baton-customer", "baton-shard-protocol", "baton-ports", "baton-wire", "baton-storage"]),
+    row("tests",                 CrateKind::Developer, &["baton-model", "baton-wire", "baton-client", "baton-providers", "baton-testkit", "baton-local-cluster"]),
+    row("benches",               CrateKind::Developer, &["baton-client", "baton-local-cluster"]),
+    row("xtask",                 CrateKind::Developer, &[]),
 ];
 
-/// Crates from outside that a pure crate may use; `cel`, `regex` and `serde-saphyr` have one owner each in `frameworks.rs`.
+/// Crates from outside that a pure crate may use; `cel`, `regex` and `serde-saphyr` have one owner each in
+/// `frameworks.rs`.
 pub const PURE_MAY_USE: &[&str] = &[
     "base64",
     "bytes",
@@ -110,15 +111,15 @@ pub const PURE_MAY_USE: &[&str] = &[
     "xxhash-rust",
 ];
 
-/// The row of a crate, and how many rows stand below it.
-pub fn find(name: &str) -> Option<(usize, &'static Crate)> {
+/// Returns the index and the row of a crate.
+pub fn find(name: &str) -> Option<(usize, &'static CrateRule)> {
     CRATES.iter().enumerate().find(|(_, row)| row.name == name)
 }
 
 pub fn is_pure(name: &str) -> bool {
-    find(name).is_some_and(|(_, row)| row.kind == Kind::Pure)
+    find(name).is_some_and(|(_, row)| row.kind == CrateKind::Pure)
 }
 
-const fn row(name: &'static str, kind: Kind, knows: &'static [&'static str]) -> Crate {
-    Crate { name, kind, knows }
+const fn row(name: &'static str, kind: CrateKind, dependencies: &'static [&'static str]) -> CrateRule {
+    CrateRule { name, kind, dependencies }
 }

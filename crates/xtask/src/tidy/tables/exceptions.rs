@@ -1,37 +1,37 @@
-//! Legitimate deviations, each with its reason. A row that excuses nothing is itself a finding.
+//! Legitimate deviations from the rules, each with its reason. An unused exception is itself reported.
 
-pub struct Exception {
+pub struct TidyException {
     /// The check, as in `checks::ALL`.
     pub check: &'static str,
-    /// What the path starts with.
+    /// A prefix of the finding's path.
     pub path: &'static str,
-    /// What the finding says, or a part of it.
+    /// A substring of the finding's message.
     pub mentions: &'static str,
     /// For the reader of this table; nothing evaluates it.
     #[expect(dead_code, reason = "a row without a reason must not compile")]
     pub reason: &'static str,
 }
 
-pub const EXCEPTIONS: &[Exception] = &[
-    Exception {
+pub const EXCEPTIONS: &[TidyException] = &[
+    TidyException {
         check: "banned_calls",
         path: "crates/xtask/src/stage.rs",
         mentions: "Instant::now",
         reason: "shows a person how long a stage took; no decision depends on it",
     },
-    Exception {
+    TidyException {
         check: "banned_calls",
         path: "crates/wire/build.rs",
         mentions: "env::var",
         reason: "a build script learns from Cargo's environment where to write, and nowhere else",
     },
-    Exception {
+    TidyException {
         check: "banned_calls",
         path: "crates/telemetry/src/trace/exporter.rs",
         mentions: "env::var",
         reason: "the OpenTelemetry SDK reads its standard variables there, but lacks `OTEL_SDK_DISABLED`",
     },
-    Exception {
+    TidyException {
         check: "private_places",
         path: "crates/xtask/src/tidy/",
         mentions: "",

@@ -1,6 +1,6 @@
-//! One framework, one crate: who may name a framework under `[dependencies]` and `[build-dependencies]`.
+//! The crates that may name each framework in `[dependencies]` and `[build-dependencies]`.
 //!
-//! Tests may use any framework, to play the other side of a connection for instance.
+//! Tests may use any framework, for example to act as the other side of a connection.
 
 pub struct Framework {
     pub crates: &'static [&'static str],
@@ -18,14 +18,14 @@ pub const FRAMEWORKS: &[Framework] = &[
     // A node without a cluster serves one method of a service, so rpc decodes that request itself.
     row(&["tonic-prost"],                                          &["baton-wire", "baton-rpc", "baton", "benches-core"]),
     row(&["protox", "tonic-prost-build"],                          &["baton-wire"]),
-    // The client calls the public API; ctl and the binary say through it what is asked.
+    // The client calls the public API. ctl and the binary build the requests that it sends.
     row(&["tonic"],                                                &["baton-wire", "baton-net", "baton-client", "baton-rpc", "baton-jobs", "baton-api", "baton-console", "baton-ctl", "baton", "tests"]),
     row(&["tonic-types"],                                          &["baton-wire", "baton-client", "baton-rpc", "baton-ctl", "tests"]),
     row(&["tonic-health", "tonic-reflection"],                     &["baton-rpc"]),
     row(&["axum"],                                                 &["baton-console", "baton-http"]),
     row(&["multer", "tower-http"],                                 &["baton-http", "baton-console"]),
     row(&["maud"],                                                 &["baton-console", "baton-http"]),
-    // The sinks of providers receive what the webhook and the mail relay send.
+    // The test sinks in providers receive webhooks and email.
     row(&["mailin"],                                               &["baton-providers"]),
     row(&["hyper"],                                                &["baton-providers", "tests"]),
     row(&["http-body-util"],                                       &["baton-providers", "baton-rpc", "tests"]),
@@ -36,13 +36,13 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["lettre", "standardwebhooks"],                           &["baton-providers"]),
     row(&["async-nats"],                                           &["baton-brokers", "tests"]),
     row(&["rdkafka"],                                              &["baton-brokers"]),
-    // providers takes its AWS signatures.
+    // providers uses it for AWS signatures.
     row(&["object_store"],                                         &["baton-providers", "baton-backup"]),
-    // backup calls it through object_store alone, which leaves the choice of TLS to others.
+    // backup uses reqwest only through object_store, which leaves the choice of TLS to its dependents.
     row(&["reqwest"],                                              &["baton-providers", "baton-backup", "baton-console"]),
     row(&["openidconnect"],                                        &["baton-console"]),
     row(&["cel", "regex"],                                         &["baton-rules"]),
-    // Documents are read in one place, those of other systems in another; ctl only writes answers.
+    // journey parses Baton's documents, and importer those of other products. ctl only prints responses.
     row(&["serde-saphyr"],                                         &["baton-journey", "baton-importer", "baton-ctl"]),
     row(&["chrono", "cronexpr", "rrule"],                          &["baton-journey"]),
     row(&["html5gum", "mrml"],                                     &["baton-templates"]),
@@ -51,10 +51,10 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["prometheus-client", "tracing-subscriber"],              &["baton-telemetry"]),
     row(&["opentelemetry", "opentelemetry_sdk"],                   &["baton-telemetry"]),
     row(&["opentelemetry-http", "opentelemetry-otlp"],             &["baton-telemetry"]),
-    // Chance enters through the real ports; a client invents the ids of the messages it sends, and jitters.
+    // Randomness enters through the real ports. Clients also generate message ids and retry jitter.
     row(&["rand"],                                                 &["baton-client", "baton-ctl", "baton", "baton-testkit"]),
     row(&["uuid"],                                                 &["baton-client", "baton-control", "baton-delivery", "baton-api", "baton-jobs", "baton-ingress", "baton-backup", "baton-ctl", "baton", "baton-testkit"]),
-    // Below the programs an error is a type.
+    // Library crates use typed errors.
     row(&["anyhow"],                                               &["baton-node", "baton-ctl", "baton", "baton-scenario", "xtask"]),
     row(&["proc-macro2", "syn"],                                   &["baton-macros", "xtask"]),
     row(&["pulldown-cmark"],                                       &["baton-journey", "xtask"]),

@@ -1,7 +1,7 @@
 //! Validates and compiles the `learn` and `guardrails` fields of a `split` step.
 
 use baton_learning::guardrail::Guardrail;
-use baton_learning::real;
+use baton_learning::to_f64;
 use baton_model::send::MessageStatus;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::FitId;
@@ -51,7 +51,7 @@ fn learn(
     cx: &mut CompileContext<'_>,
 ) -> SplitLearning {
     let path = step.field("learn");
-    let variants = real(split.variants.len().max(1) as u64);
+    let variants = to_f64(split.variants.len().max(1) as u64);
     if cx.journey.goal.as_ref().is_none_or(|goal| goal.within.or(cx.journey.limits.max_age).is_none()) {
         cx.error(&path, "a split learns from the journey's goal: add a `goal` with `within`, such as `within: 14d`");
     }

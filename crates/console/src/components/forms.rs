@@ -1,0 +1,114 @@
+//! Renders action forms, which are shown only to users who may submit them, and the filters of lists.
+
+use maud::{Markup, html};
+
+use crate::actions::FormAction;
+use crate::page_url::PageUrl;
+use crate::visitor::ConsoleVisitor;
+
+/// The user and the URL of the page being rendered. Its methods render that page's forms.
+#[derive(Clone, Copy)]
+pub(crate) struct PageContext<'a> {
+    pub(crate) visitor: &'a ConsoleVisitor,
+    /// The current page, to which its forms redirect.
+    pub(crate) page: &'a PageUrl,
+}
+
+impl PageContext<'_> {
+    /// Renders the form of an action, if the user may perform it. `hidden_fields` identify the action's target, and
+    /// `inputs` must end with the button.
+    pub(crate) fn form(self, action: FormAction, hidden_fields: &[(&str, &str)], inputs: &Markup) -> Markup {
+        let fields =
+            hidden_fields.iter().fold(PageUrl::new(action.name()), |form, (name, value)| form.with(name, value));
+        let back = self.page.clone().with("done", "").to_string();
+        let fields = fields.with("token", &self.visitor.csrf_token()).with("back", &back);
+        html! {
+            @if self.visitor.may_call(action.method()) {
+                form.act method="post" action=(PageUrl::new(action.name())) {
+                    @for (name, value) in fields.fields() { input type="hidden" name=(name) value=(value); }
+                    (inputs)
+                }
+            }
+        }
+    }
+
+    /// Renders a form that is only a button.
+    pub(crate) fn button(self, action: FormAction, hidden_fields: &[(&str, &str)], label: &str) -> Markup {
+        self.form(action, hidden_fields, &html! { button { (label) } })
+    }
+
+    /// Renders a button that opens a form, which requires a reason. `more` appears before that input.
+    pub(crate) fn with_reason(
+        self,
+        action: FormAction,
+        hidden_fields: &[(&str, &str)],
+        label: &str,
+        more: &Markup,
+    ) -> Markup {
+        self.confirmed(
+            action,
+            hidden_fields,
+            label,
+            &html! { (more) label { "Reason" input name="reason" required maxlength="250"; } },
+        )
+    }
+
+    /// A button that opens a form with these inputs.
+    pub(crate) fn confirmed(
+        self,
+        action: FormAction,
+        hidden_fields: &[(&str, &str)],
+        label: &str,
+        inputs: &Markup,
+    ) -> Markup {
+        let inputs = html! { (inputs) button.primary { (label) } };
+        html! { @if self.visitor.may_call(action.method()) { details.ask { summary.button { (label) "…" } (self.form(action, hidden_fields, &inputs)) } } }
+    }
+
+    /// Renders the form of a temporary action, which requires a reason and a duration.
+    pub(crate) fn with_duration(
+        self,
+        action: FormAction,
+        hidden_fields: &[(&str, &str)],
+        label: &str,
+        terms: &str,
+    ) -> Markup {
+        let durations = [(1, "1 hour"), (8, "8 hours"), (24, "1 day"), (168, "1 week"), (720, "30 days")];
+        let more = html! {
+            p.soft { (terms) }
+            label { "Duration" select name="hours" { @for (hours, text) in durations { option value=(hours) selected[hours == 24] { (text) } } } }
+        };
+        self.with_reason(action, hidden_fields, label, &more)
+    }
+
+    /// Renders `text` if the user may not perform the action, to replace the buttons.
+    pub(crate) fn unless_allowed(self, action: FormAction, text: &str) -> Markup {
+        html! { @if !self.visitor.may_call(action.method()) { p.soft { (text) } } }
+    }
+}
+
+/// Renders a list filter from `(value, label)` options. The value in the URL is always an option, even if it is not
+/// published.
+pub(crate) fn filter_select<'a>(
+    page: &'a PageUrl,
+    name: &str,
+    label: &str,
+    options: impl IntoIterator<Item = (&'a str, &'a str)>,
+) -> Markup {
+    let chosen = page.get(name);
+    let mut options = options.into_iter().collect::<Vec<_>>();
+    if !chosen.is_empty() && options.iter().all(|(value, _)| *value != chosen) {
+        options.push((chosen, chosen));
+    }
+    html! {
+        label { (label) select name=(name) {
+            option value="" { "all" }
+            @for (value, text) in options { option value=(value) selected[value == chosen] { (text) } }
+        } }
+    }
+}
+
+/// Returns options that use each id as both value and label.
+pub(crate) fn id_options(ids: &[String]) -> impl Iterator<Item = (&str, &str)> {
+    ids.iter().map(|id| (id.as_str(), id.as_str()))
+}

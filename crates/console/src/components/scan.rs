@@ -1,0 +1,106 @@
+//! One page of a search through all customers, with its progress. The browser script requests the next page
+//! automatically.
+
+use std::time::Duration;
+
+use baton_wire::pb::v1 as pb;
+use maud::{Markup, html};
+use tokio::time::Instant;
+use tonic::Status;
+
+use super::text::count_with_noun;
+use crate::api::ConsoleApi;
+use crate::page_url::PageUrl;
+
+/// No further call begins after this, so that a page comes in time however many customers there are.
+pub(crate) const TIME_BUDGET: Duration = Duration::from_millis(50);
+
+/// The search pauses at this many rows, until the user continues it.
+pub(crate) const ROWS_MAX: usize = 50;
+
+pub(crate) struct CustomerSearchPage {
+    pub(crate) found: Vec<pb::FoundCustomer>,
+    last: pb::SearchCustomersResponse,
+    /// Whether the search uses an index instead of examining every customer.
+    is_indexed: bool,
+}
+
+impl CustomerSearchPage {
+    /// Continues the search from the page token in the URL.
+    pub(crate) async fn run(
+        api: &ConsoleApi,
+        page: &PageUrl,
+        mut request: pb::SearchCustomersRequest,
+    ) -> Result<Self, Status> {
+        let began = Instant::now();
+        let mut found = Vec::new();
+        let mut rows = 0;
+        request.page_token = page.get_owned("from");
+        let is_indexed = request.parked || request.messages.as_ref().is_some_and(|messages| messages.state == "dead");
+        loop {
+            request.page_size = i32::try_from(ROWS_MAX - rows).unwrap_or(1);
+            let mut last = api.customers().search(request.clone()).await?.into_inner();
+            // Any later customer may have newer messages.
+            if request.messages.as_ref().is_none_or(|messages| !messages.newest) {
+                rows += last.customers.iter().map(|customer| customer.messages.len().max(1)).sum::<usize>();
+            }
+            found.append(&mut last.customers);
+            if rows >= ROWS_MAX || last.next_page_token.is_empty() || began.elapsed() > TIME_BUDGET {
+                return Ok(Self { found, last, is_indexed });
+            }
+            request.page_token = last.next_page_token;
+        }
+    }
+
+    /// Renders the rows and the search's progress. `no_results` is shown if the search ends without a row, unless the
+    /// cluster has no customers at all.
+    pub(crate) fn table(&self, page: &PageUrl, heading: &[&str], rows: &Markup, no_results: &Markup) -> Markup {
+        let pb::SearchCustomersResponse { next_page_token, searched_count, searched_shards, shard_count, .. } =
+            &self.last;
+        let searched = count_with_noun(*searched_count, "customer");
+        html! {
+            div.sheet.scan data-rows=(ROWS_MAX) {
+                (table(heading, rows))
+                div #progress.progress {
+                    @if next_page_token.is_empty() {
+                        div.empty { @if *searched_count == 0 && !self.is_indexed { (no_customers_notice()) } @else { (no_results) } }
+                        @if !self.is_indexed { p.soft role="status" { "Search complete: " (searched) " checked." } }
+                    } @else {
+                        progress value=(searched_shards) max=(shard_count) aria-label="Customers searched" {}
+                        p.soft role="status" {
+                            "Checked so far: " @if !self.is_indexed { (searched) ", " }
+                            "at least " (searched_shards * 100 / (*shard_count).max(1)) "\u{a0}% of all."
+                        }
+                        a.button rel="next" href=(page.clone().with("done", "").with("from", next_page_token)) { "Continue searching" }
+                    }
+                }
+            }
+        }
+    }
+}
+
+pub(crate) fn table(heading: &[&str], rows: &Markup) -> Markup {
+    table_with_numbers(heading, heading.len()..heading.len(), rows)
+}
+
+/// Renders a table whose columns in the range `numbers` are numeric.
+pub(crate) fn table_with_numbers(heading: &[&str], numbers: std::ops::Range<usize>, rows: &Markup) -> Markup {
+    let head = html! { @for (column, name) in heading.iter().enumerate() { th.num[numbers.contains(&column)] scope="col" { (name) } } };
+    // `tabindex` lets keyboard users scroll the table.
+    html! { div.wide tabindex="0" { table { thead { tr { (head) } } tbody { (rows) } } } }
+}
+
+pub(crate) fn no_customers_notice() -> Markup {
+    html! {
+        h2 { "No customers yet" }
+        p { a href=(PageUrl::new("import")) { "Import your contacts" } ", or send an event: " code { "baton event send ada --trait email=ada@example.com" } }
+    }
+}
+
+/// A link to the customer, by name and id.
+pub(crate) fn customer_link(id: &str, name: &str) -> Markup {
+    html! {
+        a href=(PageUrl::customer(id)) { bdi { (if name.is_empty() { id } else { name }) } }
+        @if !name.is_empty() { " " code.soft { bdi { (id) } } }
+    }
+}
