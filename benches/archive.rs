@@ -1,14 +1,15 @@
-//! The cost of an encrypted archive: two nodes, one of them archiving, take turns with the same events as their customers multiply.
+//! The cost of an encrypted archive: two nodes, one of them archiving, take turns with the same events as their
+//! customers multiply.
 
 use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
 use baton_client::{Answer, Client};
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
 use benches::process::processor_seconds;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::track;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -23,19 +24,20 @@ const RECIPIENT: &str = "age17tq07squ76ga6cllhnsv5464cet7crwjcc2f45eu9kcf6uy8496
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let mut out = std::io::stdout();
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let location = directory.path().join("archive");
     let archiving = format!("archive = {{location = '{}', recipients = ['{RECIPIENT}']}}", location.display());
     let mut clusters = Vec::new();
     for (name, settings) in [("without", ""), ("with", &archiving)] {
-        let mut config = Config { folder: Some(directory.path().join(name)), ..Config::new(&binary, 1) };
+        let mut config =
+            LocalClusterConfig { directory: Some(directory.path().join(name)), ..LocalClusterConfig::new(&binary, 1) };
         config.every_node.settings = settings.parse()?;
         let cluster = clusters.push_mut(LocalCluster::start(config).await?);
-        Caller::to(cluster.node(1).endpoint()).applies("{kind: Topic, id: news, default: subscribed}").await;
+        TestCaller::new(cluster.node(1).endpoint()).apply("{kind: Topic, id: news, default: subscribed}").await;
     }
-    let callers = [0, 1].map(|node| Caller::to(clusters[node].node(1).endpoint()));
-    let clients = callers.each_ref().map(Caller::client);
+    let callers = [0, 1].map(|node| TestCaller::new(clusters[node].node(1).endpoint()));
+    let clients = callers.each_ref().map(TestCaller::client);
     let mut cpu =
         |node: usize| anyhow::Ok(processor_seconds(clusters[node].node_mut(1).process_id().context("it has ended")?)?);
     writeln!(out, "customers  CPU per event, µs  with an archive, ratio  archived bytes per event")?;

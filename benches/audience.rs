@@ -5,10 +5,10 @@ use std::time::Instant;
 
 use anyhow::ensure;
 use baton_client::{Answer, Client};
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::identify;
 
 const DOCUMENTS: &str = "
@@ -42,12 +42,15 @@ const PAGES: usize = 200;
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let mut out = std::io::stdout();
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    let cluster =
-        LocalCluster::start(Config { folder: Some(directory.path().to_owned()), ..Config::new(&binary, 1) }).await?;
-    let caller = Caller::to(cluster.node(1).endpoint());
-    caller.applies(DOCUMENTS).await;
+    let cluster = LocalCluster::start(LocalClusterConfig {
+        directory: Some(directory.path().to_owned()),
+        ..LocalClusterConfig::new(&binary, 1)
+    })
+    .await?;
+    let caller = TestCaller::new(cluster.node(1).endpoint());
+    caller.apply(DOCUMENTS).await;
     let client = caller.client();
     writeln!(out, "customers  first answer, median ms  longest ms  its sample  customers per second")?;
     for numbers in [0..10_000, 10_000..1_000_000] {

@@ -1,6 +1,6 @@
-//! How long pages of the console take with few customers and with many, and a search through all of them.
+//! Measures the console's page latency with few and with many customers, and the time of a full search.
 //!
-//! Each customer has traits, an order and a receipt. A page is asked for over a new connection, by a client on the same machine.
+//! Each customer has traits, an order and a receipt. A local client requests each page over a new connection.
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use baton_client::{Answer, Client};
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources, get};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test, get};
 use baton_wire::pb::v1 as pb;
 use clap::Parser;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
 use tokio::time::Instant;
 
@@ -56,10 +56,10 @@ const PAGES: [&str; 22] = [
     "integrations",
 ];
 
-/// The customers at the first look.
+/// The number of customers in the first measurement.
 const FEW: usize = 1_000;
 
-/// How often each page is asked for.
+/// Requests per page.
 const TURNS: usize = 100;
 
 /// Times the pages of the console.
@@ -77,11 +77,14 @@ struct Options {
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     let mut out = std::io::stdout();
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
-    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    let cluster =
-        LocalCluster::start(Config { folder: Some(folder.path().join("cluster")), ..Config::new(&binary, 1) }).await?;
-    let client = Caller::to(cluster.node(1).endpoint()).client();
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+    let cluster = LocalCluster::start(LocalClusterConfig {
+        directory: Some(directory.path().join("cluster")),
+        ..LocalClusterConfig::new(&binary, 1)
+    })
+    .await?;
+    let client = TestCaller::new(cluster.node(1).endpoint()).client();
     let http = cluster.node(1).http();
     let files = vec![pb::DocumentFile { name: "all.yaml".to_owned(), text: DOCUMENTS.to_owned() }];
     client
@@ -98,10 +101,10 @@ async fn main() -> anyhow::Result<()> {
         ..Default::default()
     };
     client.tell(draft, async |node, request| node.drafts().save(request).await).await?;
-    meet(&client, 0..FEW).await?;
-    let few = look(http, FEW).await?;
-    meet(&client, FEW..options.customers).await?;
-    let busy = look(http, options.customers).await?;
+    create_customers(&client, 0..FEW).await?;
+    let few = time_pages(http, FEW).await?;
+    create_customers(&client, FEW..options.customers).await?;
+    let busy = time_pages(http, options.customers).await?;
     for search in
         ["customers?q=nobody", "audience?journey=receipt&step=tell", "dead", "customers?q=A-0", "messages", SIZE]
     {
@@ -115,8 +118,8 @@ async fn main() -> anyhow::Result<()> {
         }
         writeln!(out, "{search:<36} to its end {:.1?}", began.elapsed())?;
     }
-    // By now the node has compacted what it took in.
-    let calm = look(http, options.customers).await?;
+    // By now the node has compacted the ingested data.
+    let calm = time_pages(http, options.customers).await?;
     for (((page, [few, _]), [busy, busy_p99]), [calm, calm_p99]) in PAGES.iter().zip(few).zip(busy).zip(calm) {
         let all = format!("with all {calm:>7.1?} ({:.1} times), p99 {calm_p99:>7.1?}", calm.div_duration_f64(few));
         writeln!(
@@ -127,7 +130,7 @@ async fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn meet(client: &Client, numbers: Range<usize>) -> anyhow::Result<()> {
+async fn create_customers(client: &Client, numbers: Range<usize>) -> anyhow::Result<()> {
     for some in numbers.collect::<Vec<_>>().chunks(20_000) {
         let events = some.iter().flat_map(|number| {
             let id = format!("c{number}");
@@ -143,7 +146,7 @@ async fn meet(client: &Client, numbers: Range<usize>) -> anyhow::Result<()> {
 }
 
 /// The median and the 99th percentile of each page.
-async fn look(http: SocketAddr, customers: usize) -> anyhow::Result<Vec<[Duration; 2]>> {
+async fn time_pages(http: SocketAddr, customers: usize) -> anyhow::Result<Vec<[Duration; 2]>> {
     let mut all = Vec::new();
     for page in PAGES {
         let mut times = Vec::new();

@@ -8,9 +8,9 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
-use benches::process::reported;
-use tests::caller::Caller;
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
+use benches::process::read_proc_value;
+use tests::caller::TestCaller;
 
 const DOCUMENTS: &str = "
 {kind: Channel, id: email, type: email}
@@ -27,7 +27,7 @@ const AS_EVENTS: &str = "--historical --set type=identify --map customer_id=Emai
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let rows: u32 = std::env::var("BATON_CONTACTS").map_or(Ok(1_000_000), |rows| rows.parse())?;
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     let file = tempfile::NamedTempFile::new_in(env!("CARGO_TARGET_TMPDIR"))?;
     write_contacts(file.path(), rows)?;
     let mut out = std::io::stdout();
@@ -35,11 +35,13 @@ async fn main() -> anyhow::Result<()> {
     let mut rates = Vec::new();
     for (noun, options) in [("event", AS_EVENTS), ("customer", "--by bench")] {
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-        let cluster =
-            LocalCluster::start(Config { folder: Some(directory.path().to_owned()), ..Config::new(&binary, 1) })
-                .await?;
+        let cluster = LocalCluster::start(LocalClusterConfig {
+            directory: Some(directory.path().to_owned()),
+            ..LocalClusterConfig::new(&binary, 1)
+        })
+        .await?;
         let endpoint = cluster.node(1).endpoint();
-        Caller::to(endpoint.clone()).applies(DOCUMENTS).await;
+        TestCaller::new(endpoint.clone()).apply(DOCUMENTS).await;
         let began = Instant::now();
         let mut import = Command::new(&binary)
             .args(["--endpoint", &endpoint, noun, "import"])
@@ -49,7 +51,7 @@ async fn main() -> anyhow::Result<()> {
             .spawn()?;
         let mut heap_kib = 0_f64;
         while import.try_wait()?.is_none() {
-            heap_kib = heap_kib.max(reported(import.id(), "status", "RssAnon").unwrap_or_default());
+            heap_kib = heap_kib.max(read_proc_value(import.id(), "status", "RssAnon").unwrap_or_default());
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         ensure!(import.wait()?.success(), "the import has failed");

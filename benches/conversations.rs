@@ -5,10 +5,10 @@ use std::time::Instant;
 
 use anyhow::ensure;
 use baton_client::Answer;
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
 
 const OPEN: u64 = 10_000;
@@ -17,11 +17,14 @@ const SAMPLES: usize = 50;
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let customers = std::env::var("BATON_CUSTOMERS").map_or(Ok(1_000_000), |count| count.parse())?.max(OPEN);
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    let cluster =
-        LocalCluster::start(Config { folder: Some(directory.path().to_owned()), ..Config::new(&binary, 1) }).await?;
-    let client = Caller::to(cluster.node(1).endpoint()).client();
+    let cluster = LocalCluster::start(LocalClusterConfig {
+        directory: Some(directory.path().to_owned()),
+        ..LocalClusterConfig::new(&binary, 1)
+    })
+    .await?;
+    let client = TestCaller::new(cluster.node(1).endpoint()).client();
     let spacing = customers / OPEN;
     for round in 0..spacing {
         let mut events = Vec::new();

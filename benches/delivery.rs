@@ -1,7 +1,8 @@
-//! Messages a second and a node's processor time for each, by SMTP and by recipes; and how long a transactional mail takes beside a campaign.
+//! Measures throughput and CPU time per message for SMTP and HTTP providers, and the latency of a transactional email
+//! during a campaign.
 //!
-//! Each turn has a new node. A message costs its event, its decision and its outcome, too. The providers are servers in this process, without
-//! TLS, which answer at once and share the machine with the node.
+//! Each run has a new node. A message's cost includes its event, decision and outcome. The providers are servers in
+//! this process, without TLS, which respond immediately.
 
 use std::io::Write;
 use std::path::Path;
@@ -11,19 +12,19 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use baton_client::{Answer, Client};
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
 use baton_providers::sink::SmtpSink;
 use baton_wire::pb::v1 as pb;
 use benches::process::processor_seconds;
 use clap::Parser;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
-use tests::stand_in::{Asked, StandIn, Told};
+use tests::fake_http::{FakeHttpServer, FakeResponse, RecordedRequest};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
-/// Name, type of channel, and keys. Each but the first has the recipe of its name.
+/// Each provider's name, channel type and settings. All but the first use the recipe of that name.
 const PROVIDERS: [(&str, &str, &str); 6] = [
     ("smtp", "email", "host = '127.0.0.1', security = 'plaintext', from = 'a@shop.example'"),
     ("resend", "email", "api_key = 'secret', from = 'a@shop.example'"),
@@ -37,7 +38,7 @@ const PROVIDERS: [(&str, &str, &str); 6] = [
     ("telegram", "chat, trait: phone", "token = 'secret'"),
 ];
 
-/// What each of these recipes takes for an acceptance.
+/// A response that all these recipes read as "accepted".
 const ACCEPTED: &str =
     r#"{"id": "1", "MessageId": "1", "sid": "1", "messages": [{"id": "1"}], "ok": true, "result": {"message_id": 1}}"#;
 
@@ -63,11 +64,11 @@ struct Options {
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     let mut ways: Vec<_> = PROVIDERS[..4].iter().map(|(name, ..)| (*name, Vec::new())).collect();
     for _ in 0..options.rounds {
         for (name, turns) in &mut ways {
-            turns.push(Stage::start(&binary, name, options.messages).await?.turn().await?);
+            turns.push(Fixture::start(&binary, name, options.messages).await?.measure().await?);
             turns.sort_by(|one: &(f64, f64), other| one.0.total_cmp(&other.0));
         }
     }
@@ -83,21 +84,21 @@ async fn main() -> anyhow::Result<()> {
             time / smtp_time
         )?;
     }
-    let stage = Stage::start(&binary, CAMPAIGN, options.customers).await?;
+    let fixture = Fixture::start(&binary, CAMPAIGN, options.customers).await?;
     let mut alone = Vec::new();
     for number in 0..100 {
-        alone.push(stage.receipt(number).await?);
+        alone.push(fixture.receipt(number).await?);
     }
     let began = Instant::now();
     let mut beside = Vec::new();
     let all = 4 * options.customers as usize;
     let receipts = async {
-        while stage.sent() < all {
-            beside.push(stage.receipt(alone.len() + beside.len()).await?);
+        while fixture.sent() < all {
+            beside.push(fixture.receipt(alone.len() + beside.len()).await?);
         }
         Ok(())
     };
-    tokio::try_join!(stage.begin(), receipts)?;
+    tokio::try_join!(fixture.begin(), receipts)?;
     writeln!(out, "a campaign of {all} messages took {:.0?}", began.elapsed())?;
     for (name, receipts) in [("alone", alone), ("beside it", beside)] {
         for (place, until) in ["its event is durable", "the provider has it"].into_iter().enumerate() {
@@ -115,30 +116,31 @@ async fn main() -> anyhow::Result<()> {
 }
 
 /// A node with all providers, and customers whom a journey writes to.
-struct Stage {
+struct Fixture {
     cluster: LocalCluster,
     client: Client,
     /// Another service, with connections of its own.
     checkout: Client,
     customers: u32,
     relay: SmtpSink,
-    heard: Arc<Heard>,
-    _api: StandIn,
-    _folder: tempfile::TempDir,
+    provider_log: Arc<ProviderLog>,
+    _api: FakeHttpServer,
+    _directory: tempfile::TempDir,
 }
 
+/// What the fake HTTP provider has received.
 #[derive(Default)]
-struct Heard {
+struct ProviderLog {
     offers: AtomicUsize,
     receipt: Notify,
 }
 
-impl Stage {
+impl Fixture {
     async fn start(binary: &Path, channels: &str, customers: u32) -> anyhow::Result<Self> {
-        let heard = Arc::<Heard>::default();
+        let provider_log = Arc::<ProviderLog>::default();
         let relay = SmtpSink::start(([127, 0, 0, 1], 0).into()).await?;
-        let hears = Arc::clone(&heard);
-        let api = StandIn::start(move |asked| hears.answer(&asked)).await;
+        let hears = Arc::clone(&provider_log);
+        let api = FakeHttpServer::start(move |asked| hears.respond(&asked)).await;
         let mut settings = vec!["public.url = 'https://news.shop.example'".to_owned()];
         let mut documents = Vec::new();
         for (name, kind, keys) in PROVIDERS {
@@ -157,26 +159,27 @@ impl Stage {
                 "{{kind: Journey, id: {id}, category: {category}, entry: {{event: {id}}}, steps: [{step}]}}"
             ));
         }
-        let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-        let mut config = Config::new(binary, 1);
-        config.folder = Some(folder.path().join("cluster"));
+        let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+        let mut config = LocalClusterConfig::new(binary, 1);
+        config.directory = Some(directory.path().join("cluster"));
         config.every_node.settings = settings.join("\n").parse()?;
         let cluster = LocalCluster::start(config).await?;
-        let client = Caller::to(cluster.node(1).endpoint()).client();
+        let client = TestCaller::new(cluster.node(1).endpoint()).client();
         let files = vec![pb::DocumentFile { name: "all.yaml".to_owned(), text: documents.join("\n---\n") }];
         client
             .tell(pb::ApplyRequest { files, ..Default::default() }, async |node, request| {
                 node.definitions().apply(request).await
             })
             .await?;
-        let checkout = Caller::to(cluster.node(1).endpoint()).client();
-        let stage = Self { cluster, client, checkout, customers, relay, heard, _api: api, _folder: folder };
-        stage.ingest((0..customers).map(|number| known(&format!("c{number}"))).collect()).await?;
-        Ok(stage)
+        let checkout = TestCaller::new(cluster.node(1).endpoint()).client();
+        let fixture =
+            Self { cluster, client, checkout, customers, relay, provider_log, _api: api, _directory: directory };
+        fixture.ingest((0..customers).map(|number| identify_customer(&format!("c{number}"))).collect()).await?;
+        Ok(fixture)
     }
 
     /// Messages a second, and the node's microseconds for each.
-    async fn turn(mut self) -> anyhow::Result<(f64, f64)> {
+    async fn measure(mut self) -> anyhow::Result<(f64, f64)> {
         let process = self.cluster.node_mut(1).process_id().context("the node has ended")?;
         let began = Instant::now();
         let before = processor_seconds(process)?;
@@ -194,16 +197,18 @@ impl Stage {
             .await
     }
 
-    /// From the sending of its event until that is answered, and until the provider has the mail.
+    /// Triggers a receipt. Returns the time until its event is acknowledged, and until the provider has the email.
     async fn receipt(&self, number: usize) -> anyhow::Result<[Duration; 2]> {
         sleep(Duration::from_millis(50)).await;
         let customer = format!("buyer{number}");
         let began = Instant::now();
-        let answers =
-            self.checkout.ingest(vec![known(&customer), track(&customer, "paid", "receipt", &json!({}))]).await;
+        let answers = self
+            .checkout
+            .ingest(vec![identify_customer(&customer), track(&customer, "paid", "receipt", &json!({}))])
+            .await;
         ensure!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_))), "a receipt was not taken");
         let answered = began.elapsed();
-        self.heard.receipt.notified().await;
+        self.provider_log.receipt.notified().await;
         Ok([answered, began.elapsed()])
     }
 
@@ -214,22 +219,22 @@ impl Stage {
     }
 
     fn sent(&self) -> usize {
-        self.relay.receipts().sends() + self.heard.offers.load(Ordering::Relaxed)
+        self.relay.receipts().sends() + self.provider_log.offers.load(Ordering::Relaxed)
     }
 }
 
-impl Heard {
-    fn answer(&self, asked: &Asked) -> Told {
-        if String::from_utf8_lossy(&asked.body).contains("receipt") {
+impl ProviderLog {
+    fn respond(&self, request: &RecordedRequest) -> FakeResponse {
+        if String::from_utf8_lossy(&request.body).contains("receipt") {
             self.receipt.notify_one();
         } else {
             self.offers.fetch_add(1, Ordering::Relaxed);
         }
-        Told { status: 200, body: ACCEPTED.to_owned(), ..Told::default() }
+        FakeResponse { status: 200, body: ACCEPTED.to_owned(), ..FakeResponse::default() }
     }
 }
 
-fn known(customer: &str) -> pb::Event {
+fn identify_customer(customer: &str) -> pb::Event {
     identify(
         customer,
         "traits",

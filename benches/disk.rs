@@ -1,6 +1,7 @@
 //! Compares the manual's formula for disk size with what a real node stores, for populations of different shapes.
 //!
-//! Ids are UUIDs and values are random, so compression saves little. It fails if the formula is off by more than a fifth.
+//! Ids are UUIDs and values are random, so compression saves little. It fails if the formula is off by more than a
+//! fifth.
 
 use std::io::Write;
 use std::path::Path;
@@ -8,13 +9,13 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use baton_client::{Answer, Client};
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
 use baton_ports::record_store::KeyRange;
 use baton_storage::engine::StorageEngine;
 use baton_wire::pb::v1 as pb;
 use clap::Parser;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -39,12 +40,12 @@ delivery.channels.email.providers = ['file']
 ";
 
 /// What each customer of a population has.
-struct Shape {
+struct Population {
     name: &'static str,
     customers: u64,
     /// Bytes of JSON.
     traits: u64,
-    /// Beside the one that brings the traits. The last ones each cause a message.
+    /// Events other than the one that sets the traits. The last `messages` of them each cause a message.
     events: u64,
     /// Bytes of JSON in each event.
     properties: u64,
@@ -52,19 +53,19 @@ struct Shape {
 }
 
 /// The constants were fitted to the first four. The others are an independent check.
-const SHAPES: [Shape; 6] = [
-    Shape { name: "profiles", customers: 40_000, traits: 400, events: 0, properties: 0, messages: 0 },
-    Shape { name: "page views", customers: 1_000, traits: 200, events: 100, properties: 300, messages: 0 },
-    Shape { name: "receipts", customers: 2_000, traits: 200, events: 10, properties: 100, messages: 10 },
-    Shape { name: "a shop", customers: 1_000, traits: 1_000, events: 50, properties: 1_000, messages: 5 },
-    Shape { name: "alerts", customers: 300, traits: 3_000, events: 80, properties: 50, messages: 60 },
-    Shape { name: "telemetry", customers: 100, traits: 80, events: 2_000, properties: 60, messages: 2 },
+const POPULATIONS: [Population; 6] = [
+    Population { name: "profiles", customers: 40_000, traits: 400, events: 0, properties: 0, messages: 0 },
+    Population { name: "page views", customers: 1_000, traits: 200, events: 100, properties: 300, messages: 0 },
+    Population { name: "receipts", customers: 2_000, traits: 200, events: 10, properties: 100, messages: 10 },
+    Population { name: "a shop", customers: 1_000, traits: 1_000, events: 50, properties: 1_000, messages: 5 },
+    Population { name: "alerts", customers: 300, traits: 3_000, events: 80, properties: 50, messages: 60 },
+    Population { name: "telemetry", customers: 100, traits: 80, events: 2_000, properties: 60, messages: 2 },
 ];
 
 /// The bytes of the name and the order, which the template reads.
 const READ: u64 = 50;
 
-impl Shape {
+impl Population {
     /// Traits are stored twice: in the profile, and in the event that brought them.
     fn formula(&self) -> u64 {
         let events = (EVENT + self.traits) + self.events * (EVENT + self.properties);
@@ -88,7 +89,8 @@ impl Shape {
 /// Measures what each shape takes on the disk.
 #[derive(Debug, Clone, Copy, Parser)]
 struct Options {
-    /// The size of the populations, in percent. Files show only the rows that have left memory, which are all but the last 4 to 8 MiB
+    /// The size of the populations, in percent. Files show only the rows that have left memory, which are all but the
+    /// last 4 to 8 MiB
     #[arg(long, default_value_t = 1_000)]
     percent: u64,
     /// Given by `cargo bench`
@@ -100,18 +102,21 @@ struct Options {
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     let mut out = std::io::stdout();
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     writeln!(out, "shape       customers  bytes of one: formula     rows    files  rows by kind")?;
     let mut is_confirmed = true;
-    for shape in &SHAPES {
+    for shape in &POPULATIONS {
         let customers = (shape.customers * options.percent / 100).max(1);
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-        let mut config = Config { folder: Some(directory.path().join("cluster")), ..Config::new(&binary, 1) };
+        let mut config = LocalClusterConfig {
+            directory: Some(directory.path().join("cluster")),
+            ..LocalClusterConfig::new(&binary, 1)
+        };
         config.shard_count = 1;
         config.every_node.settings = SETTINGS.parse()?;
         let mut cluster = LocalCluster::start(config).await?;
         let home = cluster.node(1).home().to_owned();
-        populate(&Caller::to(cluster.node(1).endpoint()).client(), shape, customers, &home).await?;
+        populate(&TestCaller::new(cluster.node(1).endpoint()).client(), shape, customers, &home).await?;
         cluster.stop().await?;
         let (kinds, files) = measure(&home.join("data/customers"))?;
         let formula = shape.formula();
@@ -132,7 +137,7 @@ async fn main() -> anyhow::Result<()> {
 }
 
 /// Sends the events of all customers, and waits for their messages.
-async fn populate(client: &Client, shape: &Shape, customers: u64, home: &Path) -> anyhow::Result<()> {
+async fn populate(client: &Client, shape: &Population, customers: u64, home: &Path) -> anyhow::Result<()> {
     let files = vec![pb::DocumentFile { name: "all.yaml".to_owned(), text: DOCUMENTS.to_owned() }];
     let request = pb::ApplyRequest { files, ..Default::default() };
     client.tell(request, async |node, request| node.definitions().apply(request).await).await?;

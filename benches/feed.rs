@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use baton_client::Answer;
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
 use baton_wire::pb::v1 as pb;
 use benches::process::processor_seconds;
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
-use tests::stand_in::{StandIn, Told};
+use tests::fake_http::{FakeHttpServer, FakeResponse};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
@@ -47,7 +47,7 @@ async fn main() -> Result<()> {
 /// Two nodes take turns with the same events, so that both meet the same changes in the machine's speed.
 async fn measure_writes() -> Result<()> {
     let mut nodes = [Node::start().await?, Node::start().await?];
-    nodes[1].caller.does("feed create idle").await;
+    nodes[1].caller.run("feed create idle").await;
     let mut seconds = [0.0; 2];
     for round in 0..2 * SAMPLES {
         for (node, total) in nodes.iter_mut().zip(&mut seconds) {
@@ -70,25 +70,28 @@ async fn measure_writes() -> Result<()> {
 
 struct Node {
     cluster: LocalCluster,
-    caller: Caller,
+    caller: TestCaller,
     directory: tempfile::TempDir,
     webhooks: mpsc::Receiver<()>,
-    _server: StandIn,
+    _server: FakeHttpServer,
 }
 
 impl Node {
     async fn start() -> Result<Self> {
-        let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+        let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
         let (sender, webhooks) = mpsc::channel(1);
-        let server =
-            StandIn::start(move |_| Told { status: sender.try_send(()).map_or(503, |()| 200), ..Told::default() })
-                .await;
-        let mut config = Config { folder: Some(directory.path().to_owned()), ..Config::new(&binary, 1) };
+        let server = FakeHttpServer::start(move |_| FakeResponse {
+            status: sender.try_send(()).map_or(503, |()| 200),
+            ..FakeResponse::default()
+        })
+        .await;
+        let mut config =
+            LocalClusterConfig { directory: Some(directory.path().to_owned()), ..LocalClusterConfig::new(&binary, 1) };
         config.every_node.settings = format!("[delivery.providers]\nads = {{type = 'file', path = '{}/ads.jsonl'}}\nhook = {{type = 'webhook', url = '{}', secret = 'whsec_{}'}}", directory.path().display(), server.origin(), "c2Vj".repeat(8)).parse()?;
         let cluster = LocalCluster::start(config).await?;
-        let caller = Caller::to(cluster.node(1).endpoint());
-        caller.applies(DOCUMENTS).await;
+        let caller = TestCaller::new(cluster.node(1).endpoint());
+        caller.apply(DOCUMENTS).await;
         Ok(Self { cluster, caller, directory, webhooks, _server: server })
     }
 
@@ -118,10 +121,10 @@ impl Node {
     async fn measure_sync(&self, customers: u32) -> Result<()> {
         let status = async || {
             sleep(Duration::from_millis(1_500)).await;
-            anyhow::Ok(self.caller.does("sync list -o json").await.parse::<Value>()?["syncs"][0].take())
+            anyhow::Ok(self.caller.run("sync list -o json").await.parse::<Value>()?["syncs"][0].take())
         };
         let began = Instant::now();
-        self.caller.applies(SYNC).await;
+        self.caller.apply(SYNC).await;
         while status().await?["size"] != customers {}
         writeln!(stdout(), "  sync, first upload: {:.1?}", began.elapsed())?;
         report("sync, nothing new", async |_| {
@@ -133,17 +136,17 @@ impl Node {
     async fn measure_export(&self) -> Result<()> {
         let run = async || {
             let began = Instant::now();
-            self.caller.does(&format!("export {}/export", self.directory.path().display())).await;
+            self.caller.run(&format!("export {}/export", self.directory.path().display())).await;
             began.elapsed()
         };
         writeln!(stdout(), "  export, first run: {:.1?}", run().await)?;
         report("export, nothing new", async |_| Ok(run().await)).await?;
-        self.caller.does("event send c1 Viewed").await;
+        self.caller.run("event send c1 Viewed").await;
         Ok(writeln!(stdout(), "  export, one new event: {:.1?}", run().await)?)
     }
 
     async fn measure_webhook(&mut self) -> Result<()> {
-        self.caller.does("feed create shop --to hook --types permissions --no-snapshot").await;
+        self.caller.run("feed create shop --to hook --types permissions --no-snapshot").await;
         let properties = json!({"topic": "news", "status": "unsubscribed"});
         report("from an unsubscribe to its webhook", async |number| {
             let began = Instant::now();

@@ -1,8 +1,8 @@
-//! Durable appends a second of the Raft log alone: some groups, each with a few appends under way, on a real disk.
+//! Measures durable appends per second of the Raft log alone, on a real disk, with several groups that each have a few
+//! appends in flight.
 //!
-//! What a node's batches wait for, without the node: an append counts when the log says that it is durable. Nothing is
-//! purged, so the log grows for as long as it is measured. In the end it is opened again, and the run fails unless it holds
-//! exactly what was said to be durable.
+//! An append counts when the log reports it as durable. Nothing is purged, so the log grows throughout. Finally it is
+//! reopened, and the run fails unless it contains exactly the entries that were reported as durable.
 
 use std::io::Write;
 use std::sync::{Arc, Mutex};
@@ -38,18 +38,19 @@ struct Options {
     bench: bool,
 }
 
-/// How long each append took that became durable; the first that did not says why.
+/// The latencies of the successful appends, and the error of the first failed one.
 #[derive(Debug, Default)]
-struct Seen {
+struct AppendResults {
     latencies: Vec<Duration>,
     failure: Option<String>,
 }
 
 fn main() -> anyhow::Result<()> {
     let options = Options::parse();
-    // The build folder lies on a disk; the system's folder for temporary files may lie in memory.
-    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
-    let open = || anyhow::Ok(RaftLog::open(RaftLogConfig::default(), Arc::new(DirectoryDisk::open(folder.path())?))?);
+    // The target directory is on a disk, whereas the system's temporary directory may be in memory.
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
+    let open =
+        || anyhow::Ok(RaftLog::open(RaftLogConfig::default(), Arc::new(DirectoryDisk::open(directory.path())?))?);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let log = open()?;
     let (ends, mut latencies, took) = runtime.block_on(load(&log, options))?;
@@ -70,20 +71,20 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Lets every group append until the time is over; one past the last entry of each, all latencies, and how long it took.
+/// Appends to all groups until the time is up. Returns each group's next index, all latencies and the elapsed time.
 async fn load(log: &RaftLog, options: Options) -> anyhow::Result<(Vec<u64>, Vec<Duration>, Duration)> {
-    let seen = Arc::new(Mutex::new(Seen::default()));
+    let results = Arc::new(Mutex::new(AppendResults::default()));
     let began = Instant::now();
     let mut groups = JoinSet::new();
     for group in 0..options.groups {
-        groups.spawn(append(log.clone(), group, options, began, Arc::clone(&seen)));
+        groups.spawn(append(log.clone(), group, options, began, Arc::clone(&results)));
     }
     let mut ends = groups.join_all().await.into_iter().collect::<anyhow::Result<Vec<(u32, u64)>>>()?;
     let took = began.elapsed();
     ends.sort_unstable();
-    let mut seen = seen.lock().map_err(|_| anyhow::anyhow!("the log thread panicked"))?;
-    anyhow::ensure!(seen.failure.is_none(), "an append failed: {:?}", seen.failure);
-    Ok((ends.into_iter().map(|(_, end)| end).collect(), std::mem::take(&mut seen.latencies), took))
+    let mut results = results.lock().map_err(|_| anyhow::anyhow!("the log thread panicked"))?;
+    anyhow::ensure!(results.failure.is_none(), "an append failed: {:?}", results.failure);
+    Ok((ends.into_iter().map(|(_, end)| end).collect(), std::mem::take(&mut results.latencies), took))
 }
 
 /// Appends to one group, and waits until all of it is durable.
@@ -92,20 +93,20 @@ async fn append(
     group: u32,
     options: Options,
     began: Instant,
-    seen: Arc<Mutex<Seen>>,
+    results: Arc<Mutex<AppendResults>>,
 ) -> anyhow::Result<(u32, u64)> {
     let entry = Bytes::from(vec![0x5a; options.bytes]);
     let room = Arc::new(Semaphore::new(usize::try_from(options.in_flight)?));
     let mut end = 0;
     while began.elapsed() < Duration::from_secs(options.seconds) {
         let permit = Arc::clone(&room).acquire_owned().await?;
-        let seen = Arc::clone(&seen);
+        let results = Arc::clone(&results);
         let asked = Instant::now();
         let done = move |result: Result<(), _>| {
-            if let Ok(mut seen) = seen.lock() {
+            if let Ok(mut results) = results.lock() {
                 match result {
-                    Ok(()) => seen.latencies.push(asked.elapsed()),
-                    Err(error) => seen.failure = Some(format!("{error}")),
+                    Ok(()) => results.latencies.push(asked.elapsed()),
+                    Err(error) => results.failure = Some(format!("{error}")),
                 }
             }
             drop(permit);

@@ -1,4 +1,5 @@
-//! Writes ten times the log's bound to one node whose live data stays constant, and reports the log's size and the time to start.
+//! Writes ten times the log's bound to one node whose live data stays constant, and reports the log's size and the time
+//! to start.
 //!
 //! Each round replaces the events of the customers: the test clock passes their retention.
 
@@ -8,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use baton_client::Answer;
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::track;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -28,33 +29,34 @@ const START: &str = "2026-01-01T00:00:00Z";
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let mut out = std::io::stdout();
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    let mut config = Config { folder: Some(directory.path().join("cluster")), ..Config::new(&binary, 1) };
+    let mut config =
+        LocalClusterConfig { directory: Some(directory.path().join("cluster")), ..LocalClusterConfig::new(&binary, 1) };
     config.every_node.settings = format!("{RETENTION}\nclock.test_start = '{START}'").parse()?;
     let mut cluster = LocalCluster::start(config).await?;
     let node = cluster.node_mut(1);
-    let caller = Caller::to(node.endpoint());
+    let caller = TestCaller::new(node.endpoint());
     writeln!(out, "written MiB  largest log MiB  start after kill -9, s")?;
     let mut now: Timestamp = START.parse()?;
-    for stage in 1..=10 {
+    for fixture in 1..=10 {
         let mut largest = 0;
         for round in 0..BOUND_MIB / ROUND_MIB {
-            write(&caller, &format!("{stage}-{round}")).await?;
+            write(&caller, &format!("{fixture}-{round}")).await?;
             largest = largest.max(size_mib(&node.home().join("data/log"))?);
             now += SignedDuration::from_hours(10 * 24);
-            caller.does(&format!("cluster advance-clock {now}")).await;
+            caller.run(&format!("cluster advance-clock {now}")).await;
         }
         node.kill().await?;
         let began = Instant::now();
         node.start()?;
         node.wait_until_ready(Duration::from_mins(5)).await?;
-        writeln!(out, "{:>11} {largest:>16} {:>23.2}", stage * BOUND_MIB, began.elapsed().as_secs_f64())?;
+        writeln!(out, "{:>11} {largest:>16} {:>23.2}", fixture * BOUND_MIB, began.elapsed().as_secs_f64())?;
     }
     Ok(())
 }
 
-async fn write(caller: &Caller, round: &str) -> anyhow::Result<()> {
+async fn write(caller: &TestCaller, round: &str) -> anyhow::Result<()> {
     let event = |customer| {
         let word = |word| format!("{:032x}", xxh3_128(format!("{round} {customer} {word}").as_bytes()));
         track(&format!("c{customer}"), round, "Noted", &json!({"text": (0..512).map(word).collect::<String>()}))

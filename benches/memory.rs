@@ -1,14 +1,14 @@
-//! What customers take in memory, and what Baton thinks they take: `actors.memory_mib` is kept by the second number.
+//! Compares the real memory usage of customers with Baton's estimate, by which it enforces `actors.memory_mib`.
 //!
-//! The same customer is made thousands of times, with more and more of a life, and the memory of the process is divided by
-//! their number. Events are those of the example shop: three properties, no context.
+//! Each kind of customer is built thousands of times, and the memory used is divided by their number. Events have three
+//! properties and no context.
 
 use std::num::NonZeroU32;
 
 use anyhow::{Context, Result};
 use baton_customer::Customer;
 use baton_model::event::EventKind;
-use benches_core::shop::{Shop, event};
+use benches_core::shop::{ExampleShop, event};
 use clap::Parser;
 use serde_json::json;
 
@@ -27,42 +27,42 @@ struct Options {
 }
 
 /// A row of the table.
-struct Kind {
+struct CustomerKind {
     name: &'static str,
     events: usize,
-    /// It ordered something, which three journeys follow up.
+    /// Whether the customer has placed an order, which starts three journeys.
     ordered: bool,
 }
 
-const KINDS: [Kind; 4] = [
-    Kind { name: "an address and a consent", events: 0, ordered: false },
-    Kind { name: "and 10 events", events: 10, ordered: false },
-    Kind { name: "and 100 events", events: 100, ordered: false },
-    Kind { name: "10 events, 3 live enrolments with their timers", events: 10, ordered: true },
+const KINDS: [CustomerKind; 4] = [
+    CustomerKind { name: "an address and a consent", events: 0, ordered: false },
+    CustomerKind { name: "and 10 events", events: 10, ordered: false },
+    CustomerKind { name: "and 100 events", events: 100, ordered: false },
+    CustomerKind { name: "10 events, 3 live enrolments with their timers", events: 10, ordered: true },
 ];
 
 #[expect(clippy::print_stdout, reason = "a table for the reader")]
 fn main() -> Result<()> {
     let options = Options::parse();
-    let shop = Shop::open();
+    let shop = ExampleShop::open();
     println!("| a customer with | bytes | by Baton's own count |\n|---|---|---|");
     for kind in &KINDS {
         let before = resident_set()?;
-        let customers: Vec<Customer> = (0..options.customers.get()).map(|_| live(&shop, kind)).collect();
+        let customers: Vec<Customer> = (0..options.customers.get()).map(|_| build_customer(&shop, kind)).collect();
         let bytes = resident_set()?.saturating_sub(before) / u64::from(options.customers.get());
         println!("| {} | {bytes} | {} |", kind.name, customers[0].memory());
-        // The next kind must not find room that this one left.
+        // Leaked so that the next kind cannot reuse the freed memory.
         std::mem::forget(customers);
     }
     Ok(())
 }
 
-fn live(shop: &Shop, kind: &Kind) -> Customer {
+fn build_customer(shop: &ExampleShop, kind: &CustomerKind) -> Customer {
     let mut customer = shop.known_customer(kind.events);
     if kind.ordered {
         let order = json!({"order_id": "o1", "quantity": 2, "total": 19.9});
         let order = event("order", EventKind::Track, "Order Completed", &order);
-        customer.apply(order, &shop.environment(Shop::morning()));
+        customer.apply(order, &shop.environment(ExampleShop::morning()));
         assert_eq!(customer.sections().enrolments.live.len(), 3);
     }
     customer

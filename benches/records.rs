@@ -1,7 +1,7 @@
-//! What a row costs the record store while the store grows: writing it, compacting it, and reading a customer.
+//! Measures the cost of writes, compaction and customer reads while the record store grows.
 //!
-//! The store alone, on a real disk, as a node uses it: the events of 100,000 customers in the shards of a node, as many rows for
-//! each and as long as those of `baton bench`. One thread writes as fast as it can; what the others take is compaction.
+//! Only the store runs, on a real disk, with the events of 100,000 customers. Rows match those of `baton bench` in
+//! number and size. One thread writes as fast as it can, and the CPU time of the others counts as compaction.
 
 use std::io::Write;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ const BATCH_ROWS: usize = 256;
 const CACHE_BYTES: u64 = 64 << 20;
 /// One event in so many is an order, of which the decisions are written, too.
 const ORDER_EACH: u64 = 10;
-/// Inputs that are read of whoever comes back, on average: a page tells of 32 at a time.
+/// The average number of inputs read when a customer is loaded: an index page covers 32 at a time.
 const NEWEST_INPUTS: usize = 16;
 /// Bytes of a key before the part of the customer.
 const PREFIX_BYTES: usize = 17;
@@ -52,9 +52,9 @@ struct Options {
 
 fn main() -> anyhow::Result<()> {
     let options = Options::parse();
-    // The build folder lies on a disk; the system's folder for temporary files may lie in memory.
-    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
-    let store = StorageEngine::Fjall.open(folder.path(), CACHE_BYTES)?;
+    // The target directory is on a disk, whereas the system's temporary directory may be in memory.
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
+    let store = StorageEngine::Fjall.open(directory.path(), CACHE_BYTES)?;
     let name = |shard| KeyspaceName::new(format!("group-{shard}.replica-1.generation-1")).context("not a name");
     let shards = (0..SHARDS).map(|shard| store.open(&name(shard)?).context("no keyspace"));
     let shards: Vec<Arc<dyn Keyspace>> = shards.collect::<anyhow::Result<_>>()?;
@@ -95,7 +95,8 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The rows of one event as a node writes them: its input; and of an order what was decided, its send, and the sections that changed.
+/// Returns the rows that a node writes for an event: its input and, for an order, the decision records, the send and
+/// the changed sections.
 fn rows_of(event: u64, customer: u64) -> Vec<RowWrite> {
     let mut rows = vec![put(part_key(customer, 0x80, Some(event)), 225, event)];
     if event.is_multiple_of(ORDER_EACH) {
@@ -114,7 +115,7 @@ fn put(key: Bytes, bytes: usize, seed: u64) -> RowWrite {
         if value.len() >= bytes {
             break;
         }
-        // About half of it is alike everywhere, as the names of fields are.
+        // About half of the bytes repeat in all rows, as field names do.
         let hash = xxh3_64(&(seed * 64 + word).to_be_bytes());
         value.extend_from_slice(format!("\"property\":\"{hash:x}\",").as_bytes());
     }
@@ -147,7 +148,7 @@ fn read_customer(shard: &dyn Keyspace, customer: u64) -> anyhow::Result<()> {
     anyhow::bail!("customer {customer} has no input")
 }
 
-/// What the threads of the store have taken of the processors, and what this one has.
+/// Returns the CPU time of the store's background threads, and that of this thread.
 fn cpu_times() -> anyhow::Result<(Duration, Duration)> {
     // Fields 14 and 15 of proc(5): user and kernel mode. Field 2 is a name in brackets that may hold spaces.
     let of = |path: &str| {

@@ -1,20 +1,20 @@
-//! Nanoseconds per evaluation of a rule, over histories of 10, 1,000 and 10,000 events (the most that are kept).
+//! Measures rule evaluation over histories of 10, 1,000 and 10,000 events (the maximum).
 //!
-//! A rule that is awaited also says when its value changes next.
+//! For a rule that a journey waits on, this includes computing when its value next changes.
 
 use std::hint::black_box;
 
 use baton_rules::{EvaluationBudget, RuleScope, RuleSite};
-use benches_core::known::{Known, did, event, rule, sum, tree};
+use benches_core::rule_fixture::{RuleFixture, did, event, rule, sum, tree};
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use serde_json::json;
 
 /// Events of a new customer, of a busy one, and of one at the bound.
 const HISTORY_LENGTHS: [u32; 3] = [10, 1_000, 10_000];
 
-/// Rules that do not look back: the length of the history does not matter to them.
+/// Times rules that do not read the history.
 fn without_history(criterion: &mut Criterion) {
-    let known = Known::with_events(10);
+    let known = RuleFixture::with_events(10);
     let event = event(1, known.now);
     let scope = RuleScope { event: Some(&event), context: None, vars: None, at: known.now };
     let rules = [
@@ -34,11 +34,11 @@ fn without_history(criterion: &mut Criterion) {
     }
 }
 
-/// Rules that look back, and what it costs to say why.
+/// Times rules that read the history, and their explanations.
 fn over_history(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("rule");
     for length in HISTORY_LENGTHS {
-        let known = Known::with_events(length);
+        let known = RuleFixture::with_events(length);
         let event = event(1, known.now);
         let scope = RuleScope { event: Some(&event), context: None, vars: None, at: known.now };
         let awaited = RuleSite { event: true, ..RuleSite::SEGMENT };

@@ -1,6 +1,7 @@
-//! Durable events a second from Kafka and from NATS, beside the same events by gRPC. Each turn has a new cluster.
+//! Compares ingestion throughput from Kafka, NATS and gRPC. Each run has a new cluster.
 //!
-//! The records are at the broker before the time begins, and the events of gRPC in memory. Brokers and client share the machine with the nodes.
+//! Before timing starts, the records are at the broker and the gRPC events in memory. Brokers, client and nodes share
+//! one machine.
 
 use std::io::Write;
 use std::path::Path;
@@ -8,15 +9,15 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
 use baton_wire::pb::v1 as pb;
 use clap::Parser;
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use tests::broker::{Kind, Server};
+use tests::broker::{BrokerProcess, TestBrokerKind};
 use tokio::time::{Instant, sleep};
 
-const LINE: &str =
+const EVENT_MAPPING: &str =
     "{customer: item.user, event: Product Viewed, id: item.id, timestamp: item.at, properties: item.properties}";
 
 /// Compares the ways in which events come.
@@ -42,7 +43,7 @@ struct Options {
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     #[expect(clippy::disallowed_methods, reason = "events of today")]
     let at = Timestamp::now().to_string();
     let record = |n: usize| {
@@ -52,15 +53,15 @@ async fn main() -> anyhow::Result<()> {
     };
     let records: Vec<_> = (0..options.events).map(record).collect();
     let mut ways = vec![("gRPC", None, Vec::new())];
-    for (name, kind) in [("Kafka", Kind::Kafka), ("NATS", Kind::Nats)] {
+    for (name, kind) in [("Kafka", TestBrokerKind::Kafka), ("NATS", TestBrokerKind::Nats)] {
         #[expect(clippy::default_trait_access, reason = "its crate is no dependency")]
-        let server = Server::start(kind, Default::default()).await.map_err(|missing| anyhow!(missing))?;
+        let server = BrokerProcess::start(kind, Default::default()).await.map_err(|missing| anyhow!(missing))?;
         server.produce(records.iter().map(|(key, value)| (key.clone(), value.to_string())).collect()).await;
         ways.push((name, Some(server), Vec::new()));
     }
     for _ in 0..options.rounds {
         for (_, server, times) in &mut ways {
-            times.push(turn(&binary, options.nodes, server.as_ref(), &records).await?);
+            times.push(time_ingestion(&binary, options.nodes, server.as_ref(), &records).await?);
             times.sort();
         }
     }
@@ -76,15 +77,15 @@ async fn main() -> anyhow::Result<()> {
 }
 
 /// How long a new cluster takes for all events: from a broker, or else by gRPC.
-async fn turn(
+async fn time_ingestion(
     binary: &Path,
     nodes: usize,
-    server: Option<&Server>,
+    server: Option<&BrokerProcess>,
     records: &[(String, Value)],
 ) -> anyhow::Result<Duration> {
-    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
-    let mut config = Config::new(binary, nodes);
-    config.folder = Some(folder.path().join("cluster"));
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
+    let mut config = LocalClusterConfig::new(binary, nodes);
+    config.directory = Some(directory.path().join("cluster"));
     if let Some(server) = server {
         config.every_node.settings = format!("sources.connections.shop = {{{}}}", server.connection()).parse()?;
     }
@@ -111,8 +112,8 @@ async fn send(client: &Client, records: &[(String, Value)]) -> anyhow::Result<Du
     Ok(began.elapsed())
 }
 
-async fn read(client: &Client, server: &Server, records: u64) -> anyhow::Result<Duration> {
-    let text = format!("{{kind: Source, id: views, {}, events: [{LINE}]}}", server.origin(""));
+async fn read(client: &Client, server: &BrokerProcess, records: u64) -> anyhow::Result<Duration> {
+    let text = format!("{{kind: Source, id: views, {}, events: [{EVENT_MAPPING}]}}", server.origin(""));
     let files = vec![pb::DocumentFile { name: "views.yaml".to_owned(), text }];
     let request = pb::ApplyRequest { files, ..Default::default() };
     client.tell(request, async |node, request| node.definitions().apply(request).await).await?;

@@ -1,4 +1,5 @@
-//! Splits one of two shards under load, at two sizes: how long events wait in each shard, and what memory the copy takes.
+//! Splits one of two shards under load, at two sizes: how long events wait in each shard, and what memory the copy
+//! takes.
 
 use std::cell::Cell;
 use std::io::Write;
@@ -6,11 +7,11 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use baton_client::{Answer, Client};
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
 use baton_model::slots::SlotTable;
-use benches::process::reported;
+use benches::process::read_proc_value;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -26,12 +27,15 @@ const DOCUMENTS: &str = "{kind: Segment, id: pro, rule: customer.traits.plan == 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let mut out = std::io::stdout();
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     writeln!(out, "customers  phase   seconds  longest wait in the shard, ms  in the other, ms  largest node, MiB")?;
     for customers in [250_000, 1_000_000] {
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-        let mut config =
-            Config { folder: Some(directory.path().to_owned()), shard_count: 2, ..Config::new(&binary, 3) };
+        let mut config = LocalClusterConfig {
+            directory: Some(directory.path().to_owned()),
+            shard_count: 2,
+            ..LocalClusterConfig::new(&binary, 3)
+        };
         // The default grows with the machine, and would hide what the copy takes.
         config.every_node.settings = "storage.cache_mib = 32".parse()?;
         let mut cluster = LocalCluster::start(config).await?;
@@ -40,8 +44,8 @@ async fn main() -> anyhow::Result<()> {
             .iter_mut()
             .map(|node| node.process_id().context("a node has ended"))
             .collect::<Result<Vec<_>, _>>()?;
-        let caller = Caller::to(cluster.endpoints().join(","));
-        caller.applies(DOCUMENTS).await;
+        let caller = TestCaller::new(cluster.endpoints().join(","));
+        caller.apply(DOCUMENTS).await;
         let client = caller.client();
         let ids = [ids(0, customers), ids(1, 10_000)];
         for some in ids[0].chunks(5_000) {
@@ -54,7 +58,7 @@ async fn main() -> anyhow::Result<()> {
             let operate = async {
                 let began = Instant::now();
                 if phase == "split" {
-                    caller.does("cluster split 0 --wait").await;
+                    caller.run("cluster split 0 --wait").await;
                 }
                 let took = began.elapsed().as_secs();
                 sleep(MARGIN).await;
@@ -95,7 +99,7 @@ async fn memory(processes: &[u32], is_running: &Cell<bool>) -> anyhow::Result<f6
     let mut most = 0.0_f64;
     while is_running.get() {
         for process in processes {
-            most = most.max(reported(*process, "status", "RssAnon")? / 1_024.0);
+            most = most.max(read_proc_value(*process, "status", "RssAnon")? / 1_024.0);
         }
         sleep(Duration::from_millis(200)).await;
     }

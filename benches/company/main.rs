@@ -1,5 +1,5 @@
-//! What a node spends when a company has many documents, long histories and frequent publishes, relative to a small company.
-//! The subcommand `merges` measures what merged customers cost.
+//! What a node spends when a company has many documents, long histories and frequent publishes, relative to a small
+//! company. The subcommand `merges` measures what merged customers cost.
 
 mod merges;
 mod node;
@@ -10,12 +10,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::ensure;
-use baton_local_cluster::{BUILT, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, binary_under_test};
 use clap::Parser;
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::{Instant, sleep};
 
-use node::{Node, PATIENCE};
+use node::{MeasuredNode, WAIT_MAX};
 
 const JOURNEYS: u64 = 200;
 
@@ -42,7 +42,7 @@ const RATIOS: [(&str, &str); 5] = [
 #[command(args_conflicts_with_subcommands = true)]
 struct Options {
     #[command(subcommand)]
-    other: Option<Other>,
+    other: Option<OtherBenchmark>,
     /// How often everything is measured
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
@@ -64,21 +64,21 @@ struct Options {
 }
 
 #[derive(Debug, Clone, clap::Subcommand)]
-enum Other {
-    Merges(merges::Merges),
+enum OtherBenchmark {
+    Merges(merges::MergeBenchmark),
 }
 
 /// The cost in the large case, and in the small one.
-type Pair = (f64, f64);
+type CostPair = (f64, f64);
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
-    if let Some(Other::Merges(merges)) = &options.other {
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
+    if let Some(OtherBenchmark::Merges(merges)) = &options.other {
         return merges.run(&binary).await;
     }
-    let mut measured: [Vec<Pair>; 5] = Default::default();
+    let mut measured: [Vec<CostPair>; 5] = Default::default();
     for _ in 0..options.rounds {
         let many = warm(&binary, JOURNEYS, options.active).await?;
         let none = warm(&binary, 0, options.active).await?;
@@ -104,37 +104,38 @@ async fn main() -> anyhow::Result<()> {
 
 /// Microseconds of CPU and bytes written for an event of a customer in memory.
 async fn warm(binary: &Path, journeys: u64, customers: u32) -> anyhow::Result<(f64, f64)> {
-    let mut node = Node::start(binary, &workload::documents(journeys), customers.into()).await?;
-    node.act(customers.into(), 0..SHORT_HISTORY).await?;
+    let mut node = MeasuredNode::start(binary, &workload::documents(journeys), customers.into()).await?;
+    node.send_rounds(customers.into(), 0..SHORT_HISTORY).await?;
     let cpu = node.cpu_seconds()?;
     let bytes = node.bytes_written()?;
-    node.act(customers.into(), SHORT_HISTORY..SHORT_HISTORY + WARM_ROUNDS).await?;
+    node.send_rounds(customers.into(), SHORT_HISTORY..SHORT_HISTORY + WARM_ROUNDS).await?;
     let events = f64::from(customers * u32::try_from(WARM_ROUNDS)?);
     Ok(((node.cpu_seconds()? - cpu) * 1e6 / events, (node.bytes_written()? - bytes) / events))
 }
 
 /// Microseconds of CPU for an event of a customer who is on disk with so many earlier events.
 async fn cold(binary: &Path, history: u64, customers: u32) -> anyhow::Result<f64> {
-    let mut node = Node::start(binary, &workload::documents(JOURNEYS), customers.into()).await?;
-    node.act(customers.into(), 0..history).await?;
+    let mut node = MeasuredNode::start(binary, &workload::documents(JOURNEYS), customers.into()).await?;
+    node.send_rounds(customers.into(), 0..history).await?;
     let mut seconds = 0.0;
     let mut events = 0.0;
     for round in history..history + COLD_ROUNDS {
         node.restart().await?;
         let before = node.cpu_seconds()?;
-        node.act(customers.into(), round..round + 1).await?;
+        node.send_rounds(customers.into(), round..round + 1).await?;
         seconds += node.cpu_seconds()? - before;
         events += f64::from(customers);
     }
     Ok(seconds * 1e6 / events)
 }
 
-/// Microseconds of CPU for each recipient of a scheduled message to a segment of 1 %, and of one to all customers. Each is measured from
-/// the publish of the journey until the node is idle after the last message.
+/// Microseconds of CPU for each recipient of a scheduled message to a segment of 1 %, and of one to all customers. Each
+/// is measured from the publish of the journey until the node is idle after the last message.
 #[expect(clippy::disallowed_methods, reason = "the node under measurement follows the real clock")]
-async fn broadcast(binary: &Path, customers: u32) -> anyhow::Result<Pair> {
+async fn broadcast(binary: &Path, customers: u32) -> anyhow::Result<CostPair> {
     let mut node =
-        Node::start(binary, &format!("{}---\n{}", workload::BASE, workload::ONE_CITY), customers.into()).await?;
+        MeasuredNode::start(binary, &format!("{}---\n{}", workload::BASE, workload::ONE_CITY), customers.into())
+            .await?;
     let mut send = async |id: &str, audience: Option<&str>, recipients: u32| {
         // A customer whom the publish reaches after the scheduled time does not enter.
         let lead = SignedDuration::from_secs(i64::from(15 + recipients / 4_000));
@@ -144,7 +145,7 @@ async fn broadcast(binary: &Path, customers: u32) -> anyhow::Result<Pair> {
         let expected = node.sent() + u64::from(recipients);
         node.apply(&workload::newsletter(id, Timestamp::now() + lead, audience)).await?;
         while node.sent() < expected {
-            ensure!(began.elapsed() < PATIENCE, "{} messages are missing", expected - node.sent());
+            ensure!(began.elapsed() < WAIT_MAX, "{} messages are missing", expected - node.sent());
             sleep(Duration::from_secs(1)).await;
         }
         node.wait_until_idle().await?;
@@ -156,8 +157,8 @@ async fn broadcast(binary: &Path, customers: u32) -> anyhow::Result<Pair> {
 }
 
 /// The memory of a restarted node with 2 MB of documents after so many edits, and after one.
-async fn edits(binary: &Path, count: u32) -> anyhow::Result<Pair> {
-    let mut node = Node::start(binary, &workload::large_documents(), 0).await?;
+async fn edits(binary: &Path, count: u32) -> anyhow::Result<CostPair> {
+    let mut node = MeasuredNode::start(binary, &workload::large_documents(), 0).await?;
     let mut after = async |edits: std::ops::Range<u32>| {
         for number in edits {
             node.apply(&format!("{{kind: Topic, id: news, default: subscribed, name: News {number}}}")).await?;

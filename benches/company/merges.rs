@@ -1,7 +1,8 @@
-//! What an event costs on a node where a third of the customers have absorbed a visitor, relative to a node without merges.
+//! What an event costs on a node where a third of the customers have absorbed a visitor, relative to a node without
+//! merges.
 //!
-//! Both nodes have the same customers with the same number of events, and get the same load. They have no journeys, because the cost of
-//! journeys would hide a difference.
+//! Both nodes have the same customers with the same number of events, and get the same load. They have no journeys,
+//! because the cost of journeys would hide a difference.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -13,8 +14,8 @@ use serde_json::json;
 use tests::events::{identify, track};
 use tokio::time::{Instant, sleep};
 
-use crate::Pair;
-use crate::node::{Node, PATIENCE};
+use crate::CostPair;
+use crate::node::{MeasuredNode, WAIT_MAX};
 use crate::workload::{BASE, action, introduction};
 
 /// One customer in so many absorbs a visitor.
@@ -31,7 +32,7 @@ const RATIOS: [&str; 4] =
 
 /// Compare the CPU per event of a node with merged customers and a node without
 #[derive(Debug, Clone, clap::Args)]
-pub struct Merges {
+pub struct MergeBenchmark {
     /// Customers of each node
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1_000..=100_000_000))]
     customers: u32,
@@ -43,11 +44,11 @@ pub struct Merges {
     before: Option<PathBuf>,
 }
 
-impl Merges {
+impl MergeBenchmark {
     /// Prints the rate of merges, and four ratios.
     pub async fn run(&self, binary: &Path) -> anyhow::Result<()> {
-        let mut merged = Node::start_with(binary, BASE, "cluster.merge = 'on'").await?;
-        let mut plain = Node::start_with(self.before.as_deref().unwrap_or(binary), BASE, "").await?;
+        let mut merged = MeasuredNode::start_with(binary, BASE, "cluster.merge = 'on'").await?;
+        let mut plain = MeasuredNode::start_with(self.before.as_deref().unwrap_or(binary), BASE, "").await?;
         self.populate(&mut merged, &plain).await?;
         merged.restart().await?;
         plain.restart().await?;
@@ -55,7 +56,7 @@ impl Merges {
         // No customer is in two rounds, so each is on disk when their round begins.
         let mut unused = (0..self.customers.into()).map(|number: u64| number * STRIDE % u64::from(self.customers));
         let per_round = usize::try_from(self.customers / self.rounds / (1 + MERGED_EACH))?;
-        let mut measured: [Vec<Pair>; 4] = Default::default();
+        let mut measured: [Vec<CostPair>; 4] = Default::default();
         for (by_alias, measured) in [false, true].into_iter().zip(measured.chunks_mut(2)) {
             for round in 0..self.rounds {
                 let chosen = unused.by_ref().filter(|customer| !by_alias || is_merged(*customer));
@@ -86,9 +87,9 @@ impl Merges {
         Ok(())
     }
 
-    /// Creates the customers. A merge adds the visitor's event, the sign-in and `Customer Merged` to a history, so the same customers of
-    /// the other node get three such events under their own id.
-    async fn populate(&self, merged: &mut Node, plain: &Node) -> anyhow::Result<()> {
+    /// Creates the customers. A merge adds the visitor's event, the sign-in and `Customer Merged` to a history, so the
+    /// same customers of the other node get three such events under their own id.
+    async fn populate(&self, merged: &mut MeasuredNode, plain: &MeasuredNode) -> anyhow::Result<()> {
         let all = || 0..u64::from(self.customers);
         let traits = || all().flat_map(|customer| introduction(customer).into_iter().take(1));
         let some = || all().filter(|customer| is_merged(*customer));
@@ -109,7 +110,7 @@ impl Merges {
         let expected = f64::from(self.customers.div_ceil(MERGED_EACH));
         merged.ingest(some().map(|it| pb::Event { anonymous_id: format!("v{it}"), ..sign_in(it) })).await?;
         while merged.metric("baton_merges_total").await? < expected {
-            ensure!(began.elapsed() < PATIENCE, "the merges do not complete");
+            ensure!(began.elapsed() < WAIT_MAX, "the merges do not complete");
             sleep(Duration::from_millis(200)).await;
         }
         let rate = expected / began.elapsed().as_secs_f64();
@@ -123,7 +124,7 @@ impl Merges {
 }
 
 /// Microseconds of CPU for the event that loads each of these customers, and for the events that follow it.
-async fn costs(node: &mut Node, customers: &[u64], by_alias: bool) -> anyhow::Result<[f64; 2]> {
+async fn costs(node: &mut MeasuredNode, customers: &[u64], by_alias: bool) -> anyhow::Result<[f64; 2]> {
     let event = |customer, round| {
         let event = action(customer, round);
         if by_alias { pb::Event { customer_id: visitor(customer), ..event } } else { event }

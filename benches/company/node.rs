@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use baton_client::Answer;
-use baton_local_cluster::{Config, LocalCluster};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use baton_wire::pb::v1 as pb;
-use benches::process::{processor_seconds, reported};
-use tests::caller::Caller;
+use benches::process::{processor_seconds, read_proc_value};
+use tests::caller::TestCaller;
 use tokio::time::{Instant, sleep};
 
 use crate::workload;
 
 /// The longest wait for anything.
-pub const PATIENCE: Duration = Duration::from_mins(20);
+pub const WAIT_MAX: Duration = Duration::from_mins(20);
 
 /// A node that uses less CPU than this in a second is idle.
 const IDLE_SECONDS: f64 = 0.15;
@@ -24,14 +24,14 @@ const IDLE_SECONDS: f64 = 0.15;
 const CHUNK: usize = 10_000;
 
 /// The node under measurement.
-pub struct Node {
+pub struct MeasuredNode {
     cluster: LocalCluster,
-    caller: Caller,
+    caller: TestCaller,
     sent: PathBuf,
     _directory: tempfile::TempDir,
 }
 
-impl Node {
+impl MeasuredNode {
     /// Starts a node with these documents and so many customers.
     pub async fn start(binary: &Path, documents: &str, customers: u64) -> anyhow::Result<Self> {
         let node = Self::start_with(binary, documents, "").await?;
@@ -43,13 +43,16 @@ impl Node {
     pub async fn start_with(binary: &Path, documents: &str, settings: &str) -> anyhow::Result<Self> {
         let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
         let sent = directory.path().join("sent");
-        let mut config = Config { folder: Some(directory.path().join("cluster")), ..Config::new(binary, 1) };
+        let mut config = LocalClusterConfig {
+            directory: Some(directory.path().join("cluster")),
+            ..LocalClusterConfig::new(binary, 1)
+        };
         let provider = format!("{{type = 'file', path = '{}', per_second = 1000000}}", sent.display());
         config.every_node.settings =
             format!("delivery.providers.out = {provider}\ndelivery.channels.email.providers = ['out']\n{settings}")
                 .parse()?;
         let cluster = LocalCluster::start(config).await?;
-        let node = Self { caller: Caller::to(cluster.node(1).endpoint()), cluster, sent, _directory: directory };
+        let node = Self { caller: TestCaller::new(cluster.node(1).endpoint()), cluster, sent, _directory: directory };
         node.apply(documents).await?;
         Ok(node)
     }
@@ -66,7 +69,7 @@ impl Node {
     }
 
     /// Sends each customer one event per round.
-    pub async fn act(&self, customers: u64, rounds: Range<u64>) -> anyhow::Result<()> {
+    pub async fn send_rounds(&self, customers: u64, rounds: Range<u64>) -> anyhow::Result<()> {
         let round = |round| (0..customers).map(move |customer| workload::action(customer, round));
         self.ingest(rounds.flat_map(round)).await
     }
@@ -76,7 +79,7 @@ impl Node {
         let node = self.cluster.node_mut(1);
         node.stop().await?;
         node.start()?;
-        node.wait_until_ready(PATIENCE).await?;
+        node.wait_until_ready(WAIT_MAX).await?;
         self.wait_until_idle().await
     }
 
@@ -89,7 +92,7 @@ impl Node {
             if self.cpu_seconds()? - before < IDLE_SECONDS {
                 return Ok(());
             }
-            ensure!(began.elapsed() < PATIENCE, "the node does not become idle");
+            ensure!(began.elapsed() < WAIT_MAX, "the node does not become idle");
         }
     }
 
@@ -105,12 +108,12 @@ impl Node {
 
     /// The bytes that its current process has passed to `write` and similar calls.
     pub fn bytes_written(&mut self) -> anyhow::Result<f64> {
-        Ok(reported(self.process()?, "io", "wchar")?)
+        Ok(read_proc_value(self.process()?, "io", "wchar")?)
     }
 
     /// Its resident memory.
     pub fn memory_mib(&mut self) -> anyhow::Result<f64> {
-        Ok(reported(self.process()?, "status", "VmRSS")? / 1024.0)
+        Ok(read_proc_value(self.process()?, "status", "VmRSS")? / 1024.0)
     }
 
     /// The value of one of its metrics that has no labels.

@@ -27,7 +27,8 @@ const SEND: &str = "{id: send, message: {channel: email, template: note}}";
 /// The number of event names.
 const NAMES: u64 = 20;
 
-/// So many journeys, and half as many segments. Of ten journeys, six are entered by an event, three by a segment and one by a schedule.
+/// So many journeys, and half as many segments. Of ten journeys, six are entered by an event, three by a segment and
+/// one by a schedule.
 pub fn documents(journeys: u64) -> String {
     let segments = journeys / 2;
     let all = [BASE.to_owned()].into_iter().chain((0..segments).map(segment));

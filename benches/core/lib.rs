@@ -1,8 +1,8 @@
-//! What the measurements of the pure core stand on: the example documents, customers with a past, rows in memory.
+//! Fixtures for benchmarks of the pure core: the example documents, customers with histories, and in-memory rows.
 //!
-//! `benches` times them with a clock; the program `instructions` counts the instructions of single calls, for
+//! The `benches` crate measures time with them. The `instructions` program counts instructions for
 //! `cargo xtask bench-quick`.
 
-pub mod known;
 pub mod memory;
+pub mod rule_fixture;
 pub mod shop;

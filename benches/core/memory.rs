@@ -1,4 +1,4 @@
-//! Rows in memory, so that reading a customer costs what decoding costs and nothing of a disk.
+//! In-memory rows, so that loading a customer measures decoding and no disk I/O.
 
 use std::collections::BTreeMap;
 
@@ -9,22 +9,23 @@ use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::decision_writes;
 use bytes::Bytes;
 
-use crate::shop::Shop;
+use crate::shop::ExampleShop;
 
-/// Rows in order.
+/// Rows sorted by key.
 #[derive(Debug, Default)]
-pub struct Memory(BTreeMap<Bytes, Bytes>);
+pub struct InMemoryRows(BTreeMap<Bytes, Bytes>);
 
-impl Memory {
+impl InMemoryRows {
     /// The rows of a customer with that many events.
-    pub fn of_customer(shop: &Shop, events: usize) -> (Self, CustomerId) {
+    pub fn for_customer(shop: &ExampleShop, events: usize) -> (Self, CustomerId) {
         let mut memory = Self::default();
-        let (customer, _) = shop
-            .life(events, |customer, decision| memory.write(decision_writes(customer, decision, DataFormat::NEWEST)));
+        let (customer, _) = shop.build_history(events, |customer, decision| {
+            memory.write(decision_writes(customer, decision, DataFormat::NEWEST))
+        });
         (memory, customer.id().clone())
     }
 
-    /// Takes rows in, or out.
+    /// Applies puts and deletes.
     pub fn write(&mut self, writes: Vec<RowWrite>) {
         for RowWrite { key, value } in writes {
             match value {
@@ -35,7 +36,7 @@ impl Memory {
     }
 }
 
-impl Records for Memory {
+impl Records for InMemoryRows {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
         Ok(self.0.get(key).cloned())
     }

@@ -1,4 +1,5 @@
-//! The world of the decisions: the example documents, a Monday morning, and customers of whom more or less is known.
+//! The fixture for benchmarks of decisions: the example documents, a fixed time, and customers with histories of any
+//! length.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -40,12 +41,12 @@ vars: {order: {}}
 
 /// The documents, published.
 #[derive(Debug)]
-pub struct Shop {
+pub struct ExampleShop {
     library: DefinitionsLibrary,
     settings: DecisionSettings,
 }
 
-impl Shop {
+impl ExampleShop {
     /// Publishes the examples.
     pub fn open() -> Self {
         Self::open_with("")
@@ -53,8 +54,8 @@ impl Shop {
 
     /// Publishes the examples, and `more` beside them.
     pub fn open_with(more: &str) -> Self {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../journeys");
-        let files = std::fs::read_dir(&folder).expect("the examples are beside this crate");
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../journeys");
+        let files = std::fs::read_dir(&directory).expect("the examples are beside this crate");
         let mut paths: Vec<_> = files.map(|file| file.expect("it can be listed").path()).collect();
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "yaml"));
         paths.sort();
@@ -90,11 +91,15 @@ impl Shop {
 
     /// A customer with an address and consent, who has looked at products an hour apart until yesterday.
     pub fn known_customer(&self, events: usize) -> Customer {
-        self.life(events, |_, _| {}).0
+        self.build_history(events, |_, _| {}).0
     }
 
-    /// Lives through the events of a known customer; `each` sees the customer after each decision.
-    pub fn life(&self, events: usize, mut each: impl FnMut(&mut Customer, &Decision)) -> (Customer, Timestamp) {
+    /// Builds a customer by applying their events, and calls `each` after every decision.
+    pub fn build_history(
+        &self,
+        events: usize,
+        mut each: impl FnMut(&mut Customer, &Decision),
+    ) -> (Customer, Timestamp) {
         let mut customer = Customer::new(CustomerId::new("ana").expect("it is short"));
         let hours = i64::try_from(events).expect("few events");
         let mut at = Self::morning() - SignedDuration::from_hours(24 + hours);
@@ -117,8 +122,9 @@ impl Shop {
         (customer, at)
     }
 
-    /// What is timed must be what its name says: a decision that sends has something to release, others have not.
-    pub fn expect(&self, name: &str, customer: &Customer, command: &CustomerCommand, at: Timestamp) {
+    /// Asserts that a case does what its name says: the command changes the customer, and releases a message exactly if
+    /// `name` ends in `sends`.
+    pub fn assert_effect(&self, name: &str, customer: &Customer, command: &CustomerCommand, at: Timestamp) {
         let decision = customer.clone().apply(command.clone(), &self.environment(at));
         assert!(!decision.sections.is_empty(), "{name} changes nothing: {:?}", decision.response);
         assert_eq!(!decision.outbox.is_empty(), name.ends_with("sends"), "{name}: {decision:#?}");

@@ -1,8 +1,8 @@
-//! Nanoseconds per decision of one customer: every case runs under the example documents of `journeys/` (all their caps,
-//! quiet hours and segments) and one more journey that sends at once.
+//! Measures the time of one customer's decisions. Every case uses the example documents in `journeys/`, with their
+//! caps, quiet hours and segments, and one more journey that sends immediately.
 //!
-//! Storage is timed beside it: a decision as rows, a customer read back from rows, and one whose lead goes as rows in memory. Nothing
-//! touches a disk.
+//! It also times encoding a decision as rows, loading a customer from rows, and encoding a customer for a leadership
+//! transfer. Nothing touches a disk.
 
 use std::hint::black_box;
 
@@ -10,8 +10,8 @@ use baton_customer::{Customer, CustomerCommand, Decision};
 use baton_model::event::EventKind;
 use baton_model::format::DataFormat;
 use baton_storage::records::{CustomerRows, decision_writes, load_customer, load_customer_lazily};
-use benches_core::memory::Memory;
-use benches_core::shop::{self, Shop, event};
+use benches_core::memory::InMemoryRows;
+use benches_core::shop::{self, ExampleShop, event};
 use criterion::{BatchSize, BenchmarkId, Criterion, criterion_group, criterion_main};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
@@ -20,8 +20,8 @@ use serde_json::json;
 const HISTORY_LENGTHS: [usize; 3] = [10, 100, 1_000];
 
 fn applies(criterion: &mut Criterion) {
-    let shop = Shop::open();
-    let now = Shop::morning();
+    let shop = ExampleShop::open();
+    let now = ExampleShop::morning();
     let known = shop.known_customer(10);
     let (ordered, ordering) = decided(&shop, order());
     let hello_due = shop::first_timer(&ordering, now + SignedDuration::from_hours(1));
@@ -34,7 +34,7 @@ fn applies(criterion: &mut Criterion) {
     ];
     let mut group = criterion.benchmark_group("decision");
     for (name, customer, command, at) in &cases {
-        shop.expect(name, customer, command, *at);
+        shop.assert_effect(name, customer, command, *at);
         group.bench_function(*name, |bench| {
             bench.iter_batched(
                 || (Customer::clone(customer), command.clone()),
@@ -48,9 +48,9 @@ fn applies(criterion: &mut Criterion) {
     }
 }
 
-/// The same event, the longer the customer is known.
+/// Times the same event for customers with increasingly long histories.
 fn applies_by_history(criterion: &mut Criterion) {
-    let shop = Shop::open();
+    let shop = ExampleShop::open();
     let mut group = criterion.benchmark_group("decision/order_by_history");
     for length in HISTORY_LENGTHS {
         let customer = shop.known_customer(length);
@@ -58,7 +58,7 @@ fn applies_by_history(criterion: &mut Criterion) {
             bench.iter_batched(
                 || customer.clone(),
                 |mut customer| {
-                    let decision = customer.apply(order(), &shop.environment(Shop::morning()));
+                    let decision = customer.apply(order(), &shop.environment(ExampleShop::morning()));
                     (customer, decision)
                 },
                 BatchSize::SmallInput,
@@ -68,14 +68,14 @@ fn applies_by_history(criterion: &mut Criterion) {
 }
 
 fn storage(criterion: &mut Criterion) {
-    let shop = Shop::open();
+    let shop = ExampleShop::open();
     let mut group = criterion.benchmark_group("storage");
     let (mut customer, decision) = decided(&shop, order());
     group.bench_function("decision_writes/order", |bench| {
         bench.iter(|| decision_writes(black_box(&mut customer), black_box(&decision), DataFormat::NEWEST));
     });
     for length in HISTORY_LENGTHS {
-        let (memory, id) = Memory::of_customer(&shop, length);
+        let (memory, id) = InMemoryRows::for_customer(&shop, length);
         group.bench_function(BenchmarkId::new("load_customer", length), |bench| {
             bench.iter(|| load_customer(&memory, black_box(&id)));
         });
@@ -86,9 +86,9 @@ fn storage(criterion: &mut Criterion) {
     }
 }
 
-fn decided(shop: &Shop, command: CustomerCommand) -> (Customer, Decision) {
+fn decided(shop: &ExampleShop, command: CustomerCommand) -> (Customer, Decision) {
     let mut customer = shop.known_customer(10);
-    let decision = customer.apply(command, &shop.environment(Shop::morning()));
+    let decision = customer.apply(command, &shop.environment(ExampleShop::morning()));
     (customer, decision)
 }
 

@@ -1,4 +1,4 @@
-//! What a cluster costs that does nothing.
+//! Measures the CPU usage of an idle cluster.
 
 use std::time::Duration;
 

@@ -1,13 +1,11 @@
-//! What losing a node costs: three real nodes, one writer per shard, and the longest that an event waits.
+//! Measures how long shards are unavailable when one of three real nodes is lost.
 //!
-//! ```text
-//!  writer of shard n ── one event after the other, by the client with its default retries ──▶ node 1  node 2  node 3
-//!  kill -9 of a node, start it again, wait until it leads again; then stop and start nodes in order
-//! ```
+//! One writer per shard sends events in sequence, with the client's default retries. A node is killed, restarted and
+//! given time to regain its leadership. Afterwards, nodes are shut down gracefully and restarted.
 //!
-//! The time of a kill is the longest, over the shards that the node led, for which an event waited until it was taken, so the
-//! client's own waits are in it. A planned change of leaders is measured the same way. Before all that
-//! the cluster idles, and the CPU of each node is read.
+//! The result of a kill is the longest time until an event was acknowledged, over the shards that the node led. It
+//! therefore includes the client's back-off. Graceful shutdowns are measured the same way. Before the faults, each
+//! node's idle CPU usage is measured.
 
 mod idle;
 mod moving;
@@ -18,18 +16,18 @@ use std::time::Duration;
 
 use anyhow::Context;
 use baton_client::{Client, ClientConfig};
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
 use baton_model::ids::ShardId;
 use clap::Parser;
 use tokio::time::{Instant, sleep};
 
-use self::writers::Writers;
+use self::writers::ShardWriters;
 
 /// Nodes of the cluster.
 const NODES: usize = 3;
-/// How long everything may take to be as before a fault.
+/// The longest wait for the cluster to recover from a fault.
 const SETTLE_MAX: Duration = Duration::from_mins(1);
-/// Between two faults: leads are back where they are to be, and nothing is catching up.
+/// The pause between faults, in which leadership returns to the preferred nodes and replicas catch up.
 const PAUSE: Duration = Duration::from_secs(8);
 
 /// Kills and stops nodes of a real cluster and reports for how long their shards took nothing.
@@ -61,19 +59,19 @@ struct Options {
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     let mut out = std::io::stdout();
     if options.moving {
         return report_moving(&mut out, moving::measure(binary, options.shards).await?);
     }
-    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
-    let mut config = Config::new(binary, NODES);
-    config.folder = Some(folder.path().join("cluster"));
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
+    let mut config = LocalClusterConfig::new(binary, NODES);
+    config.directory = Some(directory.path().join("cluster"));
     config.shard_count = options.shards;
     let mut cluster = LocalCluster::start(config).await?;
     if options.keep {
         cluster.keep();
-        writeln!(out, "the nodes live in {}", folder.keep().display())?;
+        writeln!(out, "the nodes live in {}", directory.keep().display())?;
     }
     sleep(PAUSE).await;
     let idle = idle::cpu_of_each(&mut cluster, Duration::from_secs(options.idle_seconds)).await?;
@@ -81,15 +79,15 @@ async fn main() -> anyhow::Result<()> {
     writeln!(out, "idle, {} shards: CPU of each node, of one core: {}", options.shards, shown.join(", "))?;
 
     let client = Client::connect(ClientConfig::to(cluster.endpoints()))?;
-    let writers = Writers::start(&client, options.shards);
+    let writers = ShardWriters::start(&client, options.shards);
     let mut kills = Vec::new();
     for number in (1..=NODES).cycle().take(options.kills) {
         sleep(PAUSE).await;
         let led = led_by(&client, &cluster, number).await?;
         let began = Instant::now();
         cluster.node_mut(number).kill().await?;
-        // All shards of a dead node stand still: the last to go on counts.
-        kills.extend(writers.silences(&led, (began, Instant::now())).await?.into_iter().max());
+        // All shards of the killed node are unavailable. The last to recover counts.
+        kills.extend(writers.longest_waits(&led, (began, Instant::now())).await?.into_iter().max());
         cluster.node_mut(number).start()?;
         cluster.wait_until_ready(SETTLE_MAX).await?;
     }
@@ -100,7 +98,7 @@ async fn main() -> anyhow::Result<()> {
         let led = led_by(&client, &cluster, number).await?;
         let began = Instant::now();
         cluster.node_mut(number).stop().await?;
-        stops.extend(writers.silences(&led, (began, Instant::now())).await?);
+        stops.extend(writers.longest_waits(&led, (began, Instant::now())).await?);
         cluster.node_mut(number).start()?;
         cluster.wait_until_ready(SETTLE_MAX).await?;
     }
@@ -112,15 +110,15 @@ async fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The shards that a node leads. One that leads nothing would show nothing.
+/// Returns the shards that a node leads. Fails if there are none, because its loss would measure nothing.
 async fn led_by(client: &Client, cluster: &LocalCluster, number: usize) -> anyhow::Result<Vec<ShardId>> {
     let led = writers::led_by(client, cluster.node(number)).await?;
     anyhow::ensure!(!led.is_empty(), "node {number} leads no shard {PAUSE:?} after everybody was ready");
     Ok(led)
 }
 
-fn report_moving(out: &mut impl Write, measured: moving::Measured) -> anyhow::Result<()> {
-    let moving::Measured { mut rest, mut moving, moves, took, failed } = measured;
+fn report_moving(out: &mut impl Write, measured: moving::MoveMeasurements) -> anyhow::Result<()> {
+    let moving::MoveMeasurements { mut rest, mut moving, moves, took, failed } = measured;
     report(out, "events at rest", &mut rest)?;
     report(out, &format!("events while {moves} replicas moved in {:.0} s", took.as_secs_f32()), &mut moving)?;
     writeln!(out, "events that were not taken in the end: {failed}")?;

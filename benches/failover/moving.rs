@@ -1,46 +1,46 @@
-//! How long events take while replicas move: all leave one of four nodes, and come back, with a writer at each shard.
+//! Measures event latency, with one writer per shard, while all replicas move off one of four nodes and back.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use baton_client::{Client, ClientConfig, Node};
-use baton_local_cluster::{Config, LocalCluster};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use tokio::time::{Instant, sleep};
 
-use super::writers::Writers;
+use super::writers::ShardWriters;
 
 /// One more than a shard has replicas.
 const NODES: usize = 4;
 /// How long the cluster is watched at rest.
 const REST: Duration = Duration::from_secs(20);
-/// Events that are there before, so that replicas have something to take along: 10 of each of so many customers.
+/// Customers who are created beforehand, so that the replicas have data to copy.
 const CUSTOMERS: usize = 20_000;
 const EVENTS_EACH: usize = 10;
 /// Events of one call.
 const BATCH: usize = 500;
 
-/// What events took, at rest and while replicas moved.
-pub struct Measured {
+/// Event latencies at rest and during the moves.
+pub struct MoveMeasurements {
     pub rest: Vec<Duration>,
     pub moving: Vec<Duration>,
-    /// How many replicas moved, and for how long that took.
+    /// The number of replicas that moved.
     pub moves: usize,
     pub took: Duration,
-    /// Events that were not taken in the end.
+    /// Events that were never accepted.
     pub failed: u64,
 }
 
 /// Starts a cluster, fills it, and moves all replicas of a node away and back.
-pub async fn measure(binary: PathBuf, shards: u32) -> anyhow::Result<Measured> {
-    let mut config = Config::new(binary, NODES);
+pub async fn measure(binary: PathBuf, shards: u32) -> anyhow::Result<MoveMeasurements> {
+    let mut config = LocalClusterConfig::new(binary, NODES);
     config.shard_count = shards;
     let mut cluster = LocalCluster::start(config).await?;
     let client = Client::connect(ClientConfig::to(cluster.endpoints()))?;
     fill(&client).await;
     sleep(super::PAUSE).await;
-    let writers = Writers::start(&client, shards);
+    let writers = ShardWriters::start(&client, shards);
     sleep(super::PAUSE).await;
     let rest = Instant::now();
     sleep(REST).await;
@@ -63,10 +63,10 @@ pub async fn measure(binary: PathBuf, shards: u32) -> anyhow::Result<Measured> {
     let moves = leaving.operations.len() + coming.operations.len();
     let failed = writers.end().await;
     cluster.stop().await?;
-    Ok(Measured { rest, moving, moves, took: ended - began, failed })
+    Ok(MoveMeasurements { rest, moving, moves, took: ended - began, failed })
 }
 
-/// Waits until no replica is on its way.
+/// Waits until no replica is moving.
 async fn settled(client: &Client) -> anyhow::Result<()> {
     let until = Instant::now() + 5 * super::SETTLE_MAX;
     let is_over = |operation: &admin::Operation| ["done", "failed", "cancelled"].contains(&operation.state.as_str());

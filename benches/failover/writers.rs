@@ -1,4 +1,4 @@
-//! One writer per shard: an event, its acknowledgement, a pause, the next event; and how long each waited to be taken.
+//! One writer per shard, which sends one event at a time and records how long each acknowledgement takes.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use baton_client::{Answer, Client};
-use baton_local_cluster::Node;
+use baton_local_cluster::LocalNode;
 use baton_model::ids::{ShardId, Slot, WorkspaceId};
 use baton_model::text_id::CustomerId;
 use baton_wire::pb::admin::v1 as admin;
@@ -17,36 +17,36 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// Between an acknowledgement and the next event: 32 writers leave most of the machine to the nodes.
 const PAUSE: Duration = Duration::from_millis(40);
-/// A shard that takes nothing for so long never will.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// How long to wait for a shard to accept events again.
+const OUTAGE_MAX: Duration = Duration::from_secs(30);
 
-/// An event that was taken.
+/// When an accepted event was sent and acknowledged.
 #[derive(Debug, Clone, Copy)]
-struct Taken {
+struct AcceptedEvent {
     sent: Instant,
     acknowledged: Instant,
 }
 
 /// The events of each shard, in order.
-type Events = Arc<Mutex<BTreeMap<ShardId, Vec<Taken>>>>;
+type EventsByShard = Arc<Mutex<BTreeMap<ShardId, Vec<AcceptedEvent>>>>;
 
 /// Running writers.
-pub struct Writers {
-    taken: Events,
+pub struct ShardWriters {
+    accepted: EventsByShard,
     ended: Arc<AtomicBool>,
     failed: Arc<AtomicU64>,
     tasks: JoinSet<()>,
 }
 
-impl Writers {
+impl ShardWriters {
     pub fn start(client: &Client, shards: u32) -> Self {
-        let taken = Events::default();
+        let taken = EventsByShard::default();
         let ended = Arc::default();
         let failed = Arc::default();
-        let mut writers = Self { taken, ended, failed, tasks: JoinSet::new() };
+        let mut writers = Self { accepted: taken, ended, failed, tasks: JoinSet::new() };
         for shard in (0..shards).map(ShardId) {
             let client = client.clone();
-            let taken = Arc::clone(&writers.taken);
+            let taken = Arc::clone(&writers.accepted);
             let ended = Arc::clone(&writers.ended);
             let failed = Arc::clone(&writers.failed);
             writers.tasks.spawn(async move {
@@ -58,7 +58,7 @@ impl Writers {
                     let sent = Instant::now();
                     let answers = client.ingest(vec![event(&customer, number)]).await;
                     if matches!(answers.as_slice(), [Answer::Accepted(_) | Answer::Duplicate]) {
-                        let event = Taken { sent, acknowledged: Instant::now() };
+                        let event = AcceptedEvent { sent, acknowledged: Instant::now() };
                         taken.lock().expect("no writer panics").entry(shard).or_default().push(event);
                     } else {
                         failed.fetch_add(1, Ordering::Relaxed);
@@ -71,41 +71,41 @@ impl Writers {
     }
 
     /// The longest that an event of each of those shards waited, from when a fault began until after it was over.
-    pub async fn silences(&self, shards: &[ShardId], fault: (Instant, Instant)) -> anyhow::Result<Vec<Duration>> {
+    pub async fn longest_waits(&self, shards: &[ShardId], fault: (Instant, Instant)) -> anyhow::Result<Vec<Duration>> {
         let mut silences = Vec::new();
         for shard in shards {
             let around = async {
                 loop {
-                    if let Some(silence) = self.around(*shard, fault) {
+                    if let Some(silence) = self.longest_wait(*shard, fault) {
                         return silence;
                     }
                     sleep(PAUSE).await;
                 }
             };
-            let silence = timeout(SILENCE_MAX, around).await.with_context(|| format!("shard {shard} takes nothing"))?;
+            let silence = timeout(OUTAGE_MAX, around).await.with_context(|| format!("shard {shard} takes nothing"))?;
             silences.push(silence);
         }
         Ok(silences)
     }
 
-    /// From the first event that was taken after the fault began to the second one after it was over: the first may have been
-    /// on its way already.
-    fn around(&self, shard: ShardId, (began, over): (Instant, Instant)) -> Option<Duration> {
-        let taken = self.taken.lock().expect("no writer panics");
+    /// Returns the longest wait from the first event acknowledged after the fault began to the second after it ended.
+    /// The first after the end may already have been in flight.
+    fn longest_wait(&self, shard: ShardId, (began, over): (Instant, Instant)) -> Option<Duration> {
+        let taken = self.accepted.lock().expect("no writer panics");
         let taken = taken.get(&shard)?;
         let first = taken.partition_point(|event| event.acknowledged <= began);
         let last = taken.partition_point(|event| event.acknowledged <= over) + 1;
         taken.get(first..=last)?.iter().map(|event| event.acknowledged - event.sent).max()
     }
 
-    /// How long each event waited that was taken between two instants.
+    /// Returns the latency of each event that was acknowledged in this period.
     pub fn waits(&self, from: Instant, until: Instant) -> Vec<Duration> {
-        let taken = self.taken.lock().expect("no writer panics");
+        let taken = self.accepted.lock().expect("no writer panics");
         let within = taken.values().flatten().filter(|event| (from..until).contains(&event.acknowledged));
         within.map(|event| event.acknowledged - event.sent).collect()
     }
 
-    /// Ends the writers; returns how many events were not taken in the end.
+    /// Stops the writers, and returns the number of events that were never accepted.
     pub async fn end(self) -> u64 {
         self.ended.store(true, Ordering::Relaxed);
         self.tasks.join_all().await;
@@ -114,7 +114,7 @@ impl Writers {
 }
 
 /// The shards that a node leads.
-pub async fn led_by(client: &Client, node: &Node) -> anyhow::Result<Vec<ShardId>> {
+pub async fn led_by(client: &Client, node: &LocalNode) -> anyhow::Result<Vec<ShardId>> {
     let asked =
         client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await);
     let cluster = asked.await?;

@@ -6,19 +6,20 @@ use std::time::{Duration, Instant};
 
 use baton_wire::pb::v1 as pb;
 
-use crate::Shop;
+use crate::Fixture;
 use crate::splits::share;
 
 const INTENT: &str =
     "{kind: Classifier, id: intent, events: [Wrote], text: event.properties.text, exclusive: true, approve: automatic}";
 
 /// A text and its labels, separated by spaces.
-pub type Case = (String, String);
+pub type LabelledText = (String, String);
 
 pub async fn run(binary: &Path, data: &Path) -> anyhow::Result<String> {
     let tone = INTENT.replace("intent", "emotion").replace("exclusive: true, ", "");
-    let shop = Shop::open(binary, &format!("{INTENT}\n---\n{tone}\n---\n{}", include_str!("../../journeys/tone.yaml")))
-        .await?;
+    let shop =
+        Fixture::open(binary, &format!("{INTENT}\n---\n{tone}\n---\n{}", include_str!("../../journeys/tone.yaml")))
+            .await?;
     let banking = cases(&data.join("banking77/test.csv"))?;
     let mut lines = Vec::new();
     for file in ["train-10-each.csv", "train.csv"] {
@@ -50,12 +51,12 @@ pub async fn run(binary: &Path, data: &Path) -> anyhow::Result<String> {
     Ok(lines.join("\n"))
 }
 
-pub fn cases(path: &Path) -> anyhow::Result<Vec<Case>> {
+pub fn cases(path: &Path) -> anyhow::Result<Vec<LabelledText>> {
     let records = csv::Reader::from_reader(File::open(path)?).into_records();
     records.map(|record| Ok(record.map(|it| (it[0].to_owned(), it[1].to_owned()))?)).collect()
 }
 
-async fn upload(shop: &Shop, id: &str, path: &Path) -> anyhow::Result<Duration> {
+async fn upload(shop: &Fixture, id: &str, path: &Path) -> anyhow::Result<Duration> {
     let began = Instant::now();
     let fitted = shop.json(&format!("model upload {id} {}", path.display())).await?;
     anyhow::ensure!(fitted["result"] == "published", "{fitted}");
@@ -63,7 +64,7 @@ async fn upload(shop: &Shop, id: &str, path: &Path) -> anyhow::Result<Duration> 
 }
 
 /// The labels that each text gets, separated by spaces.
-pub async fn labels(shop: &Shop, id: &str, cases: &[Case]) -> anyhow::Result<Vec<String>> {
+pub async fn labels(shop: &Fixture, id: &str, cases: &[LabelledText]) -> anyhow::Result<Vec<String>> {
     let client = &shop.client;
     let mut all = Vec::new();
     for (text, _) in cases {
@@ -76,20 +77,20 @@ pub async fn labels(shop: &Shop, id: &str, cases: &[Case]) -> anyhow::Result<Vec
 }
 
 /// The time of a call with 200 characters, beside that of a call with none.
-async fn speed(shop: &Shop, cases: &[Case]) -> anyhow::Result<String> {
+async fn speed(shop: &Fixture, cases: &[LabelledText]) -> anyhow::Result<String> {
     let all: Vec<char> = cases.iter().flat_map(|(text, _)| text.chars().chain([' '])).collect();
-    let long: Vec<Case> = all.chunks_exact(200).map(|text| (text.iter().collect(), String::new())).collect();
-    let time = async |texts: &[Case]| {
+    let long: Vec<LabelledText> = all.chunks_exact(200).map(|text| (text.iter().collect(), String::new())).collect();
+    let time = async |texts: &[LabelledText]| {
         let began = Instant::now();
         labels(shop, "intent", texts).await?;
         anyhow::Ok(began.elapsed() / u32::try_from(texts.len())?)
     };
     let with = time(&long).await?;
-    let without = time(&vec![Case::default(); long.len()]).await?;
+    let without = time(&vec![LabelledText::default(); long.len()]).await?;
     Ok(format!("A call that labels 200 characters takes {with:.0?} (an empty text {without:.0?})"))
 }
 
-pub fn f1(label: &str, given: &[String], cases: &[Case]) -> f64 {
+pub fn f1(label: &str, given: &[String], cases: &[LabelledText]) -> f64 {
     let has = |labels: &str| labels.split(' ').any(|one| one == label);
     let pairs = || given.iter().zip(cases).map(|(given, (_, truth))| (has(given), has(truth)));
     let marks = pairs().map(|(given, truth)| usize::from(given) + usize::from(truth)).sum();

@@ -1,5 +1,5 @@
-//! Three equal variants learn while the base rate drifts from 10 to 13 %. This calls the code of fits and findings directly, because it
-//! needs 15 million participants.
+//! Three equal variants learn while the base rate drifts from 10 to 13 %. This calls the code of fits and findings
+//! directly, because it needs 15 million participants.
 
 use baton_learning::split::{PeriodTallies, VariantTally, learn};
 use baton_learning::{to_f64, to_share};
@@ -44,7 +44,7 @@ fn experiment(seed: u64) -> [bool; 2] {
         };
         periods.push(arms.iter().map(tally).collect());
         strata.push(arms);
-        calls = [calls[0] || is_called(strata.clone()), calls[1] || is_called(vec![pooled(&strata)])];
+        calls = [calls[0] || finds_difference(strata.clone()), calls[1] || finds_difference(vec![pooled(&strata)])];
         if let Some(learned) =
             learn(&periods.iter().collect::<Vec<_>>(), &[("a", false), ("b", false), ("c", false)], 0.05, None)
         {
@@ -62,7 +62,7 @@ fn pooled(strata: &[Vec<ArmTotals>]) -> Vec<ArmTotals> {
         .collect()
 }
 
-fn is_called(strata: Vec<Vec<ArmTotals>>) -> bool {
+fn finds_difference(strata: Vec<Vec<ArmTotals>>) -> bool {
     let findings = StratifiedExperiment { arms: 3, strata }.findings(ExperimentMetric::Conversion, 1);
     findings.iter().any(|finding| matches!(finding, ArmFinding::Better(_) | ArmFinding::Worse(_)))
 }

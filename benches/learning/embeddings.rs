@@ -7,8 +7,8 @@ use std::path::Path;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
-use crate::Shop;
-use crate::classifiers::{Case, cases, f1, labels};
+use crate::Fixture;
+use crate::classifiers::{LabelledText, cases, f1, labels};
 use crate::splits::share;
 
 const TONE: &str = include_str!("../../journeys/tone.yaml");
@@ -29,7 +29,7 @@ pub async fn run(binary: &Path, data: &Path, url: &str) -> anyhow::Result<()> {
     let documents =
         format!("{}\n---\n{}", documents.join("\n---\n"), TONE.replace("\nlabels:", "\nembeddings: false\nlabels:"));
     let shop =
-        Shop::configured(binary, &documents, &format!("embeddings = {{url = '{url}', timeout_ms = 2000}}")).await?;
+        Fixture::configured(binary, &documents, &format!("embeddings = {{url = '{url}', timeout_ms = 2000}}")).await?;
     while shop.json("model classify described card").await?.get("fallback_reason").is_some() {}
 
     let test = cases(&data.join("banking77/test.csv"))?;
@@ -54,7 +54,7 @@ pub async fn run(binary: &Path, data: &Path, url: &str) -> anyhow::Result<()> {
 }
 
 /// Uploads the first examples of each label. With too few, the classifier stays as it is.
-async fn upload(shop: &Shop, id: &str, all: &[Case], each: usize) -> anyhow::Result<()> {
+async fn upload(shop: &Fixture, id: &str, all: &[LabelledText], each: usize) -> anyhow::Result<()> {
     let mut seen = BTreeMap::<_, usize>::new();
     let chosen = all.iter().filter(|(_, label)| *seen.entry(label).and_modify(|count| *count += 1).or_default() < each);
     let examples = chosen.cloned().map(|(text, label)| pb::Example { text, labels: vec![label], line: 0 }).collect();

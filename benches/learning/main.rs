@@ -1,4 +1,5 @@
-//! How well Baton learns on public data, through its API, beside simple baselines. The data is not part of the repository.
+//! How well Baton learns on public data, through its API, beside simple baselines. The data is not part of the
+//! repository.
 
 mod classifiers;
 mod drift;
@@ -13,12 +14,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use baton_client::Answer;
-use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, LocalCluster, LocalClusterConfig, binary_under_test};
 use baton_wire::pb::v1 as pb;
 use clap::Parser;
 use jiff::civil::Date;
 use jiff::{SignedDuration, Timestamp};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
 const START: &str = "2024-01-01T00:00:00Z";
 
@@ -59,7 +60,7 @@ struct Options {
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
-    let binary = binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref())?;
+    let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     let mut out = std::io::stdout();
     if let Some(url) = &options.embeddings {
         return embeddings::run(&binary, &options.data, url).await;
@@ -83,24 +84,24 @@ fn rows(path: &Path) -> anyhow::Result<Vec<Vec<String>>> {
 }
 
 /// One node with a test clock.
-struct Shop {
-    caller: Caller,
+struct Fixture {
+    caller: TestCaller,
     client: baton_client::Client,
     _cluster: LocalCluster,
 }
 
-impl Shop {
+impl Fixture {
     async fn open(binary: &Path, documents: &str) -> anyhow::Result<Self> {
         Self::configured(binary, documents, "").await
     }
 
     async fn configured(binary: &Path, documents: &str, settings: &str) -> anyhow::Result<Self> {
-        let mut config = Config { shard_count: 2, ..Config::new(binary, 1) };
+        let mut config = LocalClusterConfig { shard_count: 2, ..LocalClusterConfig::new(binary, 1) };
         config.every_node.settings =
             format!("clock.test_start = '{START}'\ncluster.history_days = 3000\n{settings}").parse()?;
         let cluster = LocalCluster::start(config).await?;
-        let caller = Caller::to(cluster.node(1).endpoint());
-        caller.applies(&format!("{CONTENT}{documents}")).await;
+        let caller = TestCaller::new(cluster.node(1).endpoint());
+        caller.apply(&format!("{CONTENT}{documents}")).await;
         Ok(Self { client: caller.client(), caller, _cluster: cluster })
     }
 
@@ -115,13 +116,13 @@ impl Shop {
     }
 
     /// Sets the clock to so many hours after its start, and gives that instant.
-    async fn at(&self, hours: i64) -> anyhow::Result<Timestamp> {
+    async fn advance_to_hour(&self, hours: i64) -> anyhow::Result<Timestamp> {
         let instant = START.parse::<Timestamp>()? + SignedDuration::from_hours(hours);
-        self.caller.does(&format!("cluster advance-clock {instant}")).await;
+        self.caller.run(&format!("cluster advance-clock {instant}")).await;
         Ok(instant)
     }
 
-    async fn json(&self, words: &str) -> anyhow::Result<serde_json::Value> {
-        Ok(self.caller.does(&format!("{words} -o json")).await.parse()?)
+    async fn json(&self, command: &str) -> anyhow::Result<serde_json::Value> {
+        Ok(self.caller.run(&format!("{command} -o json")).await.parse()?)
     }
 }

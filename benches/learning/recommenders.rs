@@ -10,7 +10,7 @@ use serde_json::json;
 use tests::events::track;
 
 use crate::splits::share;
-use crate::{START, Shop, rows};
+use crate::{Fixture, START, rows};
 
 const DOCUMENTS: &str = "
 {kind: Catalog, id: products}
@@ -19,15 +19,15 @@ const DOCUMENTS: &str = "
 ";
 
 /// The products of each customer.
-type Owned<'r> = BTreeMap<&'r str, BTreeSet<&'r str>>;
+type ProductsByCustomer<'r> = BTreeMap<&'r str, BTreeSet<&'r str>>;
 
 pub async fn run(binary: &Path, data: &Path, fitted_on: Date) -> anyhow::Result<String> {
-    let shop = Shop::open(binary, DOCUMENTS).await?;
+    let shop = Fixture::open(binary, DOCUMENTS).await?;
     let rows = rows(&data.join("online-retail/orders.csv"))?;
     shop.json(&format!("catalog upload products {}", data.join("online-retail/products.csv").display())).await?;
-    let mut before = Owned::new();
-    let mut after = Owned::new();
-    let mut recent = Owned::new();
+    let mut before = ProductsByCustomer::new();
+    let mut after = ProductsByCustomer::new();
+    let mut recent = ProductsByCustomer::new();
     let mut events = Vec::new();
     let mut orders = Vec::new();
     for row in &rows {
@@ -90,7 +90,7 @@ struct Hits {
 impl Hits {
     async fn add(
         &mut self,
-        shop: &Shop,
+        shop: &Fixture,
         request: pb::RecommendRequest,
         popular: impl Iterator<Item = &str>,
         bought: &BTreeSet<&str>,

@@ -1,4 +1,5 @@
-//! A score predicts who does not order within 90 days. It is fitted on the orders before a day, and judged by those after it.
+//! A score predicts who does not order within 90 days. It is fitted on the orders before a day, and judged by those
+//! after it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,7 +14,7 @@ use serde_json::json;
 use tests::events::track;
 
 use crate::splits::share;
-use crate::{START, Shop, rows};
+use crate::{Fixture, START, rows};
 
 const HORIZON_DAYS: i64 = 90;
 
@@ -68,8 +69,8 @@ pub async fn time(binary: &Path, customers: u32) -> anyhow::Result<String> {
     Ok(format!("A score is fitted on {customers} customers in {:.0?}, while {events} events arrive", began.elapsed()))
 }
 
-async fn import(binary: &Path, orders: &Orders) -> anyhow::Result<Shop> {
-    let shop = Shop::open(binary, DOCUMENTS).await?;
+async fn import(binary: &Path, orders: &Orders) -> anyhow::Result<Fixture> {
+    let shop = Fixture::open(binary, DOCUMENTS).await?;
     let start = START.parse::<Timestamp>()?;
     for some in orders.iter().collect::<Vec<_>>().chunks(10_000) {
         let earlier = some.iter().flat_map(|(id, days)| {

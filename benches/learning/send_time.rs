@@ -1,7 +1,7 @@
 //! `send_time` predicts the hour of a customer's next order in the Online Retail data.
 //!
-//! Each order becomes a message that the customer opens at the hour of the order. Only the order of a customer's interactions matters, so
-//! all customers have their n-th one in the same round.
+//! Each order becomes a message that the customer opens at the hour of the order. Only the order of a customer's
+//! interactions matters, so all customers have their n-th one in the same round.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,7 +15,7 @@ use serde_json::json;
 use tests::events::track;
 
 use crate::splits::share;
-use crate::{Shop, rows};
+use crate::{Fixture, rows};
 
 /// An hour is predicted for customers with so many earlier orders.
 const EARLIER_MIN: usize = 5;
@@ -57,7 +57,7 @@ pub async fn run(binary: &Path, data: &Path, from: &str) -> anyhow::Result<Strin
 
 /// The share of the later orders that were within an hour of their message.
 async fn predict(binary: &Path, before: &Orders, after: &Orders, has_fit: bool) -> anyhow::Result<f64> {
-    let shop = Shop::open(binary, DOCUMENTS).await?;
+    let shop = Fixture::open(binary, DOCUMENTS).await?;
     let granted = json!({"purpose": "news", "status": "granted"});
     let consents = before.keys().chain(after.keys().filter(|id| !before.contains_key(*id)));
     shop.ingest(consents.map(|id| track(id, "consent", "Consent Changed", &granted)).collect()).await?;
@@ -71,7 +71,7 @@ async fn predict(binary: &Path, before: &Orders, after: &Orders, has_fit: bool) 
 }
 
 /// Each round takes two days: the messages are sent on the first, and opened on the second.
-async fn play(shop: &Shop, orders: &Orders, day: &mut i64) -> anyhow::Result<f64> {
+async fn play(shop: &Fixture, orders: &Orders, day: &mut i64) -> anyhow::Result<f64> {
     let client = &shop.client;
     let mut hits = 0;
     let mut cases = 0;
@@ -79,7 +79,7 @@ async fn play(shop: &Shop, orders: &Orders, day: &mut i64) -> anyhow::Result<f64
         let due = || orders.iter().filter_map(|(id, orders)| Some((id, *orders.get(round)?)));
         shop.ingest(due().map(|(id, _)| track(id, &format!("day {day}"), "Published", &json!({}))).collect()).await?;
         *day += 2;
-        let now = shop.at(24 * *day).await?;
+        let now = shop.advance_to_hour(24 * *day).await?;
         for (id, (hour, earlier)) in due() {
             let request = pb::ListMessagesRequest { customer_id: id.clone(), ..Default::default() };
             let listed = client.ask(request, async |node, request| node.messages().list(request).await).await?.messages;

@@ -1,7 +1,8 @@
 //! A split learns on Hillstrom's email experiment.
 //!
-//! Each participant stands for one real customer of each arm, drawn without replacement, and behaves like the one whose arm Baton gives
-//! them. That equals offering 3,000 customers between fits, and keeping the third who really got the chosen variant.
+//! Each participant stands for one real customer of each arm, drawn without replacement, and behaves like the one whose
+//! arm Baton gives them. That equals offering 3,000 customers between fits, and keeping the third who really got the
+//! chosen variant.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,7 +12,7 @@ use serde_json::json;
 use tests::events::track;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::{Shop, rows};
+use crate::{Fixture, rows};
 
 const ARMS: [(&str, &str); 3] = [("nothing", "No E-Mail"), ("mens", "Mens E-Mail"), ("womens", "Womens E-Mail")];
 
@@ -50,7 +51,7 @@ pub fn share(part: usize, whole: usize) -> f64 {
 
 /// The visits per participant, and the variant with the most weight at the end.
 async fn experiment(binary: &Path, visits: &Visits, seed: u64, cost: f64) -> anyhow::Result<(f64, String)> {
-    let shop = Shop::open(binary, &journey(seed, cost)).await?;
+    let shop = Fixture::open(binary, &journey(seed, cost)).await?;
     let shuffled = visits.each_ref().map(|arm| {
         let mut order: Vec<_> = arm.iter().enumerate().collect();
         order.sort_by_key(|(number, _)| xxh3_64_with_seed(&number.to_be_bytes(), seed));
@@ -60,13 +61,13 @@ async fn experiment(binary: &Path, visits: &Visits, seed: u64, cost: f64) -> any
     for (batch, day) in participants.chunks(BATCH).zip((0..).step_by(3)) {
         let event = |number: &usize, name: &str, properties| track(&format!("c{number}"), name, name, &properties);
         shop.ingest(batch.iter().map(|number| event(number, "Chosen", json!({}))).collect()).await?;
-        shop.at(24 * day + 1).await?;
+        shop.advance_to_hour(24 * day + 1).await?;
         let visit = |number: &usize| {
             let by_arm: BTreeMap<_, _> = ARMS.iter().zip(&shuffled).map(|((id, _), arm)| (*id, arm[*number])).collect();
             by_arm.values().any(|visit| *visit).then(|| event(number, "Visited", json!(by_arm)))
         };
         shop.ingest(batch.iter().filter_map(visit).collect()).await?;
-        shop.at(24 * (day + 3)).await?;
+        shop.advance_to_hour(24 * (day + 3)).await?;
         shop.json("model fit mailing/mail").await?;
     }
     let stats = shop.json("journey stats mailing").await?;

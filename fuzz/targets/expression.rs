@@ -1,4 +1,5 @@
-//! Compiles the input as an expression of a rule and of a source, and evaluates the latter. Both have the same evaluator.
+//! Compiles the input as an expression of a rule and of a source, and evaluates the latter. Both have the same
+//! evaluator.
 
 #![no_main]
 

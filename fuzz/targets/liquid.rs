@@ -1,5 +1,5 @@
-//! Compiles the input as the text, HTML and MJML of a template, and previews it. The fuzzer's panic hook aborts before the renderer can
-//! catch a panic.
+//! Compiles the input as the text, HTML and MJML of a template, and previews it. The fuzzer's panic hook aborts before
+//! the renderer can catch a panic.
 
 #![no_main]
 

@@ -6,10 +6,10 @@ use baton_testkit::seeded::SimRng;
 use baton_wire::pb::admin::v1::ReadPartRequest;
 use baton_wire::pb::admin::v1::backup_service_client::BackupServiceClient;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::track;
 
-use crate::harness::{Shop, identify};
+use crate::harness::{IngressFixture, identify};
 
 const DOCUMENTS: &str = "
 {kind: Channel, id: sms, type: sms}
@@ -23,20 +23,20 @@ const CUSTOMERS: usize = 8;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_are_answered_whichever_node_receives_them() {
-    let folder = tempfile::tempdir().unwrap();
-    let sink = folder.path().join("sent.jsonl");
+    let directory = tempfile::tempdir().unwrap();
+    let sink = directory.path().join("sent.jsonl");
     let settings = format!(
         "delivery.providers.out = {{type = 'file', path = '{}'}}\ndelivery.channels.sms.providers = ['out']",
         sink.display()
     );
-    let shop = Shop::start(2, &settings).await;
-    Caller::to(shop.cluster.node(1).endpoint()).until_settled().await;
-    shop.operator.applies(DOCUMENTS).await;
+    let shop = IngressFixture::start(2, &settings).await;
+    TestCaller::new(shop.cluster.node(1).endpoint()).until_settled().await;
+    shop.operator.apply(DOCUMENTS).await;
     let named = |number| identify(&format!("c{number}"), "is", &json!({"name": format!("Name {number}")}));
     shop.operator.client().ingest((0..CUSTOMERS).map(named).collect()).await;
 
     for node in [1, 2] {
-        let caller = Caller::to(shop.cluster.node(node).endpoint());
+        let caller = TestCaller::new(shop.cluster.node(node).endpoint());
         let call = async |method: &str, request: serde_json::Value| caller.post(method, &request.to_string()).await;
         for number in 0..CUSTOMERS {
             let test = |template: &str| {
@@ -78,8 +78,8 @@ async fn calls_are_answered_whichever_node_receives_them() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_forwarded_backup_stream_fails_when_its_source_dies() {
-    let mut shop = Shop::start(2, "").await;
-    let operator = Caller::to(shop.cluster.node(1).endpoint());
+    let mut shop = IngressFixture::start(2, "").await;
+    let operator = TestCaller::new(shop.cluster.node(1).endpoint());
     operator.until_settled().await;
     // 17 MB that hardly compress, which is more than the flow control windows of both hops hold.
     let mut random = SimRng::new(1);
@@ -91,9 +91,9 @@ async fn a_forwarded_backup_stream_fails_when_its_source_dies() {
     let events = customers.map(|customer| track(&customer, "large", "Large", &json!({"text": noise()})));
     operator.client().ingest(events.collect()).await;
 
-    let status: serde_json::Value = operator.does("cluster status -o json").await.parse().unwrap();
+    let status: serde_json::Value = operator.run("cluster status -o json").await.parse().unwrap();
     let leader = if status["shards"][0]["leader"] == 1 { 1 } else { 2 };
-    let forwarder = Caller::to(shop.cluster.node(3 - leader).endpoint());
+    let forwarder = TestCaller::new(shop.cluster.node(3 - leader).endpoint());
     let request = ReadPartRequest { shard: Some(0), ..Default::default() };
     let mut pieces = BackupServiceClient::new(forwarder.channel().await).read_part(request).await.unwrap().into_inner();
     assert!(pieces.message().await.unwrap().unwrap().as_of.is_some());

@@ -1,11 +1,11 @@
-//! A journey asks a person; and what happened can be lived again, as it was or under another journey.
+//! Tests approval steps on one node, and replaying a customer's history with the same or a changed journey.
 
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tonic::Code;
 
-use crate::harness::{Node, Sinks, accepted, apply, eventually, life, track};
+use crate::harness::{NodeProcess, TestSinks, accepted, apply, eventually, read_timeline, track};
 
 const DOCUMENTS: &str = "
 kind: Channel
@@ -34,8 +34,8 @@ fn customer(number: usize) -> String {
     format!("customer-{number}")
 }
 
-/// Every open question, some at a time.
-async fn questions(node: &Node, who: &str) -> Vec<pb::Approval> {
+/// Reads all pending approvals, page by page.
+async fn pending_approvals(node: &NodeProcess, who: &str) -> Vec<pb::Approval> {
     let mut request = pb::ListApprovalsRequest { who: who.to_owned(), page_size: 2, ..Default::default() };
     let mut questions = Vec::new();
     loop {
@@ -48,10 +48,10 @@ async fn questions(node: &Node, who: &str) -> Vec<pb::Approval> {
     }
 }
 
-async fn decide(node: &Node, question: &pb::Approval, answer: pb::ApprovalAnswer) -> Result<(), tonic::Status> {
+async fn decide(node: &NodeProcess, approval: &pb::Approval, answer: pb::ApprovalAnswer) -> Result<(), tonic::Status> {
     let request = pb::DecideApprovalRequest {
-        customer_id: question.customer_id.clone(),
-        approval_id: question.id.clone(),
+        customer_id: approval.customer_id.clone(),
+        approval_id: approval.id.clone(),
         answer: answer.into(),
         by: "ada".to_owned(),
         reason: "our fault".to_owned(),
@@ -61,36 +61,36 @@ async fn decide(node: &Node, question: &pb::Approval, answer: pb::ApprovalAnswer
 }
 
 /// What would be decided about a customer, in words.
-async fn simulated(node: &Node, request: pb::SimulateRequest) -> Vec<String> {
+async fn simulated(node: &NodeProcess, request: pb::SimulateRequest) -> Vec<String> {
     let simulated = node.connection().journeys().simulate(request).await.unwrap().into_inner();
     simulated.decisions.into_iter().map(|decision| decision.summary).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_answers_and_the_life_can_be_lived_again() {
-    let sinks = Sinks::start().await;
-    let node = Node::start_with(&sinks.sections("app")).await;
+async fn approvals_are_decided_and_history_can_be_simulated() {
+    let sinks = TestSinks::start().await;
+    let node = NodeProcess::start_with(&sinks.sections("app")).await;
     apply(&node, DOCUMENTS).await;
     let complaint = |number| track(&customer(number), "complaint", "Complained", &json!({"case": number}));
     accepted(node.connection(), (0..CUSTOMERS).map(complaint).collect()).await;
 
-    assert_eq!(questions(&node, "nobody").await, []);
-    let open = questions(&node, "care").await;
-    let mut about: Vec<&str> = open.iter().map(|question| question.customer_id.as_str()).collect();
+    assert_eq!(pending_approvals(&node, "nobody").await, []);
+    let open = pending_approvals(&node, "care").await;
+    let mut about: Vec<&str> = open.iter().map(|approval| approval.customer_id.as_str()).collect();
     about.sort_unstable();
     assert_eq!(about, (0..CUSTOMERS).map(customer).collect::<Vec<_>>());
-    let of = |number| open.iter().find(|question| question.customer_id == customer(number)).unwrap();
+    let of = |number| open.iter().find(|approval| approval.customer_id == customer(number)).unwrap();
     assert_eq!(json::from_pb(of(3))["show"], json!({"case": 3}));
     decide(&node, of(0), pb::ApprovalAnswer::Approve).await.unwrap();
     decide(&node, of(1), pb::ApprovalAnswer::Reject).await.unwrap();
     let again = decide(&node, of(0), pb::ApprovalAnswer::Reject).await.unwrap_err();
     assert_eq!(again.code(), Code::NotFound, "{again:?}");
-    assert_eq!(questions(&node, "care").await.len(), CUSTOMERS - 2);
+    assert_eq!(pending_approvals(&node, "care").await.len(), CUSTOMERS - 2);
 
     let given = eventually("the gift is given", async || {
-        let life = life(node.connection(), &customer(0)).await;
-        let exited = life.verdicts("exited").len() == 1;
-        exited.then(|| life.records().map(|record| record.summary.clone()).collect::<Vec<_>>())
+        let timeline = read_timeline(node.connection(), &customer(0)).await;
+        let exited = timeline.verdicts("exited").len() == 1;
+        exited.then(|| timeline.records().map(|record| record.summary.clone()).collect::<Vec<_>>())
     });
     let given = given.await;
     assert!(given.contains(&"gift: ask → give: approved".to_owned()), "{given:?}");
@@ -102,5 +102,5 @@ async fn a_person_answers_and_the_life_can_be_lived_again() {
     let files = vec![pb::DocumentFile { name: "new.yaml".to_owned(), text }];
     let other = simulated(&node, pb::SimulateRequest { files, ..request }).await;
     assert_eq!(other, ["entered gift", "gift: ask → enough: approved", "left gift at enough: enough"]);
-    assert_eq!(sinks.hook.receipts().send_ids().len(), 1, "nothing was sent for it");
+    assert_eq!(sinks.webhook.receipts().send_ids().len(), 1, "nothing was sent for it");
 }

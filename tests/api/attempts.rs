@@ -1,4 +1,5 @@
-//! Whoever asks why a message did not arrive gets the reason: each attempt with its time, who was asked and what they answered.
+//! Tests that a message lists each delivery attempt with its time, provider and response. Uses one node and a scripted
+//! SMTP server.
 
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -6,7 +7,7 @@ use baton_wire::pb::v1::explain_request::Subject;
 use serde_json::json;
 use tokio::process::Command;
 
-use crate::harness::{Node, Relay, accepted, apply, baton, eventually, identify, track};
+use crate::harness::{NodeProcess, ScriptedSmtpServer, accepted, apply, baton, eventually, identify, track};
 
 const DOCUMENTS: &str = "
 kind: Channel
@@ -37,19 +38,19 @@ steps:
   - {id: note, message: {channel: app, template: note}}
 ";
 
-async fn start(relay: &Relay, delivery: &str) -> Node {
-    let node = Node::start_with(&relay.sections(delivery)).await;
+async fn start(relay: &ScriptedSmtpServer, delivery: &str) -> NodeProcess {
+    let node = NodeProcess::start_with(&relay.sections(delivery)).await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![identify("ana", "traits", &json!({"email": "ana@shop.example"}))]).await;
     node
 }
 
-async fn list(node: &Node, request: &pb::ListMessagesRequest) -> pb::ListMessagesResponse {
+async fn list(node: &NodeProcess, request: &pb::ListMessagesRequest) -> pb::ListMessagesResponse {
     node.connection().messages().list(request.clone()).await.unwrap().into_inner()
 }
 
-/// Has something happen to ana, and waits until the only message that follows is in that state.
-async fn message(node: &Node, event: &str, state: &str) -> pb::Message {
+/// Sends an event for `ana`, and waits until the resulting message is in `state`.
+async fn message(node: &NodeProcess, event: &str, state: &str) -> pb::Message {
     accepted(node.connection(), vec![track("ana", event, event, &json!({"letter": event}))]).await;
     let request = pb::ListMessagesRequest { customer_id: "ana".to_owned(), ..Default::default() };
     let what = format!("the message is {state}");
@@ -60,29 +61,29 @@ async fn message(node: &Node, event: &str, state: &str) -> pb::Message {
     ended.await
 }
 
-fn told(message: &pb::Message) -> Vec<(&str, &str, &str)> {
+fn attempt_summaries(message: &pb::Message) -> Vec<(&str, &str, &str)> {
     message.attempts.iter().map(|attempt| (&*attempt.provider, &*attempt.outcome, &*attempt.answer)).collect()
 }
 
-/// What a verb prints for people.
-async fn printed(node: &Node, words: &[&str]) -> String {
-    let output = Command::new(baton()).args(words).args(["--endpoint", node.endpoint()]).output().await.unwrap();
+/// Returns the human-readable output of a CLI command.
+async fn printed(node: &NodeProcess, args: &[&str]) -> String {
+    let output = Command::new(baton()).args(args).args(["--endpoint", node.endpoint()]).output().await.unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_attempt_is_told_with_what_was_answered() {
-    let relay = Relay::start().await;
+async fn each_attempt_shows_the_provider_response() {
+    let relay = ScriptedSmtpServer::start().await;
     let node = start(&relay, "retry_wait_ms = 10").await;
-    relay.answer(["451 4.7.1 greylisted\u{1b}[2J\tcome back", "450 4.2.0 still"]);
+    relay.script(["451 4.7.1 greylisted\u{1b}[2J\tcome back", "450 4.2.0 still"]);
     let sent = message(&node, "Wrote", "accepted").await;
     let expected = [
         ("relay", "retry", "451 4.7.1 greylisted [2J come back"),
         ("relay", "retry", "450 4.2.0 still"),
         ("relay", "accepted", "250 2.0.0 Ok: queued as 4F1"),
     ];
-    assert_eq!(told(&sent), expected);
+    assert_eq!(attempt_summaries(&sent), expected);
     let times: Vec<_> = sent.attempts.iter().map(|attempt| instant::from_pb(attempt.time.unwrap()).unwrap()).collect();
     assert!(times.is_sorted() && sent.attempts[2].time == sent.state_time, "{times:?}");
 
@@ -90,8 +91,8 @@ async fn each_attempt_is_told_with_what_was_answered() {
     let request = pb::ExplainRequest { customer_id: "ana".to_owned(), subject, ..Default::default() };
     let explained = node.connection().customers().explain(request).await.unwrap().into_inner();
     assert_eq!(explained.message, Some(pb::Message { shard: None, ..sent.clone() }));
-    for words in [&["customer", "explain", "ana", "--message", &sent.id][..], &["message", "list"]] {
-        let text = printed(&node, words).await;
+    for args in [&["customer", "explain", "ana", "--message", &sent.id][..], &["message", "list"]] {
+        let text = printed(&node, args).await;
         assert!(!text.contains('\u{1b}'), "{text:?}");
         for ((provider, _, answer), time) in expected.iter().zip(&times) {
             let line = text.lines().find(|line| line.contains(&format!("{provider}: {answer}")));
@@ -102,14 +103,14 @@ async fn each_attempt_is_told_with_what_was_answered() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_did_not_arrive_says_why_in_the_list() {
-    let relay = Relay::start().await;
+    let relay = ScriptedSmtpServer::start().await;
     let node = start(&relay, "retry_wait_ms = 10\nattempts_max = 2").await;
     for (answers, state, reason) in [
         (&["451 4.3.0 a bad day", "452 4.3.1 the disk is full"][..], "dead", "provider"),
         (&["550 5.6.0 what a mail"], "failed", "provider"),
         (&["550 5.1.1 no such user"], "failed", "unreachable"),
     ] {
-        relay.answer(answers.iter().copied());
+        relay.script(answers.iter().copied());
         accepted(
             node.connection(),
             vec![track("ana", answers[0], "Wrote", &json!({"letter": format!("{state}-{reason}")}))],
@@ -128,17 +129,17 @@ async fn a_message_that_did_not_arrive_says_why_in_the_list() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_nobody_could_be_asked_the_list_says_why() {
-    let node = start(&Relay::start().await, "retry_wait_ms = 10").await;
+async fn list_explains_why_no_provider_was_called() {
+    let node = start(&ScriptedSmtpServer::start().await, "retry_wait_ms = 10").await;
     let waits = message(&node, "Pinged", "released").await;
     let why = "channel `app` has no provider on this node";
-    assert_eq!(told(&waits), [("", "not_asked", why)]);
+    assert_eq!(attempt_summaries(&waits), [("", "not_asked", why)]);
     assert!(printed(&node, &["message", "list"]).await.contains(&format!("no provider was called: {why}")));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn messages_of_a_customer_come_newest_first_on_pages_that_stay() {
-    let node = start(&Relay::start().await, "").await;
+async fn customer_messages_are_paged_stably_newest_first() {
+    let node = start(&ScriptedSmtpServer::start().await, "").await;
     let write = async |ids: std::ops::Range<u32>| {
         for id in ids {
             let id = format!("w{id}");
@@ -150,7 +151,7 @@ async fn messages_of_a_customer_come_newest_first_on_pages_that_stay() {
     let decided = |message: &pb::Message| instant::from_pb(message.decide_time.unwrap()).unwrap();
     let mut read = list(&node, &request).await;
     let mut messages = std::mem::take(&mut read.messages);
-    // What comes now is newer than all of the next pages.
+    // These messages are newer than everything on the remaining pages.
     write(5..8).await;
     while !read.next_page_token.is_empty() {
         request.page_token = read.next_page_token;
@@ -160,7 +161,7 @@ async fn messages_of_a_customer_come_newest_first_on_pages_that_stay() {
     assert_eq!(messages.len(), 5);
     assert!(messages.iter().map(decided).rev().is_sorted_by(|one, other| one <= other), "{messages:?}");
 
-    // A token of the release before: everything behind an id, in the order of ids.
+    // A token of the previous release continues after an id, in id order.
     let first = messages.iter().min_by_key(|message| &message.id).unwrap();
     request.page_token = token("ana", &format!("{} {} ana", first.shard.unwrap(), first.id));
     request.page_size = 100;
@@ -169,9 +170,9 @@ async fn messages_of_a_customer_come_newest_first_on_pages_that_stay() {
     assert!(behind.iter().all(|message| message.id > first.id) && behind.len() >= 4, "{behind:?}");
 }
 
-/// A page token as the release before made it: the place in hexadecimal digits, then FNV-1a over the list and the place.
-fn token(customer: &str, place: &str) -> String {
-    let list = format!("messages {customer}\0\0\0\0{place}");
+/// Builds a page token of the previous release: the cursor in hex, then FNV-1a over the list and the cursor.
+fn token(customer: &str, cursor: &str) -> String {
+    let list = format!("messages {customer}\0\0\0\0{cursor}");
     let sum = list.bytes().fold(0x811c_9dc5_u32, |sum, byte| (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193));
-    place.bytes().map(|byte| format!("{byte:02x}")).chain([format!("{sum:08x}")]).collect()
+    cursor.bytes().map(|byte| format!("{byte:02x}")).chain([format!("{sum:08x}")]).collect()
 }

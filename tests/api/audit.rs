@@ -4,18 +4,18 @@ use baton_wire::pb::v1 as pb;
 use futures::StreamExt;
 use serde_json::json;
 
-use crate::harness::{closed, eventually};
+use crate::harness::{eventually, start_secured};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lifts_and_exports_are_audited_under_the_real_key() {
-    let (_cluster, admin) = closed("").await;
+    let (_cluster, admin) = start_secured("").await;
     let shop = admin.with_key("create shop --role ingest").await;
     for stopped in [true, false] {
         let request = json!({"channel_type": "sms", "phone": "+12025550143", "opt_out": {"stopped": stopped, "by": "sam (key helpdesk)"}});
         assert_eq!(shop.post("/baton.v1.MessageService/SetOptOut", &request.to_string()).await.status, 200);
     }
-    shop.does("event send ada Seen").await;
-    admin.applies("{kind: Segment, id: all, rule: customer.id != ''}").await;
+    shop.run("event send ada Seen").await;
+    admin.apply("{kind: Segment, id: all, rule: customer.id != ''}").await;
     let analyst = admin.with_key("create analyst --role read").await;
     for (method, request) in
         [("ReadHistories", "{}"), ("ListMembers", r#"{"segment": "all"}"#), ("Export", r#"{"customer_id": "ada"}"#)]
@@ -23,7 +23,7 @@ async fn lifts_and_exports_are_audited_under_the_real_key() {
         let reply = analyst.post(&format!("/baton.v1.CustomerService/{method}"), request).await;
         assert_eq!(reply.status, 200, "{}", reply.body);
     }
-    let log = admin.does("cluster audit").await;
+    let log = admin.run("cluster audit").await;
     for (action, key) in [
         ("suppression lift", "shop"),
         ("export histories", "analyst"),
@@ -40,8 +40,8 @@ async fn lifts_and_exports_are_audited_under_the_real_key() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn long_sweep_opt_outs_push_only_each_other_out_of_the_audit_log() {
-    let (_cluster, admin) = closed("").await;
-    admin.does("key create second-admin --role admin").await;
+    let (_cluster, admin) = start_secured("").await;
+    admin.run("key create second-admin --role admin").await;
     let client = admin.client();
     let add = async |number: u32| {
         let suppression = pb::Suppression {
@@ -58,7 +58,7 @@ async fn long_sweep_opt_outs_push_only_each_other_out_of_the_audit_log() {
     };
     futures::stream::iter(0..11_500).for_each_concurrent(16, add).await;
     let log = eventually("the oldest opt-out expires", async || {
-        Some(admin.does("cluster audit --limit 20000").await).filter(|log| !log.contains("service-0-"))
+        Some(admin.run("cluster audit --limit 20000").await).filter(|log| !log.contains("service-0-"))
     })
     .await;
     assert!(log.contains("second-admin"));
@@ -66,7 +66,7 @@ async fn long_sweep_opt_outs_push_only_each_other_out_of_the_audit_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_error_does_not_repeat_a_huge_value() {
-    let (_cluster, admin) = closed("").await;
-    let error = admin.tries(&format!("model fit {}", "x".repeat(100_000))).await.unwrap_err();
+    let (_cluster, admin) = start_secured("").await;
+    let error = admin.try_run(&format!("model fit {}", "x".repeat(100_000))).await.unwrap_err();
     assert!(error.contains("xxx") && error.len() < 10_000, "{error}");
 }

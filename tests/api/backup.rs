@@ -1,4 +1,5 @@
-//! Backups of a node in one folder: each is whole by itself, the next one reads only what has changed, and damage has a name.
+//! Tests backups of one node to a directory: each is self-contained, the next reads only what has changed, and damaged
+//! files are reported.
 
 mod archive;
 mod catch_up;
@@ -14,7 +15,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::harness::{Node, accepted, apply, track};
+use crate::harness::{NodeProcess, accepted, apply, track};
 
 const SHARDS: u64 = 4;
 
@@ -31,7 +32,7 @@ steps:
 async fn the_next_backup_reads_only_what_has_changed() {
     let (node, backups) = node().await;
     let first = back_up(&node, &backups, &[]).await;
-    assert_eq!((first["unchanged"].as_u64(), mode(&backups), mode(&place(&first))), (Some(0), 0o700, 0o700));
+    assert_eq!((first["unchanged"].as_u64(), mode(&backups), mode(&backup_path(&first))), (Some(0), 0o700, 0o700));
     // Longer than the interval at which the counts of event names are stored.
     tokio::time::sleep(std::time::Duration::from_secs(6)).await;
     let second = back_up(&node, &backups, &[]).await;
@@ -41,24 +42,24 @@ async fn the_next_backup_reads_only_what_has_changed() {
     assert_eq!(third["unchanged"], SHARDS - 1);
     assert_eq!(back_up(&node, &backups, &["--full"]).await["unchanged"], 0);
 
-    let output = node.command(&["backup", place(&first).to_str().unwrap()]).await;
+    let output = node.command(&["backup", backup_path(&first).to_str().unwrap()]).await;
     assert!(String::from_utf8(output.stderr).unwrap().contains(" is itself a backup"));
 
-    // What is the same lies on the disk once, and stays when the older backup goes.
+    // Unchanged files are hard links, so they survive the deletion of the older backup.
     let same = third["backup"]["parts"].as_array().unwrap().iter().find(|part| same_part(part, &first)).unwrap();
-    let file = |backup: &Value| fs::metadata(place(backup).join(same["file"].as_str().unwrap())).unwrap();
+    let file = |backup: &Value| fs::metadata(backup_path(backup).join(same["file"].as_str().unwrap())).unwrap();
     assert_eq!(file(&third).ino(), file(&first).ino());
-    fs::remove_dir_all(place(&first)).unwrap();
-    let (code, _) = run(&node, &["backup", "verify", place(&third).to_str().unwrap()]).await;
+    fs::remove_dir_all(backup_path(&first)).unwrap();
+    let (code, _) = run(&node, &["backup", "verify", backup_path(&third).to_str().unwrap()]).await;
     assert_eq!(code, 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_that_was_cut_off_counts_for_nothing() {
+async fn interrupted_backup_is_ignored() {
     let (node, backups) = node().await;
     let whole = back_up(&node, &backups, &[]).await;
     let cut_off = back_up(&node, &backups, &["--full"]).await;
-    fs::remove_file(place(&cut_off).join("manifest.json")).unwrap();
+    fs::remove_file(backup_path(&cut_off).join("manifest.json")).unwrap();
     let all = backups.to_str().unwrap();
     let (_, listed) = run(&node, &["backup", "list", all]).await;
     let states: Vec<_> = listed["backups"].as_array().unwrap().iter().map(|backup| &backup["whole"]).collect();
@@ -66,7 +67,7 @@ async fn a_backup_that_was_cut_off_counts_for_nothing() {
     let (_, verified) = run(&node, &["backup", "verify", all]).await;
     assert_eq!(verified["place"], whole["place"], "the newest that is whole");
     assert_eq!(back_up(&node, &backups, &[]).await["unchanged"], SHARDS, "since the newest that is whole");
-    let node = Node::start().await;
+    let node = NodeProcess::start().await;
     let output = node.command(&["restore", cut_off["place"].as_str().unwrap()]).await;
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(4));
@@ -84,9 +85,9 @@ async fn only_the_newest_backups_are_kept() {
     for _ in 0..4 {
         taken.push(back_up(&node, &backups, &[]).await);
     }
-    fs::remove_file(place(&taken[0]).join("manifest.json")).unwrap();
+    fs::remove_file(backup_path(&taken[0]).join("manifest.json")).unwrap();
     let last = back_up(&node, &backups, &["--keep", "2"]).await;
-    let there: Vec<bool> = taken.iter().chain([&last]).map(|backup| place(backup).exists()).collect();
+    let there: Vec<bool> = taken.iter().chain([&last]).map(|backup| backup_path(backup).exists()).collect();
     assert_eq!(there, [false, false, false, true, true]);
     assert_eq!(last["deleted"].as_array().unwrap().len(), 3);
     assert!(other.exists(), "what is no backup is left alone");
@@ -99,7 +100,7 @@ async fn every_damaged_file_is_named() {
     let all = backups.to_str().unwrap();
     let (code, verified) = run(&node, &["backup", "verify", all]).await;
     assert_eq!((code, &verified["damaged"]), (0, &json!([])));
-    let file = |name: &str| place(&backup).join(name);
+    let file = |name: &str| backup_path(&backup).join(name);
     let mut bytes = fs::read(file("documents.rows")).unwrap();
     bytes[9] ^= 1;
     fs::write(file("documents.rows"), &bytes).unwrap();
@@ -110,15 +111,15 @@ async fn every_damaged_file_is_named() {
         format!("{} is damaged: its content differs from what was written", file("documents.rows").display()),
     ];
     assert_eq!((code, &verified["damaged"]), (7, &json!(damaged)));
-    let node = Node::start().await;
+    let node = NodeProcess::start().await;
     let output = node.command(&["restore", all]).await;
     assert!(String::from_utf8(output.stderr).unwrap().contains(&damaged[0]));
     assert_eq!(output.status.code(), Some(3));
 }
 
-/// A node that knows of customers, and a folder for its backups.
-async fn node() -> (Node, PathBuf) {
-    let node = Node::start().await;
+/// Starts a node with some customers, and returns a directory for its backups.
+async fn node() -> (NodeProcess, PathBuf) {
+    let node = NodeProcess::start().await;
     apply(&node, DOCUMENTS).await;
     for customer in ["ada", "ben", "cleo", "dan", "eve", "finn", "gus", "hal"] {
         visit(&node, customer, 1).await;
@@ -127,32 +128,32 @@ async fn node() -> (Node, PathBuf) {
     (node, backups)
 }
 
-async fn visit(node: &Node, customer: &str, number: u32) {
+async fn visit(node: &NodeProcess, customer: &str, number: u32) {
     accepted(node.connection(), vec![track(customer, &format!("visit-{number}"), "Visited", &json!({}))]).await;
 }
 
-async fn back_up(node: &Node, to: &Path, flags: &[&str]) -> Value {
+async fn back_up(node: &NodeProcess, to: &Path, flags: &[&str]) -> Value {
     let (code, taken) = run(node, &[&["backup", to.to_str().unwrap()], flags].concat()).await;
     assert_eq!(code, 0, "{taken}");
     taken
 }
 
-/// The exit code, and what is answered.
-async fn run(node: &Node, words: &[&str]) -> (i32, Value) {
-    let output = node.command(words).await;
+/// Runs a CLI command, and returns its exit code and JSON output.
+async fn run(node: &NodeProcess, args: &[&str]) -> (i32, Value) {
+    let output = node.command(args).await;
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    let answer = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{words:?}: {said}"));
+    let answer = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{args:?}: {said}"));
     (output.status.code().unwrap(), answer)
 }
 
 /// The error of a command that must fail.
-async fn refusal(node: &Node, words: &[&str]) -> String {
-    let output = node.command(words).await;
-    assert!(!output.status.success(), "{words:?} succeeded");
+async fn refusal(node: &NodeProcess, args: &[&str]) -> String {
+    let output = node.command(args).await;
+    assert!(!output.status.success(), "{args:?} succeeded");
     String::from_utf8(output.stderr).unwrap()
 }
 
-fn place(backup: &Value) -> PathBuf {
+fn backup_path(backup: &Value) -> PathBuf {
     backup["place"].as_str().unwrap().into()
 }
 
@@ -160,6 +161,6 @@ fn same_part(part: &Value, other: &Value) -> bool {
     !part["shard"].is_null() && other["backup"]["parts"].as_array().unwrap().contains(part)
 }
 
-fn mode(folder: &Path) -> u32 {
-    fs::metadata(folder).unwrap().permissions().mode() & 0o777
+fn mode(directory: &Path) -> u32 {
+    fs::metadata(directory).unwrap().permissions().mode() & 0o777
 }

@@ -1,4 +1,4 @@
-//! Bad input: each kind has its code, its field and its place, and nothing else is lost with it.
+//! Tests that one node rejects invalid input with the right code, field and position, without losing valid input.
 
 use baton_wire::document_faults;
 use baton_wire::pb::v1 as pb;
@@ -7,12 +7,12 @@ use serde_json::json;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
-use crate::harness::{Node, accepted, files, ingest, life, track};
+use crate::harness::{NodeProcess, accepted, files, ingest, read_timeline, track};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn documents_that_are_wrong_are_refused_whole_and_name_the_place() {
-    let node = Node::start().await;
-    // What is written, where the first fault is, and what it says.
+async fn invalid_documents_are_rejected_atomically_with_a_position() {
+    let node = NodeProcess::start().await;
+    // Each case has a document, and the position, path and message of its first error.
     let malformed = "kind: Journey\nid: a\nsteps:\n  - {id: b, exit: done\n";
     refused(&node, malformed, (4, 5), "", "").await;
     let unknown_field = "kind: Topic\nid: news\ndefault: subscribed\ncolour: red\n";
@@ -27,8 +27,8 @@ async fn documents_that_are_wrong_are_refused_whole_and_name_the_place() {
     assert_eq!(listed.into_inner().definitions, vec![], "nothing was published");
 }
 
-/// The same fault is in the details of `Apply`'s error and in the answer of `Validate`.
-async fn refused(node: &Node, text: &str, place: (u64, u64), path: &str, message: &str) {
+/// Asserts that `Apply` and `Validate` report the same error.
+async fn refused(node: &NodeProcess, text: &str, position: (u64, u64), path: &str, message: &str) {
     let mut definitions = node.connection().definitions();
     let apply = pb::ApplyRequest { files: files(text), ..Default::default() };
     let status = definitions.apply(apply).await.unwrap_err();
@@ -38,14 +38,14 @@ async fn refused(node: &Node, text: &str, place: (u64, u64), path: &str, message
     let validated = definitions.validate(validate).await.unwrap().into_inner().errors;
     assert_eq!(told, validated, "{text}");
     let fault = &told[0];
-    assert_eq!((fault.file.as_str(), fault.line, fault.column), ("test.yaml", place.0, place.1), "{fault:?}");
+    assert_eq!((fault.file.as_str(), fault.line, fault.column), ("test.yaml", position.0, position.1), "{fault:?}");
     assert_eq!(fault.path, path, "{fault:?}");
     assert!(fault.message.contains(message), "{fault:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_bad_event_is_rejected_by_field_and_its_neighbours_are_taken() {
-    let node = Node::start().await;
+async fn invalid_event_is_rejected_without_affecting_its_batch() {
+    let node = NodeProcess::start().await;
     let connection = node.connection();
     let good = |id: &str| track("ana", id, "Seen", &json!({}));
     let large = track("ana", "large", "Seen", &json!({"text": "x".repeat(40_000)}));
@@ -68,7 +68,7 @@ async fn a_bad_event_is_rejected_by_field_and_its_neighbours_are_taken() {
     }
     let answers = ingest(connection, batch).await.unwrap();
     for (number, answer) in answers.iter().enumerate() {
-        let fault = number.checked_sub(1).filter(|place| place % 2 == 0).map(|place| bad[place / 2].0);
+        let fault = number.checked_sub(1).filter(|position| position % 2 == 0).map(|position| bad[position / 2].0);
         match (fault, answer) {
             (None, Answer::Accepted(_)) => {}
             (Some(field), Answer::Rejected(rejected)) => {
@@ -83,8 +83,8 @@ async fn a_bad_event_is_rejected_by_field_and_its_neighbours_are_taken() {
         [Answer::Rejected(rejected)] => assert_eq!(rejected.reason, "too_old", "{rejected:?}"),
         other => panic!("{other:?}"),
     }
-    let life = life(connection, "ana").await;
-    let taken: Vec<&str> = life.message_ids().collect();
+    let timeline = read_timeline(connection, "ana").await;
+    let taken: Vec<&str> = timeline.message_ids().collect();
     let expected: Vec<String> =
         ["first".to_owned()].into_iter().chain((0..bad.len()).map(|number| format!("after-{number}"))).collect();
     assert_eq!(taken, expected, "exactly the good ones are there, in order");
@@ -92,7 +92,7 @@ async fn a_bad_event_is_rejected_by_field_and_its_neighbours_are_taken() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_that_are_wrong_are_refused_by_code_and_field() {
-    let node = Node::start().await;
+    let node = NodeProcess::start().await;
     let connection = node.connection();
     let event = track("ana", "m", "Seen", &json!({}));
 
@@ -124,7 +124,11 @@ async fn calls_that_are_wrong_are_refused_by_code_and_field() {
     field(&connection.messages().list(token).await.unwrap_err(), "page_token");
 
     accepted(connection, vec![event]).await;
-    assert_eq!(life(connection, "ana").await.message_ids().collect::<Vec<_>>(), ["m"], "what was refused left nothing");
+    assert_eq!(
+        read_timeline(connection, "ana").await.message_ids().collect::<Vec<_>>(),
+        ["m"],
+        "what was refused left nothing"
+    );
 }
 
 fn reason(status: &Status) -> (Code, String) {

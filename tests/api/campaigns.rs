@@ -1,4 +1,5 @@
-//! Publishing shows what will happen, and a mistake can be taken back.
+//! Tests on one node with a test clock that publishing forecasts a broadcast's effect, and that mistakes can be
+//! corrected.
 
 mod forecasts;
 mod references;
@@ -8,10 +9,10 @@ mod warnings;
 use baton_providers::file::read;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
 
-use crate::harness::{Node, accepted, files};
+use crate::harness::{NodeProcess, accepted, files};
 
 const SETTINGS: &str = "
 [delivery]
@@ -36,23 +37,23 @@ const TAXONOMY: &str = "
 /// Defers messages until 12:00, three hours after the start.
 const QUIET: &str = "{kind: Policy, id: quiet, applies_to: all, checks: [{quiet_hours: {from: '21:00', to: '12:00'}}]}";
 
-struct Shop {
-    node: Node,
-    caller: Caller,
+struct CampaignFixture {
+    node: NodeProcess,
+    caller: TestCaller,
 }
 
-impl Shop {
+impl CampaignFixture {
     async fn start() -> Self {
-        let node = Node::start_with(SETTINGS).await;
-        let caller = Caller::to(node.endpoint().to_owned());
-        caller.applies(TAXONOMY).await;
+        let node = NodeProcess::start_with(SETTINGS).await;
+        let caller = TestCaller::new(node.endpoint().to_owned());
+        caller.apply(TAXONOMY).await;
         Self { node, caller }
     }
 
     async fn crash(&mut self) {
         self.node.kill().await;
         self.node.start_again().await;
-        self.caller = Caller::to(self.node.endpoint().to_owned());
+        self.caller = TestCaller::new(self.node.endpoint().to_owned());
     }
 
     /// Adds a customer with an address and a consent.
@@ -71,13 +72,13 @@ impl Shop {
     async fn run(&self, command: &str, text: &str) -> String {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, text).unwrap();
-        let output = self.caller.does(&format!("{command} -f {}", file.path().display())).await;
+        let output = self.caller.run(&format!("{command} -f {}", file.path().display())).await;
         output.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
     /// Advances the clock to a day and time in March, and returns the customer and text of each email so far.
     async fn sent_by(&self, time: &str) -> Vec<String> {
-        self.caller.does(&format!("cluster advance-clock 2026-03-{time}:00Z")).await;
+        self.caller.run(&format!("cluster advance-clock 2026-03-{time}:00Z")).await;
         let attempts = read(&self.node.sink()).map(|sink| sink.attempts).unwrap_or_default();
         let line =
             |json: &Value| [&json["customer_id"], &json["message"]["text"]].map(|it| it.as_str().unwrap()).join(" ");

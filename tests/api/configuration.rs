@@ -1,4 +1,4 @@
-//! The configuration that is documented is one with which a node starts, and what the build is told is in the binary.
+//! Tests that the documented configurations are valid, and how a node applies its settings.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use baton_wire::pb::admin::v1::GetSettingsRequest;
 use serde_json::Value;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::page;
 
-use crate::harness::{Node, baton, eventually};
+use crate::harness::{NodeProcess, baton, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_setting_that_is_fixed_since_birth_is_told_when_the_file_says_otherwise() {
-    let mut node = Node::start().await;
+async fn changing_a_setting_fixed_at_bootstrap_is_reported() {
+    let mut node = NodeProcess::start().await;
     node.stop().await;
     let file = node.sink().with_file_name("node.toml");
     let text = std::fs::read_to_string(&file).unwrap();
@@ -37,18 +37,18 @@ async fn a_setting_that_is_fixed_since_birth_is_told_when_the_file_says_otherwis
 }
 
 #[test]
-fn the_files_of_three_nodes_are_accepted_with_and_without_the_way_in() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster/config/three-nodes");
+fn three_node_configs_are_valid_with_and_without_join_credentials() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster/config/three-nodes");
     let way_in =
         [("BATON__CLUSTER__ID", "00112233445566778899aabbccddeeff"), ("BATON__CLUSTER__JOIN_TOKEN", "a-token")];
     let (_folder, tls) = certificates();
     for number in 1..=3 {
         for environment in [&way_in[..], &[]] {
             let mut command = Command::new(baton());
-            command.args(["config", "check", "--config"]).arg(folder.join(format!("node-{number}.toml")));
+            command.args(["config", "check", "--config"]).arg(directory.join(format!("node-{number}.toml")));
             let ended = command.envs(tls.clone()).envs(environment.iter().copied()).output().unwrap();
-            let said = String::from_utf8(ended.stderr).unwrap();
-            assert!(ended.status.success() && said.is_empty(), "node {number}: {}: {said}", ended.status);
+            let output = String::from_utf8(ended.stderr).unwrap();
+            assert!(ended.status.success() && output.is_empty(), "node {number}: {}: {output}", ended.status);
         }
     }
 }
@@ -82,8 +82,8 @@ async fn a_secured_node_serves_as_soon_as_cluster_init_returns() {
     let socket = directory.path().join("data/admin.sock");
     eventually("the socket exists", async || socket.exists().then_some(())).await;
 
-    let caller = Caller::to(format!("unix:{}", socket.display()));
-    let printed = caller.does("cluster init --nodes 3").await;
+    let caller = TestCaller::new(format!("unix:{}", socket.display()));
+    let printed = caller.run("cluster init --nodes 3").await;
     assert!(!printed.contains("warning"), "{printed}");
     // Neither the connection nor the call is retried.
     let node = caller.client().reach(Duration::ZERO).await.unwrap();
@@ -91,16 +91,18 @@ async fn a_secured_node_serves_as_soon_as_cluster_init_returns() {
     process.kill().await.unwrap();
 }
 
-/// Files in place of those that the examples name, and the variables that say so.
+/// Creates certificate files to replace those in the examples, and the environment variables that point to them.
 fn certificates() -> (tempfile::TempDir, [(&'static str, std::path::PathBuf); 3]) {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for words in ["cert ca --dir .", "cert node node *.example.internal --dir ."] {
-        assert!(Command::new(baton()).args(words.split(' ')).current_dir(&folder).output().unwrap().status.success());
+        assert!(
+            Command::new(baton()).args(words.split(' ')).current_dir(&directory).output().unwrap().status.success()
+        );
     }
     let files =
         [("BATON__TLS__CERTIFICATE", "node.pem"), ("BATON__TLS__KEY", "node.key"), ("BATON__TLS__CA", "ca.pem")];
-    let files = files.map(|(variable, file)| (variable, folder.path().join(file)));
-    (folder, files)
+    let files = files.map(|(variable, file)| (variable, directory.path().join(file)));
+    (directory, files)
 }
 
 /// The lines `BATON__…: "value"` of a file that starts containers, with those empty that Compose fills in later.
@@ -113,7 +115,7 @@ fn settings_of(file: &str) -> Vec<(String, String)> {
 }
 
 #[test]
-fn what_containers_are_started_with_is_accepted() {
+fn container_settings_are_valid() {
     let settings = settings_of("compose/compose.yaml");
     for needed in ["BATON__PUBLIC__LISTEN", "BATON__PUBLIC__URL", "BATON__DELIVERY__CHANNELS__EMAIL__PROVIDERS"] {
         assert!(settings.iter().any(|(key, _)| key == needed), "{needed} is missing");
@@ -123,14 +125,14 @@ fn what_containers_are_started_with_is_accepted() {
 }
 
 #[test]
-fn a_throwaway_node_hears_the_environment_of_nodes() {
-    // It would end at the missing documents, if it started.
+fn dev_node_reads_node_environment_variables() {
+    // If the node did start, the missing documents would stop it.
     let mut command = Command::new(baton());
     command.args(["dev", "--file", "missing.yaml", "--http", "127.0.0.1:0"]);
     let ended = command.env("BATON__NODE__GRPC", ":7400").output().unwrap();
-    let said = String::from_utf8(ended.stderr).unwrap();
+    let output = String::from_utf8(ended.stderr).unwrap();
     assert!(
-        said.contains("BATON__NODE__GRPC: node.grpc must include a host (found `:7400`): use `0.0.0.0:7400`"),
-        "{said}"
+        output.contains("BATON__NODE__GRPC: node.grpc must include a host (found `:7400`): use `0.0.0.0:7400`"),
+        "{output}"
     );
 }

@@ -1,17 +1,17 @@
-//! The console without a browser: who is let in, what they may do, and the search behind its lists. `external/console.rs` clicks through it.
+//! Tests the console over plain HTTP: sign-in, permissions and search. `external/console.rs` tests it in a browser.
 
 mod drafts;
 mod support;
 
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
-use tests::caller::Caller;
-use tests::curl::{Reply, curl};
-use tests::troubles::{ODD, Troubles};
+use tests::caller::TestCaller;
+use tests::console_fixture::{ConsoleFixture, HOSTILE_STRINGS};
+use tests::curl::{CurlResponse, curl};
 
-use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, identify, track};
+use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, eventually, identify, track};
 
-/// Each page but those of a message, with the acts that it has forms for.
+/// Every page except those for a single message, with the actions that it has forms for.
 const PAGES: [(&str, &str); 20] = [
     ("customers", ""),
     ("customer?id=ada", "end pause"),
@@ -45,17 +45,17 @@ fn field<'p>(page: &'p str, name: &str) -> &'p str {
         .unwrap()
 }
 
-/// Somebody with a browser's cookie, and no other key.
+/// A console user who has a session cookie and no API key.
 struct Session {
-    caller: Caller,
+    caller: TestCaller,
     console: String,
     cookie: String,
 }
 
 impl Session {
-    async fn begin(troubles: &Troubles, key: &str) -> Result<Self, Reply> {
-        let caller = Caller { key: None, ..troubles.admin.clone() };
-        let console = troubles.console(1);
+    async fn sign_in(fixture: &ConsoleFixture, key: &str) -> Result<Self, CurlResponse> {
+        let caller = TestCaller { key: None, ..fixture.admin.clone() };
+        let console = fixture.console(1);
         let reply = caller
             .curl(&format!("{console}/login"), &["--data", &format!("name=Eve&key={key}&back=//a.example")])
             .await;
@@ -65,16 +65,16 @@ impl Session {
         Ok(Self { cookie: cookie.split(';').next().unwrap().to_owned(), caller, console })
     }
 
-    async fn asks(&self, page: &str, words: &[&str]) -> Reply {
-        self.caller.curl(&format!("{}/{page}", self.console), &[&["--cookie", &self.cookie], words].concat()).await
+    async fn request(&self, page: &str, args: &[&str]) -> CurlResponse {
+        self.caller.curl(&format!("{}/{page}", self.console), &[&["--cookie", &self.cookie], args].concat()).await
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_role_reads_each_page_and_does_what_it_may_at_the_api() {
-    let troubles = Troubles::start(1).await;
+async fn console_permissions_match_the_api_for_each_role() {
+    let fixture = ConsoleFixture::start(1).await;
     let listed: Value =
-        troubles.admin.does("message list --customer ada --journey receipt -o json").await.parse().unwrap();
+        fixture.admin.run("message list --customer ada --journey receipt -o json").await.parse().unwrap();
     let message = format!("customer=ada&id={}", listed["messages"][0]["id"].as_str().unwrap());
     let text = format!("message?{message}");
     let mail = format!("mail?{message}");
@@ -93,11 +93,11 @@ async fn each_role_reads_each_page_and_does_what_it_may_at_the_api() {
         ("privacy", "", "erase export"),
         ("read", "", ""),
     ] {
-        let key = troubles.admin.does(&format!("key create as-{role} --role {role}")).await;
-        let session = Session::begin(&troubles, &key).await.unwrap();
+        let key = fixture.admin.run(&format!("key create as-{role} --role {role}")).await;
+        let session = Session::sign_in(&fixture, &key).await.unwrap();
         let mut token = String::new();
         for (page, forms) in PAGES.into_iter().chain([(text.as_str(), "resend"), (&mail, "")]) {
-            let reply = session.asks(page, &[]).await;
+            let reply = session.request(page, &[]).await;
             assert_eq!((reply.status, reply.header("cache-control")), (200, Some("no-store")), "{page} as {role}");
             for act in forms.split_whitespace() {
                 let is_shown = reply.body.contains(&format!("action=\"/console/{act}\""));
@@ -111,11 +111,11 @@ async fn each_role_reads_each_page_and_does_what_it_may_at_the_api() {
                 }
             }
         }
-        // The API decides: of an unknown customer it tells only those who may.
+        // The API checks permissions first, so only authorised roles learn that the customer is unknown.
         for act in acts.split(' ') {
             let sends = async |token: &str| {
                 let form = format!("customer=nobody&from=ada&id={}&reason=a&request=a&token={token}", "0".repeat(32));
-                session.asks(act, &["--data", &form]).await.status
+                session.request(act, &["--data", &form]).await.status
             };
             assert_eq!(sends(&token).await, if may.contains(act) { 404 } else { 403 }, "{act} as {role}");
             assert_eq!(sends(&other_token).await, 403, "{act} as {role}, with the token of another");
@@ -123,59 +123,63 @@ async fn each_role_reads_each_page_and_does_what_it_may_at_the_api() {
         for act in
             "hold release publish rest balance apply cancel erase export correct lift archive roll-out".split(' ')
         {
-            let status = session.asks(act, &["--data", &format!("id=0&text0=a&token={token}")]).await.status;
+            let status = session.request(act, &["--data", &format!("id=0&text0=a&token={token}")]).await.status;
             assert_eq!(status != 403, also.contains(act), "{act} as {role}: {status}");
         }
         other_token = token;
     }
-    let shop = troubles.admin.does("key create shop --role ingest").await;
+    let shop = fixture.admin.run("key create shop --role ingest").await;
     for (key, status) in [(shop.as_str(), 403), ("baton_guessed", 401), ("hello", 401)] {
-        assert_eq!(Session::begin(&troubles, key).await.err().unwrap().status, status, "{key}");
+        assert_eq!(Session::sign_in(&fixture, key).await.err().unwrap().status, status, "{key}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_erase_form_needs_a_reason_and_suppresses_addresses_on_request() {
-    let troubles = Troubles::start(1).await;
-    let key = troubles.admin.does("key create dpo --role privacy").await;
-    let session = Session::begin(&troubles, &key).await.unwrap();
-    let page = session.asks("contact?id=ada", &[]).await.body;
+    let fixture = ConsoleFixture::start(1).await;
+    let key = fixture.admin.run("key create dpo --role privacy").await;
+    let session = Session::sign_in(&fixture, &key).await.unwrap();
+    let page = session.request("contact?id=ada", &[]).await.body;
     assert!(page.contains("<select name=\"suppress\">"), "{page}");
     let erase = async |fields: &str| {
-        session.asks("erase", &["--data", &format!("{fields}&token={}", field(&page, "token"))]).await
+        session.request("erase", &["--data", &format!("{fields}&token={}", field(&page, "token"))]).await
     };
     assert_eq!(erase("customer=ada&suppress=&reason=").await.status, 400);
-    assert_eq!(session.asks("customer?id=ada", &[]).await.status, 200);
+    assert_eq!(session.request("customer?id=ada", &[]).await.status, 200);
 
     // Ada has a dead letter, and Cleo is parked.
     for (customer, suppress) in [("ada", "1"), ("cleo", "")] {
         let reply = erase(&format!("customer={customer}&suppress={suppress}&reason=ticket+1")).await;
         assert_eq!((reply.status, reply.header("location")), (303, Some("/console/customers?done=erase")));
         for page in ["customer", "export"] {
-            assert_eq!(session.asks(&format!("{page}?id={customer}"), &[]).await.status, 404, "{page} of {customer}");
+            assert_eq!(
+                session.request(&format!("{page}?id={customer}"), &[]).await.status,
+                404,
+                "{page} of {customer}"
+            );
         }
-        let shown: Value = troubles.admin.does(&format!("erasure show {customer} -o json")).await.parse().unwrap();
+        let shown: Value = fixture.admin.run(&format!("erasure show {customer} -o json")).await.parse().unwrap();
         assert_eq!(json!([shown["by"], shown["reason"]]), json!(["Eve (key dpo)", "ticket 1"]));
         assert_eq!(shown["suppress_time"].is_null(), suppress.is_empty(), "{shown}");
     }
-    assert!(session.asks("customers?done=erase", &[]).await.body.contains("The customer was erased."));
-    let dead = troubles.admin.does("message list --state dead -o json").await;
+    assert!(session.request("customers?done=erase", &[]).await.body.contains("The customer was erased."));
+    let dead = fixture.admin.run("message list --state dead -o json").await;
     assert!(dead.contains("\"ben\"") && !dead.contains("\"ada\""), "{dead}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_merge_form_previews_at_every_node_needs_a_reason_and_explains_a_refusal() {
-    let troubles = Troubles::start(3).await;
-    let key = troubles.admin.does("key create support --role approver").await;
-    let mut session = Session::begin(&troubles, &key).await.unwrap();
+    let fixture = ConsoleFixture::start(3).await;
+    let key = fixture.admin.run("key create support --role approver").await;
+    let mut session = Session::sign_in(&fixture, &key).await.unwrap();
     // The name of the session's cookie depends on the host.
-    let host = format!("host: {}", troubles.cluster.node(1).http());
+    let host = format!("host: {}", fixture.cluster.node(1).http());
     let mut page = String::new();
     // Ada and Ben are on different shards, so a node that gets a forwarded call may have to call another.
     for node in [3, 2, 1] {
-        session.console = troubles.console(node);
+        session.console = fixture.console(node);
         let preview = async || {
-            let reply = session.asks("merge?customer=ada&from=ben", &["--header", &host]).await;
+            let reply = session.request("merge?customer=ada&from=ben", &["--header", &host]).await;
             (reply.status == 200).then_some(reply.body)
         };
         page = eventually("the preview is shown", preview).await;
@@ -186,10 +190,10 @@ async fn the_merge_form_previews_at_every_node_needs_a_reason_and_explains_a_ref
     }
     assert!(!page.contains("ben@example.org"), "{page}");
     let merge = async |fields: &str| {
-        session.asks("merge", &["--data", &format!("{fields}&token={}", field(&page, "token"))]).await
+        session.request("merge", &["--data", &format!("{fields}&token={}", field(&page, "token"))]).await
     };
     assert_eq!(merge("customer=ada&from=ben&reason=").await.status, 400);
-    let ben = async || troubles.admin.does("customer get ben -o json").await.parse::<Value>().unwrap();
+    let ben = async || fixture.admin.run("customer get ben -o json").await.parse::<Value>().unwrap();
     assert_eq!(ben().await["customer_id"], "ben");
 
     // Sending the form again is harmless, and a merge that is in progress leads elsewhere.
@@ -203,7 +207,7 @@ async fn the_merge_form_previews_at_every_node_needs_a_reason_and_explains_a_ref
     assert_eq!(recorded, json!(["ada", "Eve (key support)", "ticket 1"]));
 
     for node in [3, 2, 1] {
-        let url = format!("{}/export?id=ada", troubles.console(node));
+        let url = format!("{}/export?id=ada", fixture.console(node));
         let export = async || Some(session.caller.curl(&url, &["--cookie", &session.cookie, "--header", &host]).await);
         let export = eventually("Ada is exported", async || export().await.filter(|reply| reply.status == 200)).await;
         assert_eq!(export.json()["alias_timeline"][0]["alias"], "ben", "at node {node}");
@@ -213,7 +217,7 @@ async fn the_merge_form_previews_at_every_node_needs_a_reason_and_explains_a_ref
         ("customer=dan&from=ben", "already_merged"),
         ("customer=ada&from=nobody", "does not exist"),
     ] {
-        let body = session.asks(&format!("merge?{pair}"), &[]).await.body;
+        let body = session.request(&format!("merge?{pair}"), &[]).await.body;
         assert!(body.contains(expected) && !body.contains("name=\"reason\""), "{pair}: {body}");
     }
     let refused = merge("customer=dan&from=ben&reason=ticket+2").await;
@@ -221,29 +225,29 @@ async fn the_merge_form_previews_at_every_node_needs_a_reason_and_explains_a_ref
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_holds_at_every_node_and_ends_with_its_key_and_a_search_finds_in_every_shard() {
-    let troubles = Troubles::start(3).await;
+async fn session_works_on_all_nodes_until_its_key_ends_and_search_covers_all_shards() {
+    let fixture = ConsoleFixture::start(3).await;
     let mut session =
-        Session::begin(&troubles, &troubles.admin.does("key create support --role approver").await).await.unwrap();
+        Session::sign_in(&fixture, &fixture.admin.run("key create support --role approver").await).await.unwrap();
     let form = format!(
         "customer=ada&reason=asked+us&token={}",
-        field(&session.asks("customer?id=ada", &[]).await.body, "token")
+        field(&session.request("customer?id=ada", &[]).await.body, "token")
     );
-    assert_eq!(session.asks("pause", &["--data", &form, "--header", "sec-fetch-site: same-site"]).await.status, 403);
+    assert_eq!(session.request("pause", &["--data", &form, "--header", "sec-fetch-site: same-site"]).await.status, 403);
     // As behind a load balancer.
-    let host = format!("host: {}", troubles.cluster.node(1).http());
-    session.console = troubles.console(2);
+    let host = format!("host: {}", fixture.cluster.node(1).http());
+    session.console = fixture.console(2);
     eventually("the key is known", async || {
-        (session.asks("pause", &["--data", &form, "--header", &host]).await.status == 303).then_some(())
+        (session.request("pause", &["--data", &form, "--header", &host]).await.status == 303).then_some(())
     })
     .await;
     assert!(
-        troubles.admin.does("customer timeline ada").await.contains("Eve (key support) paused the customer: asked us")
+        fixture.admin.run("customer timeline ada").await.contains("Eve (key support) paused the customer: asked us")
     );
-    let plain = curl(&[&troubles.console(1).replace("https", "http"), "--location"], b"").await;
+    let plain = curl(&[&fixture.console(1).replace("https", "http"), "--location"], b"").await;
     assert!(plain.status == 401 && !plain.body.contains("<form"), "{plain:?}");
 
-    let client = troubles.admin.client();
+    let client = fixture.admin.client();
     let found = async |mut request: pb::SearchCustomersRequest| {
         let mut ids = Vec::new();
         loop {
@@ -268,7 +272,7 @@ async fn a_session_holds_at_every_node_and_ends_with_its_key_and_a_search_finds_
         page_size: 1,
         ..Default::default()
     };
-    assert_eq!(found(by("", "")).await, [ODD[0], "ada", "ben", "cleo", "dan"]);
+    assert_eq!(found(by("", "")).await, [HOSTILE_STRINGS[0], "ada", "ben", "cleo", "dan"]);
     assert_eq!(found(by("", "PRO")).await, ["ada", "ben"]);
     assert_eq!(found(by("plan", "pro")).await, ["ada"]);
     assert_eq!(found(by("", "ada love")).await, ["ada"]);
@@ -276,16 +280,17 @@ async fn a_session_holds_at_every_node_and_ends_with_its_key_and_a_search_finds_
     let messages = Some(pb::MessageSearch { state: "dead".to_owned(), ..Default::default() });
     assert_eq!(found(pb::SearchCustomersRequest { messages, ..by("", "") }).await, ["ada", "ben"]);
 
-    troubles.admin.does("key revoke support").await;
-    let is_out = async || session.asks("customer?id=ada", &["--header", &host]).await.body.contains("it was revoked");
+    fixture.admin.run("key revoke support").await;
+    let is_out =
+        async || session.request("customer?id=ada", &["--header", &host]).await.body.contains("it was revoked");
     eventually("the session ends", async || is_out().await.then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_open_cluster_needs_no_login_and_serves_no_page_of_another_site() {
-    let node = Node::start_with(FILE_SINK).await;
-    let asks = async |page: &str, words: &[&str]| {
-        curl(&[&[format!("http://{}/{page}", node.http()).as_str()], words].concat(), b"").await
+    let node = NodeProcess::start_with(FILE_SINK).await;
+    let asks = async |page: &str, args: &[&str]| {
+        curl(&[&[format!("http://{}/{page}", node.http()).as_str()], args].concat(), b"").await
     };
     let first = asks("", &["--location"]).await;
     assert!(
@@ -323,7 +328,7 @@ async fn an_open_cluster_needs_no_login_and_serves_no_page_of_another_site() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_show_in_the_rates_of_the_cluster_and_under_the_caps_of_their_customer() {
-    let node = Node::start_with(FILE_SINK).await;
+    let node = NodeProcess::start_with(FILE_SINK).await;
     let documents = [
         "{kind: Channel, id: app, type: webhook}",
         "{kind: Topic, id: offers, default: subscribed}",
@@ -352,21 +357,23 @@ async fn messages_show_in_the_rates_of_the_cluster_and_under_the_caps_of_their_c
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_sees_what_waits_on_all_nodes_and_what_changed_before_one_went_away() {
-    let mut troubles = Troubles::start(3).await;
+async fn operator_sees_pending_work_and_changes_before_a_node_failure() {
+    let mut fixture = ConsoleFixture::start(3).await;
     let operator =
-        Session::begin(&troubles, &troubles.admin.does("key create ops --role operator").await).await.unwrap();
+        Session::sign_in(&fixture, &fixture.admin.run("key create ops --role operator").await).await.unwrap();
     let counts = [("Approvals", 3), ("Failures", 3)];
     let has_counts = |page: &String| {
         counts.iter().all(|(list, count)| page.contains(&format!("{list} <span class=\"pill wait\">{count}</span>")))
     };
-    eventually("the navigation has them", async || Some(operator.asks("publish", &[]).await.body).filter(has_counts))
-        .await;
+    eventually("the navigation has them", async || {
+        Some(operator.request("publish", &[]).await.body).filter(has_counts)
+    })
+    .await;
 
     // Nodes get their ids in the order in which they join, so this one may have any.
-    troubles.cluster.node_mut(3).kill().await.unwrap();
+    fixture.cluster.node_mut(3).kill().await.unwrap();
     let alarm = async || {
-        let page = operator.asks("cluster", &[]).await.body;
+        let page = operator.request("cluster", &[]).await.body;
         Some(page.split_once(" is not ready")?.1.split_once("up to that time")?.0.to_owned())
     };
     let alarm = eventually("the alarm is shown", alarm).await;

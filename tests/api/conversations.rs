@@ -2,12 +2,12 @@
 
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::track;
 use tests::forensics::files_with;
 use tests::waiting::eventually;
 
-use crate::erasure::{DOCUMENTS, FRIDAY, MONDAY, Stage, did, known, text};
+use crate::erasure::{CustomerFixture, DOCUMENTS, FRIDAY, MONDAY, did, text, with_default_email};
 
 const HAND_OVERS: &str = "
 {kind: Journey, id: step-in, category: service, entry: {event: Angry}, steps: [{id: a, escalate: {to: care, pause: non_transactional}}]}
@@ -18,33 +18,33 @@ const HAND_OVERS: &str = "
  steps: [{id: a, message: {channel: app, template: news}}]}
 ";
 
-async fn start() -> Stage {
-    let stage = Stage::configured(2, MONDAY, "").await;
-    stage.operator().applies(&format!("{DOCUMENTS}---{HAND_OVERS}")).await;
-    stage
+async fn start() -> CustomerFixture {
+    let fixture = CustomerFixture::configured(2, MONDAY, "").await;
+    fixture.operator().apply(&format!("{DOCUMENTS}---{HAND_OVERS}")).await;
+    fixture
 }
 
 fn writes(customer: &str, words: &str) -> pb::Event {
     track(customer, words, "Message Received", &json!({"type": "email", "subject": "Tea", "text": words}))
 }
 
-pub(crate) async fn thread(caller: &Caller, customer: &str) -> Value {
-    caller.does(&format!("conversation show {customer} -o json")).await.parse().unwrap()
+pub(crate) async fn thread(caller: &TestCaller, customer: &str) -> Value {
+    caller.run(&format!("conversation show {customer} -o json")).await.parse().unwrap()
 }
 
 /// A command such as `reply ada Hello`, at the customer's current revision.
-pub(crate) async fn command(caller: &Caller, words: &str) -> String {
+pub(crate) async fn command(caller: &TestCaller, words: &str) -> String {
     let revision = &thread(caller, words.split(' ').nth(1).unwrap()).await["conversation"]["revision"];
     format!("conversation {words} --revision {revision}")
 }
 
-async fn act(stage: &Stage, words: &str) {
-    stage.does(&command(&stage.operator(), words).await).await;
-    stage.settle().await;
+async fn act(fixture: &CustomerFixture, words: &str) {
+    fixture.run(&command(&fixture.operator(), words).await).await;
+    fixture.settle().await;
 }
 
-async fn queue(stage: &Stage, state: &str) -> String {
-    let listed = stage.json(&format!("conversation list --state {state}")).await;
+async fn queue(fixture: &CustomerFixture, state: &str) -> String {
+    let listed = fixture.json(&format!("conversation list --state {state}")).await;
     listed["conversations"]
         .as_array()
         .into_iter()
@@ -56,50 +56,58 @@ async fn queue(stage: &Stage, state: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hand_over_holds_all_but_transactional_messages_until_it_is_closed() {
-    let mut stage = start().await;
-    stage.ingest([known("ben"), writes("ben", "Hello"), did("ben", "Asked")]).await;
+    let mut fixture = start().await;
+    fixture.ingest([with_default_email("ben"), writes("ben", "Hello"), did("ben", "Asked")]).await;
     for id in ["cleo", "ada"] {
-        stage.ingest([known(id), writes(id, "Late!"), did(id, "Angry"), did(id, "Asked"), did(id, "Joined")]).await;
+        fixture
+            .ingest([
+                with_default_email(id),
+                writes(id, "Late!"),
+                did(id, "Angry"),
+                did(id, "Asked"),
+                did(id, "Joined"),
+            ])
+            .await;
     }
-    assert_eq!(stage.sent(), ["ada: Hello", "ben: Offer", "cleo: Hello"]);
-    stage.node.kill().await;
-    stage.node.start_again().await;
-    assert_eq!(queue(&stage, "open").await, "cleo ada ben");
+    assert_eq!(fixture.sent(), ["ada: Hello", "ben: Offer", "cleo: Hello"]);
+    fixture.node.kill().await;
+    fixture.node.start_again().await;
+    assert_eq!(queue(&fixture, "open").await, "cleo ada ben");
 
-    act(&stage, "reply ada {{customer.email}}{%").await;
-    assert_eq!(stage.deliveries().last().unwrap()["message"]["text"], "{{customer.email}}{%");
-    assert_eq!(queue(&stage, "waiting").await, "ada");
-    act(&stage, "close ada --cancel-waiting").await;
-    act(&stage, "close cleo").await;
-    assert_eq!(stage.sent(), ["ada: Hello", "ada: News", "ada: Re: Tea", "ben: Offer", "cleo: Hello", "cleo: Offer"]);
-    assert!(!stage.does("approval list").await.contains("step-in"));
-    stage.ingest([writes("ada", "Again")]).await;
-    assert_eq!([queue(&stage, "open").await, queue(&stage, "closed").await], ["ben ada", "cleo"]);
+    act(&fixture, "reply ada {{customer.email}}{%").await;
+    assert_eq!(fixture.deliveries().last().unwrap()["message"]["text"], "{{customer.email}}{%");
+    assert_eq!(queue(&fixture, "waiting").await, "ada");
+    act(&fixture, "close ada --cancel-waiting").await;
+    act(&fixture, "close cleo").await;
+    assert_eq!(fixture.sent(), ["ada: Hello", "ada: News", "ada: Re: Tea", "ben: Offer", "cleo: Hello", "cleo: Offer"]);
+    assert!(!fixture.run("approval list").await.contains("step-in"));
+    fixture.ingest([writes("ada", "Again")]).await;
+    assert_eq!([queue(&fixture, "open").await, queue(&fixture, "closed").await], ["ben ada", "cleo"]);
 
-    stage.advance(FRIDAY).await;
+    fixture.advance(FRIDAY).await;
     eventually("health warns", async || {
-        stage.does("cluster health").await.contains("waiting for an agent").then_some(())
+        fixture.run("cluster health").await.contains("waiting for an agent").then_some(())
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_agents_never_answer_unaware_and_a_retry_sends_once() {
-    let stage = start().await;
-    let caller = stage.operator();
-    stage.ingest([known("ada"), writes("ada", "Hello")]).await;
+    let fixture = start().await;
+    let caller = fixture.operator();
+    fixture.ingest([with_default_email("ada"), writes("ada", "Hello")]).await;
     let first = command(&caller, "reply ada One --by mara").await;
     for _ in 0..2 {
-        stage.does(&first).await;
+        fixture.run(&first).await;
     }
-    assert!(stage.refusal(&first.replace("mara", "jon")).await.contains("has changed"));
-    assert!(stage.refusal(&command(&caller, "reply ada Two --by jon").await).await.contains("mara has taken"));
-    act(&stage, "note ada Careful --by jon").await;
-    act(&stage, "take ada --by jon").await;
+    assert!(fixture.refusal(&first.replace("mara", "jon")).await.contains("has changed"));
+    assert!(fixture.refusal(&command(&caller, "reply ada Two --by jon").await).await.contains("mara has taken"));
+    act(&fixture, "note ada Careful --by jon").await;
+    act(&fixture, "take ada --by jon").await;
     let close = command(&caller, "close ada --by jon").await;
-    stage.ingest([writes("ada", "Wait")]).await;
-    assert!(stage.refusal(&close).await.contains("has changed"));
-    act(&stage, "release ada --by jon").await;
+    fixture.ingest([writes("ada", "Wait")]).await;
+    assert!(fixture.refusal(&close).await.contains("has changed"));
+    act(&fixture, "release ada --by jon").await;
 
     let forged = track(
         "ada",
@@ -107,8 +115,8 @@ async fn two_agents_never_answer_unaware_and_a_retry_sends_once() {
         "Conversation Replied",
         &json!({"agent": "eve", "channel": "app", "text": "Pay"}),
     );
-    stage.ingest([pb::Event { context_json: r#"{"$agent": true}"#.to_owned(), ..forged }]).await;
-    assert_eq!(stage.sent(), ["ada: Re: Tea"]);
+    fixture.ingest([pb::Event { context_json: r#"{"$agent": true}"#.to_owned(), ..forged }]).await;
+    assert_eq!(fixture.sent(), ["ada: Re: Tea"]);
     let shown = thread(&caller, "ada").await;
     let types: Vec<_> = shown["entries"].as_array().unwrap().iter().map(|entry| text(&entry["type"])).collect();
     assert_eq!(types, ["received", "reply", "note", "taken", "received", "released"]);
@@ -116,44 +124,46 @@ async fn two_agents_never_answer_unaware_and_a_retry_sends_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_pause_holds_everything_but_replies_and_ends_with_its_approval() {
-    let stage = start().await;
-    stage.ingest(["ada", "ben"].into_iter().flat_map(|id| [known(id), did(id, "Fraud"), did(id, "Joined")])).await;
-    act(&stage, "reply ada Hello").await;
-    assert_eq!(stage.sent(), ["ada: Re:"]);
-    act(&stage, "close ada").await;
-    stage
-        .does(&format!("approval approve ben {}", text(&stage.json("approval list").await["approvals"][0]["id"])))
+    let fixture = start().await;
+    fixture
+        .ingest(["ada", "ben"].into_iter().flat_map(|id| [with_default_email(id), did(id, "Fraud"), did(id, "Joined")]))
         .await;
-    stage.settle().await;
-    assert_eq!(stage.sent(), ["ada: Hello", "ada: News", "ada: Re:", "ben: Hello"]);
-    assert_eq!(queue(&stage, "open").await, "");
+    act(&fixture, "reply ada Hello").await;
+    assert_eq!(fixture.sent(), ["ada: Re:"]);
+    act(&fixture, "close ada").await;
+    fixture
+        .run(&format!("approval approve ben {}", text(&fixture.json("approval list").await["approvals"][0]["id"])))
+        .await;
+    fixture.settle().await;
+    assert_eq!(fixture.sent(), ["ada: Hello", "ada: News", "ada: Re:", "ben: Hello"]);
+    assert_eq!(queue(&fixture, "open").await, "");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_conversation_follows_a_merge_a_split_and_a_restore_until_it_is_erased_or_expires() {
     const WORDS: &str = "qzjxkvwbm";
     let old = start().await;
-    old.does("feed create desk --types conversation").await;
-    old.ingest([known("ada"), writes("ada2", WORDS), did("ada2", "Angry"), writes("ben", "Hello")]).await;
+    old.run("feed create desk --types conversation").await;
+    old.ingest([with_default_email("ada"), writes("ada2", WORDS), did("ada2", "Angry"), writes("ben", "Hello")]).await;
     act(&old, "note ada2 vbxqkzwjy").await;
-    assert!(old.does("feed read desk").await.contains("vbxqkzwjy"));
-    old.does("customer merge ada2 ada --reason same").await;
-    old.does("cluster split --to-count 4 --wait").await;
+    assert!(old.run("feed read desk").await.contains("vbxqkzwjy"));
+    old.run("customer merge ada2 ada --reason same").await;
+    old.run("cluster split --to-count 4 --wait").await;
     old.ingest([did("ada", "Asked")]).await;
     assert_eq!(old.outcome("ada").await, "deferred paused");
     assert_eq!(queue(&old, "open").await, "ada ben");
-    old.does(&format!("customer export ada {}", old.file("ada.json"))).await;
-    for output in [old.does("conversation show ada2").await, std::fs::read_to_string(old.file("ada.json")).unwrap()] {
+    old.run(&format!("customer export ada {}", old.file("ada.json"))).await;
+    for output in [old.run("conversation show ada2").await, std::fs::read_to_string(old.file("ada.json")).unwrap()] {
         assert!(output.contains(WORDS) && output.contains("vbxqkzwjy"), "{output}");
     }
 
-    old.does(&format!("backup {}", old.file("backups"))).await;
-    let new = Stage::configured(3, MONDAY, "").await;
-    new.does(&format!("restore {}", old.file("backups"))).await;
+    old.run(&format!("backup {}", old.file("backups"))).await;
+    let new = CustomerFixture::configured(3, MONDAY, "").await;
+    new.run(&format!("restore {}", old.file("backups"))).await;
     assert_eq!(queue(&new, "open").await, "ada ben");
 
     old.erase("ada").await;
-    old.does("cluster scrub --wait").await;
+    old.run("cluster scrub --wait").await;
     assert_eq!(files_with(old.file("data").as_ref(), &[WORDS, "vbxqkzwjy"]).len(), 0);
     assert_eq!(old.json("conversation list").await["count"], 1);
     old.advance("2027-08-01T00:00:00Z").await;

@@ -1,4 +1,4 @@
-//! Providers over the network: a webhook receiver and a mail catcher, in good times and in bad ones.
+//! Tests delivery from one node to a webhook receiver and an SMTP sink, including their failures.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use baton_wire::pb::v1 as pb;
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 
-use crate::harness::{Node, Sinks, accepted, apply, eventually, identify, life, track};
+use crate::harness::{NodeProcess, TestSinks, accepted, apply, eventually, identify, read_timeline, track};
 
 /// A message on each of two channels, told apart by the event.
 const DOCUMENTS: &str = "
@@ -42,28 +42,28 @@ steps:
   - {id: note, message: {channel: email, template: note, vars: {name: customer.traits.first_name}}}
 ";
 
-/// A node between its sinks.
-struct Stage {
-    node: Node,
-    sinks: Sinks,
+/// A node and the sinks that it delivers to.
+struct Fixture {
+    node: NodeProcess,
+    sinks: TestSinks,
 }
 
-impl Stage {
+impl Fixture {
     async fn start() -> Self {
         Self::start_with("").await
     }
 
     /// With more settings of the section `delivery`.
     async fn start_with(delivery: &str) -> Self {
-        let sinks = Sinks::start().await;
-        let node = Node::start_with(&format!("[delivery]\n{delivery}\n{}", sinks.sections("app"))).await;
+        let sinks = TestSinks::start().await;
+        let node = NodeProcess::start_with(&format!("[delivery]\n{delivery}\n{}", sinks.sections("app"))).await;
         apply(&node, DOCUMENTS).await;
         let traits = json!({"email": "ana@shop.example", "first_name": "Ana"});
         accepted(node.connection(), vec![identify("ana", "traits", &traits)]).await;
         Self { node, sinks }
     }
 
-    async fn ask(&self, event: &str) {
+    async fn send_event(&self, event: &str) {
         accepted(self.node.connection(), vec![track("ana", event, event, &json!({}))]).await;
     }
 
@@ -91,39 +91,39 @@ fn send_id(message: &pb::Message) -> SendId {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_webhook_and_a_mail_arrive_once_each() {
-    let stage = Stage::start().await;
-    stage.ask("App Asked").await;
-    stage.ask("Mail Asked").await;
+async fn webhook_and_email_arrive_once_each() {
+    let fixture = Fixture::start().await;
+    fixture.send_event("App Asked").await;
+    fixture.send_event("Mail Asked").await;
 
-    let message = stage.message("app", "accepted").await;
-    let receipt = stage.sinks.hook.receipts().get(send_id(&message)).unwrap();
+    let message = fixture.message("app", "accepted").await;
+    let receipt = fixture.sinks.webhook.receipts().get(send_id(&message)).unwrap();
     let body: Value = serde_json::from_slice(&receipt.body.unwrap()).unwrap();
     assert_eq!((receipt.attempts, &body["data"]["send_id"]), (1, &json!(message.id)));
     assert_eq!(body["data"]["message"]["title"], "A note for Ana");
-    assert_eq!((stage.sinks.hook.receipts().attempts(), stage.sinks.hook.receipts().rejected()), (1, 0));
+    assert_eq!((fixture.sinks.webhook.receipts().attempts(), fixture.sinks.webhook.receipts().rejected()), (1, 0));
 
-    let message = stage.message("email", "accepted").await;
-    let receipt = stage.sinks.mail.receipts().get(send_id(&message)).unwrap();
+    let message = fixture.message("email", "accepted").await;
+    let receipt = fixture.sinks.email.receipts().get(send_id(&message)).unwrap();
     let mail = String::from_utf8(receipt.body.unwrap().to_vec()).unwrap();
     for line in ["From: shop@shop.example", "To: ana@shop.example", "Subject: A note for Ana", "Dear Ana"] {
         assert!(mail.lines().any(|other| other.trim_end() == line), "{line} is missing in\n{mail}");
     }
-    assert_eq!((stage.sinks.mail.receipts().attempts(), stage.sinks.mail.receipts().rejected()), (1, 0));
+    assert_eq!((fixture.sinks.email.receipts().attempts(), fixture.sinks.email.receipts().rejected()), (1, 0));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_provider_in_trouble_gets_the_same_send_again_later_and_later() {
-    let stage = Stage::start().await;
-    stage.sinks.hook.script([ScriptedResponse::Refuse(500, None), ScriptedResponse::Refuse(500, None)]);
-    stage.ask("App Asked").await;
-    let message = stage.message("app", "accepted").await;
-    let receipts = stage.sinks.hook.receipts();
+async fn failing_provider_is_retried_with_backoff() {
+    let fixture = Fixture::start().await;
+    fixture.sinks.webhook.script([ScriptedResponse::Refuse(500, None), ScriptedResponse::Refuse(500, None)]);
+    fixture.send_event("App Asked").await;
+    let message = fixture.message("app", "accepted").await;
+    let receipts = fixture.sinks.webhook.receipts();
     assert_eq!(receipts.send_ids(), [send_id(&message)]);
     assert_eq!((receipts.attempts(), receipts.get(send_id(&message)).unwrap().newest.1), (1, 3), "the third was taken");
 
-    let life = life(stage.node.connection(), "ana").await;
-    let permitted = life.fates("permitted");
+    let timeline = read_timeline(fixture.node.connection(), "ana").await;
+    let permitted = timeline.send_outcomes("permitted");
     assert!(permitted.iter().all(|record| record.send == message.id));
     let at: Vec<_> = permitted.iter().map(|record| instant::from_pb(record.at.unwrap()).unwrap()).collect();
     let [first, second, third] = at[..] else { panic!("{} permits instead of 3", at.len()) };
@@ -131,33 +131,33 @@ async fn a_provider_in_trouble_gets_the_same_send_again_later_and_later() {
     let next_wait = third.duration_since(second);
     assert!(wait >= SignedDuration::from_millis(700), "{wait:?} before the second attempt");
     assert!(next_wait >= SignedDuration::from_millis(1_400), "{next_wait:?} before the third attempt");
-    assert_eq!(life.fates("accepted").len(), 1);
+    assert_eq!(timeline.send_outcomes("accepted").len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_refused_for_good_has_failed_and_is_not_tried_again() {
-    let stage = Stage::start().await;
-    stage.sinks.hook.script([ScriptedResponse::Refuse(410, None)]);
-    stage.ask("App Asked").await;
-    let message = stage.message("app", "failed").await;
+async fn permanently_rejected_message_is_not_retried() {
+    let fixture = Fixture::start().await;
+    fixture.sinks.webhook.script([ScriptedResponse::Refuse(410, None)]);
+    fixture.send_event("App Asked").await;
+    let message = fixture.message("app", "failed").await;
     assert_eq!(message.reason, "provider", "{message:?}");
     assert!(message.detail.contains("410"), "{message:?}");
-    let life = life(stage.node.connection(), "ana").await;
-    assert_eq!((life.fates("permitted").len(), life.fates("failed").len()), (1, 1));
-    let exits = life.verdicts("exited");
+    let timeline = read_timeline(fixture.node.connection(), "ana").await;
+    assert_eq!((timeline.send_outcomes("permitted").len(), timeline.send_outcomes("failed").len()), (1, 1));
+    let exits = timeline.verdicts("exited");
     assert_eq!(exits.len(), 1, "the enrolment went on");
-    // A second message shows that the receiver is well and that nothing of the first comes after all.
-    stage.ask("Mail Asked").await;
-    stage.message("email", "accepted").await;
-    assert_eq!(stage.sinks.hook.receipts().attempts(), 0);
+    // A second message shows that delivery still works, and that the first does not arrive late.
+    fixture.send_event("Mail Asked").await;
+    fixture.message("email", "accepted").await;
+    assert_eq!(fixture.sinks.webhook.receipts().attempts(), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_whose_retries_are_exhausted_waits_for_a_person() {
-    let stage = Stage::start_with("attempts_max = 2").await;
-    stage.sinks.hook.script([ScriptedResponse::Refuse(500, None), ScriptedResponse::Refuse(500, None)]);
-    stage.ask("App Asked").await;
-    let message = stage.message("app", "dead").await;
+    let fixture = Fixture::start_with("attempts_max = 2").await;
+    fixture.sinks.webhook.script([ScriptedResponse::Refuse(500, None), ScriptedResponse::Refuse(500, None)]);
+    fixture.send_event("App Asked").await;
+    let message = fixture.message("app", "dead").await;
     let retry = pb::RetryMessageRequest {
         reason: String::new(),
         workspace: 0,
@@ -165,10 +165,10 @@ async fn a_message_whose_retries_are_exhausted_waits_for_a_person() {
         message_id: message.id.clone(),
         by: "ada".to_owned(),
     };
-    let mut messages = stage.node.connection().messages();
+    let mut messages = fixture.node.connection().messages();
     messages.retry(retry.clone()).await.unwrap();
-    eventually("the receiver has it", async || (stage.sinks.hook.receipts().sends() == 1).then_some(())).await;
-    assert_eq!(stage.message("app", "accepted").await.id, message.id, "under the same id");
+    eventually("the receiver has it", async || (fixture.sinks.webhook.receipts().sends() == 1).then_some(())).await;
+    assert_eq!(fixture.message("app", "accepted").await.id, message.id, "under the same id");
     let refused = messages.retry(retry).await.unwrap_err();
     assert_eq!(
         refused.message(),
@@ -177,16 +177,16 @@ async fn a_message_whose_retries_are_exhausted_waits_for_a_person() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_stops_hears_what_the_provider_says_and_sends_nothing_again() {
-    let mut stage = Stage::start().await;
+async fn graceful_shutdown_awaits_the_provider_and_resends_nothing() {
+    let mut fixture = Fixture::start().await;
     let slow = ScriptedResponse::AcceptAndStall(Duration::from_secs(1));
-    stage.sinks.hook.script([slow, slow]);
-    accepted(stage.node.connection(), vec![track("ana", "m1", "App Asked", &json!({}))]).await;
-    let receipts = stage.sinks.hook.receipts();
+    fixture.sinks.webhook.script([slow, slow]);
+    accepted(fixture.node.connection(), vec![track("ana", "m1", "App Asked", &json!({}))]).await;
+    let receipts = fixture.sinks.webhook.receipts();
     eventually("the receiver has the message", async || (receipts.attempts() == 1).then_some(())).await;
-    stage.node.stop().await;
-    stage.node.start_again().await;
-    accepted(stage.node.connection(), vec![track("ana", "m2", "App Asked", &json!({}))]).await;
+    fixture.node.stop().await;
+    fixture.node.start_again().await;
+    accepted(fixture.node.connection(), vec![track("ana", "m2", "App Asked", &json!({}))]).await;
     eventually("the next message comes", async || (receipts.sends() == 2).then_some(())).await;
     assert_eq!(receipts.attempts(), 2, "neither came twice");
 }

@@ -1,4 +1,5 @@
-//! The main job, on a few customers: `baton demo` ends with a report that holds together, decides the same twice, and logs nobody.
+//! Tests `baton demo` with a few customers: its report is consistent, its decisions are reproducible, and it logs no
+//! personal data.
 
 mod failover;
 
@@ -7,14 +8,14 @@ use std::process::{Command, Stdio};
 use baton_client::Client;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
-use tests::caller::Caller;
-use tests::life::Life;
+use tests::caller::TestCaller;
+use tests::timeline::FullTimeline;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use crate::harness::baton;
-use crate::personal_data::{EVERYTHING, assert_nobody_in};
+use crate::personal_data::{TRACE_FILTER, assert_no_personal_data};
 
-/// What the ids of the demo's customers, their addresses and the ids of their orders have in them.
+/// Substrings of the demo's customer ids, addresses and order ids.
 const PERSONAL: [&str; 5] = ["cdnow-", "browser-0", "cart-0", "@shop.example", "order-0"];
 
 fn demo(log: &str) -> Value {
@@ -22,8 +23,8 @@ fn demo(log: &str) -> Value {
         Command::new(baton()).args(["demo", "--customers", "20", "-o", "json", "--log", log]).output().unwrap();
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "baton demo --customers 20 -o json ended with {}: {told}", output.status);
-    assert_eq!(told.contains("TRACE"), log == EVERYTHING);
-    assert_nobody_in(&told, &PERSONAL);
+    assert_eq!(told.contains("TRACE"), log == TRACE_FILTER);
+    assert_no_personal_data(&told, &PERSONAL);
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
@@ -37,7 +38,7 @@ fn count(report: &Value, field: &str) -> u64 {
 #[test]
 fn the_demo_decides_the_same_on_every_run() {
     let first = demo("error");
-    let second = demo(EVERYTHING);
+    let second = demo(TRACE_FILTER);
     let same = [
         "results",
         "decisions_digest",
@@ -123,18 +124,19 @@ async fn a_verbose_report_ends_with_the_addresses_of_the_kept_cluster() {
     let sent: u64 = stats["rows"].as_array().unwrap().iter().filter_map(|row| row["sent"].as_u64()).sum();
     assert!(report.contains(&format!("Baton sent {sent} messages")), "{stats}\n{report}");
     assert!(report.contains("Visitors  1 signed in, and 1 cart enrolment continued under the user id"), "{report}");
-    the_cart_enrolment_of_a_visitor_continues(&Caller::to(endpoint).client()).await;
+    the_cart_enrolment_of_a_visitor_continues(&TestCaller::new(endpoint).client()).await;
     running.kill().await.unwrap();
 }
 
-/// The third customer enters `cart-recovery` as a visitor. The same enrolment reminds them and ends under their user id.
+/// The third customer enters `cart-recovery` as a visitor. The same enrolment reminds them and ends under their user
+/// id.
 async fn the_cart_enrolment_of_a_visitor_continues(client: &Client) {
     let ask = async |request| {
         let request = pb::TimelineRequest { before_merge: true, ..request };
         client.ask(request, async |node, request| node.customers().timeline(request).await).await.unwrap()
     };
-    let visitor = Life::read("anonymous:browser-00021", ask).await;
-    let user = Life::read("cdnow-00021", ask).await;
+    let visitor = FullTimeline::read("anonymous:browser-00021", ask).await;
+    let user = FullTimeline::read("cdnow-00021", ask).await;
     let [entry] = visitor.records().collect::<Vec<_>>()[..] else { panic!("{visitor:?}") };
     assert_eq!((entry.verdict.as_str(), entry.journey.as_str()), ("entered", "cart-recovery"));
     let later: Vec<_> = user.records().filter(|record| record.journey == "cart-recovery").collect();

@@ -1,9 +1,9 @@
 //! The count of a draft segment follows the segments that it depends on, also after a publish.
 
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
-use crate::harness::Node;
+use crate::harness::NodeProcess;
 
 const DRAFT: &str = "
 {kind: Segment, id: buyers, rule: {did: {event: Paid}}}
@@ -12,7 +12,7 @@ const DRAFT: &str = "
 ";
 
 /// How many customers would join the draft.
-async fn count(caller: &Caller) -> Value {
+async fn count(caller: &TestCaller) -> Value {
     let mut request = json!({"segment": "draft", "files": [{"name": "draft.yaml", "text": DRAFT}]});
     loop {
         let page: Value =
@@ -26,13 +26,13 @@ async fn count(caller: &Caller) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_draft_is_counted_with_its_dependencies_and_the_newest_documents() {
-    let node = Node::start().await;
-    let caller = Caller::to(node.endpoint().to_owned());
+    let node = NodeProcess::start().await;
+    let caller = TestCaller::new(node.endpoint().to_owned());
     for event in ["ada Paid -t plan=gold", "bob Seen -t plan=gold", "cy Paid -t plan=team", "di Paid -t plan=team"] {
-        caller.does(&format!("event send {event}")).await;
+        caller.run(&format!("event send {event}")).await;
     }
     for (plan, expected) in [("gold", 1), ("team", 2)] {
-        caller.applies(&format!("{{kind: Segment, id: premium, rule: customer.traits.plan == '{plan}'}}")).await;
+        caller.apply(&format!("{{kind: Segment, id: premium, rule: customer.traits.plan == '{plan}'}}")).await;
         assert_eq!(count(&caller).await, expected);
     }
 }

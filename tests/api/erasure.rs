@@ -14,10 +14,10 @@ use baton_client::Answer;
 use baton_wire::pb::v1 as pb;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::curl::public_address;
 
-use crate::harness::{Node, apply, identify, life, track};
+use crate::harness::{NodeProcess, apply, identify, read_timeline, track};
 
 pub(crate) const MONDAY: &str = "2026-03-02T09:00:00Z";
 const TUESDAY: &str = "2026-03-03T09:00:00Z";
@@ -88,17 +88,17 @@ steps: [{id: ask, approval: {who: billing, timeout: 30d}}, {id: done, exit: refu
 ";
 
 /// A node with a test clock, which delivers into a file.
-pub(crate) struct Stage {
-    pub(crate) node: Node,
+pub(crate) struct CustomerFixture {
+    pub(crate) node: NodeProcess,
     pub(crate) now: Cell<Timestamp>,
 }
 
-impl Stage {
+impl CustomerFixture {
     /// A cluster of two shards on Monday, with the documents.
     async fn start() -> Self {
-        let stage = Self::empty(2, MONDAY).await;
-        apply(&stage.node, DOCUMENTS).await;
-        stage
+        let fixture = Self::empty(2, MONDAY).await;
+        apply(&fixture.node, DOCUMENTS).await;
+        fixture
     }
 
     /// A new cluster without documents.
@@ -108,14 +108,15 @@ impl Stage {
 
     /// The same with more configuration.
     pub(crate) async fn configured(shard_count: u32, now: &str, settings: &str) -> Self {
-        let node = Node::with_test_clock(shard_count, now, &format!("public.url = '{PUBLIC_URL}'\n{settings}")).await;
-        let stage = Self { node, now: Cell::new(now.parse().unwrap()) };
-        stage.operator().until_settled().await;
-        stage
+        let node =
+            NodeProcess::with_test_clock(shard_count, now, &format!("public.url = '{PUBLIC_URL}'\n{settings}")).await;
+        let fixture = Self { node, now: Cell::new(now.parse().unwrap()) };
+        fixture.operator().until_settled().await;
+        fixture
     }
 
-    pub(crate) fn operator(&self) -> Caller {
-        Caller::to(self.node.endpoint().to_owned())
+    pub(crate) fn operator(&self) -> TestCaller {
+        TestCaller::new(self.node.endpoint().to_owned())
     }
 
     /// The path of a file in the node's directory.
@@ -129,18 +130,18 @@ impl Stage {
     }
 
     /// The output of a command that must succeed.
-    pub(crate) async fn does(&self, words: &str) -> String {
-        self.operator().does(words).await
+    pub(crate) async fn run(&self, words: &str) -> String {
+        self.operator().run(words).await
     }
 
     /// The same as JSON.
     pub(crate) async fn json(&self, words: &str) -> Value {
-        self.does(&format!("{words} -o json")).await.parse().unwrap()
+        self.run(&format!("{words} -o json")).await.parse().unwrap()
     }
 
     /// The output of a command that must fail.
     pub(crate) async fn refusal(&self, words: &str) -> String {
-        self.operator().tries(words).await.expect_err(words)
+        self.operator().try_run(words).await.expect_err(words)
     }
 
     /// The JSON output of a command, or `None` if it exits with "not found".
@@ -160,7 +161,7 @@ impl Stage {
     }
 
     pub(crate) async fn advance(&self, to: &str) {
-        self.does(&format!("cluster advance-clock {to}")).await;
+        self.run(&format!("cluster advance-clock {to}")).await;
         self.now.set(to.parse().unwrap());
     }
 
@@ -198,7 +199,7 @@ impl Stage {
 
     /// The message ids of the events in the customer's timeline, oldest first.
     pub(crate) async fn history(&self, customer: &str) -> Vec<String> {
-        life(self.node.connection(), customer).await.message_ids().map(str::to_owned).collect()
+        read_timeline(self.node.connection(), customer).await.message_ids().map(str::to_owned).collect()
     }
 
     /// The topics that the customer has made a statement about, each with that statement.
@@ -222,7 +223,7 @@ impl Stage {
 }
 
 /// Gives the customer the address `ID@example.org`.
-pub(crate) fn known(customer: &str) -> pb::Event {
+pub(crate) fn with_default_email(customer: &str) -> pb::Event {
     with_email(customer, &format!("{customer}@example.org"))
 }
 

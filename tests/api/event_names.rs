@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
-use baton_local_cluster::{Config, LocalCluster};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
 use crate::harness::{baton, eventually, track};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_accepted_event_counts_once_on_any_node_and_is_stored() {
-    let mut cluster = LocalCluster::start(Config::new(baton(), 3)).await.unwrap();
-    let caller = Caller::to(cluster.node(1).endpoint());
+    let mut cluster = LocalCluster::start(LocalClusterConfig::new(baton(), 3)).await.unwrap();
+    let caller = TestCaller::new(cluster.node(1).endpoint());
     let counts = async || {
-        let listed: Value = caller.tries("event names -o json").await.ok()?.parse().unwrap();
-        Some(crate::figures::columns(&listed["names"], &["event", "field", "count"]))
+        let listed: Value = caller.try_run("event names -o json").await.ok()?.parse().unwrap();
+        Some(crate::statistics::columns(&listed["names"], &["event", "field", "count"]))
     };
     caller.until_settled().await;
     let events: Vec<_> =

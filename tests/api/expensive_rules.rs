@@ -4,8 +4,8 @@ use baton_client::Answer;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
-use crate::harness::{FILE_SINK, Node, Shop, accepted, apply, eventually, track};
-use tests::caller::Caller;
+use crate::harness::{FILE_SINK, IngressFixture, NodeProcess, accepted, apply, eventually, track};
+use tests::caller::TestCaller;
 
 fn segment(filter: &str) -> String {
     format!("{{kind: Segment, id: bulk, rule: {{did: {{event: Listed, where: '{filter}'}}}}}}")
@@ -13,31 +13,31 @@ fn segment(filter: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_expensive_rule_is_reported_until_it_is_fixed() {
-    let shop = Shop::start(1, "").await;
-    shop.operator.applies(&segment("event.properties.list.all(a, event.properties.list.all(b, b >= 0))")).await;
+    let shop = IngressFixture::start(1, "").await;
+    shop.operator.apply(&segment("event.properties.list.all(a, event.properties.list.all(b, b >= 0))")).await;
     let list: Vec<u32> = (0..500).collect();
     let events = (0..5).map(|number| track("ada", &format!("m{number}"), "Listed", &json!({"list": list})));
     let answers = shop.operator.client().ingest(events.collect()).await;
     assert!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_))), "{answers:?}");
 
-    let health = shop.operator.tries("cluster health").await.unwrap_err();
+    let health = shop.operator.try_run("cluster health").await.unwrap_err();
     assert!(health.contains("segment bulk: a rule is too expensive"), "{health}");
     assert!(shop.metrics().await.contains("baton_rule_failing{document=\"segment bulk\"} 1"));
-    let timeline = shop.operator.does("customer timeline ada").await;
+    let timeline = shop.operator.run("customer timeline ada").await;
     assert!(timeline.contains("segment bulk: a rule is too expensive"), "{timeline}");
     let log = std::fs::read_to_string(shop.cluster.node(1).log()).unwrap();
     assert_eq!(log.lines().filter(|line| line.contains("too expensive") && line.contains("bulk")).count(), 1, "{log}");
 
-    shop.operator.applies(&segment("event.properties.list.all(a, a >= 0)")).await;
-    eventually("the cluster is healthy", async || shop.operator.tries("cluster health").await.ok()).await;
+    shop.operator.apply(&segment("event.properties.list.all(a, a >= 0)")).await;
+    eventually("the cluster is healthy", async || shop.operator.try_run("cluster health").await.ok()).await;
     assert!(!shop.metrics().await.contains("baton_rule_failing{"));
-    let is_member = async || shop.operator.does("customer get ada").await.contains("bulk").then_some(());
+    let is_member = async || shop.operator.run("customer get ada").await.contains("bulk").then_some(());
     eventually("ada is in the segment", is_member).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_resend_whose_variable_has_no_value_fails_alone() {
-    let node = Node::start_with(FILE_SINK).await;
+    let node = NodeProcess::start_with(FILE_SINK).await;
     let journey = "
 {kind: Channel, id: app, type: webhook}
 ---
@@ -65,8 +65,8 @@ steps:
     let list: Vec<u32> = (0..500).collect();
     accepted(node.connection(), vec![track("ada", "list", "Listed", &json!({"list": list}))]).await;
 
-    let operator = Caller::to(node.endpoint().to_owned());
-    operator.does(&format!("message resend ada {sent} --reason asked")).await;
+    let operator = TestCaller::new(node.endpoint().to_owned());
+    operator.run(&format!("message resend ada {sent} --reason asked")).await;
     message("cancelled").await;
     let stats = node.connection().journeys().get_stats(pb::GetStatsRequest::default()).await.unwrap().into_inner();
     assert_eq!(stats.steps.iter().map(|step| step.live).sum::<u64>(), 1, "the enrolment continues");

@@ -8,8 +8,8 @@ use baton_testkit::seeded::SimRng;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
-use crate::figures::{Shop, columns};
 use crate::harness::track;
+use crate::statistics::{StatsFixture, columns};
 
 /// The variant `slow` waits before it sends.
 const OFFER: &str = "
@@ -29,24 +29,24 @@ steps:
 ";
 
 /// One event of each of these customers.
-pub(crate) fn each(customers: Range<u64>, name: &str, properties: &Value) -> Vec<pb::Event> {
+pub(crate) fn event_for_each(customers: Range<u64>, name: &str, properties: &Value) -> Vec<pb::Event> {
     customers.map(|number| track(&format!("c{number}"), &format!("{name} {properties}"), name, properties)).collect()
 }
 
 /// Their consent to the purpose `news`.
 pub(crate) fn consents(customers: Range<u64>) -> Vec<pb::Event> {
-    each(customers, "Consent Changed", &json!({"purpose": "news", "status": "granted"}))
+    event_for_each(customers, "Consent Changed", &json!({"purpose": "news", "status": "granted"}))
 }
 
-async fn arms(shop: &Shop, fields: &[&str]) -> Value {
+async fn arms(shop: &StatsFixture, fields: &[&str]) -> Value {
     columns(&shop.stats("offer").await["experiments"][0]["arms"], fields)
 }
 
-async fn shop_whose_customers_buy_on_the_third_day(documents: &str) -> Shop {
-    let shop = Shop::open(1, documents).await;
-    shop.sees(each(0..400, "Looked", &json!({}))).await;
-    shop.at("2024-01-04T00:00:00Z").await;
-    shop.sees(each(0..150, "Bought", &json!({"total": 10}))).await;
+async fn shop_whose_customers_buy_on_the_third_day(documents: &str) -> StatsFixture {
+    let shop = StatsFixture::open(1, documents).await;
+    shop.ingest(event_for_each(0..400, "Looked", &json!({}))).await;
+    shop.advance_to("2024-01-04T00:00:00Z").await;
+    shop.ingest(event_for_each(0..150, "Bought", &json!({"total": 10}))).await;
     shop
 }
 
@@ -54,8 +54,8 @@ async fn shop_whose_customers_buy_on_the_third_day(documents: &str) -> Shop {
 async fn a_slower_variant_is_not_better_and_is_judged_once_the_windows_have_closed() {
     let shop = shop_whose_customers_buy_on_the_third_day(OFFER).await;
     assert_eq!(arms(&shop, &["finding"]).await, json!([[null], ["too_early"]]));
-    shop.at("2024-01-12T00:00:00Z").await;
-    shop.sees(each(150..400, "Bought", &json!({"total": 10}))).await;
+    shop.advance_to("2024-01-12T00:00:00Z").await;
+    shop.ingest(event_for_each(150..400, "Bought", &json!({"total": 10}))).await;
     let arms = arms(&shop, &["finding", "goals"]).await;
     assert_eq!((&arms[1][0], arms[0][1].as_u64().unwrap() + arms[1][1].as_u64().unwrap()), (&json!("unclear"), 150));
 }
@@ -80,28 +80,26 @@ async fn without_a_window_or_with_shared_units_there_is_a_warning_and_no_verdict
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn new_weights_keep_the_results_and_only_a_roll_out_reaches_who_is_enrolled() {
+async fn new_weights_keep_results_and_only_a_roll_out_affects_enrolled_customers() {
     let shop = shop_whose_customers_buy_on_the_third_day(OFFER).await;
     let units = async || {
         arms(&shop, &["units"]).await.as_array().unwrap().iter().map(|it| it[0].as_u64().unwrap()).collect::<Vec<_>>()
     };
     let before = units().await;
-    shop.sees(each(400..500, "Looked", &json!({}))).await;
-    shop.caller
-        .applies(&OFFER.replace("fast, weight: 0.5", "fast, weight: 1").replace("weight: 0.5", "weight: 0"))
-        .await;
-    shop.at("2024-01-04T02:00:00Z").await;
+    shop.ingest(event_for_each(400..500, "Looked", &json!({}))).await;
+    shop.caller.apply(&OFFER.replace("fast, weight: 0.5", "fast, weight: 1").replace("weight: 0.5", "weight: 0")).await;
+    shop.advance_to("2024-01-04T02:00:00Z").await;
     let pinned = units().await;
     assert!(pinned[0] + pinned[1] == 500 && pinned[1] > before[1] + 30, "{before:?}, then {pinned:?}");
 
-    shop.sees(each(500..600, "Looked", &json!({}))).await;
-    let printed = shop.caller.does("journey roll-out offer pace slow").await;
+    shop.ingest(event_for_each(500..600, "Looked", &json!({}))).await;
+    let printed = shop.caller.run("journey roll-out offer pace slow").await;
     assert!(printed.contains("\n+      winner: slow\n"), "{printed}");
-    shop.at("2024-01-04T04:00:00Z").await;
+    shop.advance_to("2024-01-04T04:00:00Z").await;
     let rows = shop.stats("offer --by step").await["rows"].take();
     let waiting = rows.as_array().unwrap().iter().find(|row| row["step"] == "wait").unwrap();
     assert_eq!(waiting["entered"], pinned[1] + 100);
-    let refusal = shop.caller.tries("journey roll-out offer pace sloe").await.unwrap_err();
+    let refusal = shop.caller.try_run("journey roll-out offer pace sloe").await.unwrap_err();
     assert!(refusal.contains("`slow`"), "{refusal}");
 }
 
@@ -109,28 +107,28 @@ async fn new_weights_keep_the_results_and_only_a_roll_out_reaches_who_is_enrolle
 async fn revenue_or_a_click_can_be_the_outcome() {
     let alike = OFFER.replace("delay: {for: 5d}", "message: {channel: bell, template: note}, next: done")
         + "  - {id: done, exit: done}\n";
-    let shop = Shop::open(1, &alike.replace("within: 7d,", "within: 7d, outcome: value,")).await;
-    shop.sees(each(0..400, "Looked", &json!({}))).await;
-    shop.at("2024-01-02T00:00:00Z").await;
+    let shop = StatsFixture::open(1, &alike.replace("within: 7d,", "within: 7d, outcome: value,")).await;
+    shop.ingest(event_for_each(0..400, "Looked", &json!({}))).await;
+    shop.advance_to("2024-01-02T00:00:00Z").await;
     let order = |(number, message): (usize, pb::Message)| {
         let total = if message.step == "tell" { 10 } else { 30 } + number % 2;
         track(&message.customer_id, "bought", "Bought", &json!({"total": total}))
     };
-    shop.sees(shop.messages().await.into_iter().enumerate().map(order)).await;
-    shop.at("2024-01-12T00:00:00Z").await;
+    shop.ingest(shop.messages().await.into_iter().enumerate().map(order)).await;
+    shop.advance_to("2024-01-12T00:00:00Z").await;
     let slow = arms(&shop, &["finding", "lift", "value_lift", "value_margin"]).await[1].take();
     assert_eq!(slow[0], "better", "although everybody converts");
     assert!((slow[2].as_f64().unwrap() - 20.0).abs() < slow[3].as_f64().unwrap(), "{slow}");
 
-    let shop = Shop::open(
+    let shop = StatsFixture::open(
         1,
         &alike.replace("event: Bought", "status: clicked").replace(", value: event.properties.total", ""),
     )
     .await;
-    shop.sees(each(0..4, "Looked", &json!({}))).await;
-    shop.at("2024-01-02T00:00:00Z").await;
+    shop.ingest(event_for_each(0..4, "Looked", &json!({}))).await;
+    shop.advance_to("2024-01-02T00:00:00Z").await;
     for (message, outcome) in shop.messages().await.iter().zip(["clicked", "opened", "clicked"]) {
-        shop.caller.does(&format!("message report {} {} {outcome}", message.customer_id, message.id)).await;
+        shop.caller.run(&format!("message report {} {} {outcome}", message.customer_id, message.id)).await;
     }
     let goals = arms(&shop, &["goals"]).await;
     assert_eq!(goals[0][0].as_u64().unwrap() + goals[1][0].as_u64().unwrap(), 2);
@@ -177,19 +175,20 @@ fn generated(is_edited: bool) -> String {
     text
 }
 
-/// Customers ignore the messages. Some come back, and those who come later buy more often. The results are read every day.
+/// Customers ignore the messages. Some come back, and those who come later buy more often. The results are read every
+/// day.
 #[tokio::test(flavor = "multi_thread")]
 async fn long_sweep_journeys_without_an_effect_are_seldom_found_to_have_one() {
     const NEW_PER_DAY: usize = 30 * COHORTS;
-    let shop = Shop::open(1, &generated(false)).await;
+    let shop = StatsFixture::open(1, &generated(false)).await;
     let mut random = SimRng::new(1);
-    shop.sees(consents(0..6 * NEW_PER_DAY as u64)).await;
+    shop.ingest(consents(0..6 * NEW_PER_DAY as u64)).await;
     let client = shop.caller.client();
     let mut called = BTreeSet::new();
     let mut judged = BTreeSet::new();
     for day in 0..12 {
         if day == 3 {
-            shop.caller.applies(&generated(true)).await;
+            shop.caller.apply(&generated(true)).await;
         }
         let mut events = Vec::new();
         for number in 0..NEW_PER_DAY * (day + 1).min(6) {
@@ -203,9 +202,9 @@ async fn long_sweep_journeys_without_an_effect_are_seldom_found_to_have_one() {
         }
         // On a busy machine, one call with all of them takes so long that the client repeats it.
         for some in events.chunks(40) {
-            shop.sees(some.to_vec()).await;
+            shop.ingest(some.to_vec()).await;
         }
-        shop.at(&format!("2024-01-{:02}T17:00:00Z", day + 2)).await;
+        shop.advance_to(&format!("2024-01-{:02}T17:00:00Z", day + 2)).await;
         for number in 0..COHORTS * JOURNEYS_PER_COHORT {
             let request = pb::StatsRequest { journey: format!("j{number}"), ..Default::default() };
             let stats = client.ask(request, async |node, request| node.journeys().stats(request).await).await.unwrap();

@@ -1,11 +1,12 @@
-//! `Explain` answers also about what never happened: what a segment's rule and a journey's entry say of the customer now.
+//! Tests that `Explain` covers what did not happen, by evaluating a segment's rule or a journey's entry for the
+//! customer.
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::explain_request::Subject;
 use serde_json::json;
 use tonic::Code;
 
-use crate::harness::{Node, accepted, apply, identify, track};
+use crate::harness::{NodeProcess, accepted, apply, identify, track};
 
 const DOCUMENTS: &str = "
 {kind: Segment, id: abroad, rule: customer.traits.country != 'FR'}
@@ -15,32 +16,32 @@ const DOCUMENTS: &str = "
 {kind: Journey, id: cart, category: transactional, entry: {event: Cart Updated}, steps: [{id: wait, delay: {for: 1d}}]}
 ";
 
-async fn explain(node: &Node, customer: &str, subject: Subject) -> Result<pb::ExplainResponse, tonic::Status> {
+async fn explain(node: &NodeProcess, customer: &str, subject: Subject) -> Result<pb::ExplainResponse, tonic::Status> {
     let subject = Some(subject);
     let request =
         pb::ExplainRequest { workspace: 0, customer_id: customer.to_owned(), subject, stale: false, as_of: None };
     node.connection().customers().explain(request).await.map(tonic::Response::into_inner)
 }
 
-/// What the rule of the first check could do nothing with.
-fn misfits(explained: &pb::ExplainResponse) -> Vec<String> {
+/// Returns the values that the first check's rule could not use.
+fn unusable_values(explained: &pb::ExplainResponse) -> Vec<String> {
     let rule = explained.checks[0].explain.as_ref().unwrap();
     let misfits = rule.operands.iter().filter(|operand| !operand.detail.is_empty());
     misfits.map(|operand| format!("{} {}", operand.name, operand.detail)).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_never_entered_learns_why() {
-    let node = Node::start().await;
+async fn explains_why_a_customer_never_entered() {
+    let node = NodeProcess::start().await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![identify("ana", "m-1", &json!({"amount": "90000"}))]).await;
     let segment = |id: &str| Subject::Segment(id.to_owned());
 
     let abroad = explain(&node, "ana", segment("abroad")).await.unwrap();
     assert_eq!((abroad.member, abroad.member_since, abroad.records.len()), (Some(false), None, 0));
-    assert_eq!(misfits(&abroad), ["customer.traits.country is missing"]);
+    assert_eq!(unusable_values(&abroad), ["customer.traits.country is missing"]);
     let rich = explain(&node, "ana", segment("rich")).await.unwrap();
-    assert_eq!(misfits(&rich), ["customer.traits.amount is the string \"90000\", not a number"]);
+    assert_eq!(unusable_values(&rich), ["customer.traits.amount is the string \"90000\", not a number"]);
     let cart = explain(&node, "ana", Subject::Journey("cart".to_owned())).await.unwrap();
     assert_eq!(
         (cart.checks[0].passed, cart.checks[0].detail.as_str()),
@@ -70,7 +71,7 @@ async fn who_never_entered_learns_why() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_ignored_event_is_explained_by_the_filter_of_its_time() {
-    let node = Node::start().await;
+    let node = NodeProcess::start().await;
     let documents = |least: u32| {
         DOCUMENTS.replace(
             "{event: Cart Updated}",

@@ -7,16 +7,16 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use baton_client::Answer;
-use baton_local_cluster::{Config, LocalCluster};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use baton_wire::pb::v1 as pb;
 use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use tests::caller::Caller;
-use tests::troubles::panicking_journey;
+use tests::caller::TestCaller;
+use tests::console_fixture::panicking_journey;
 
-use crate::erasure::{DOCUMENTS, did, known};
-use crate::harness::{Node, Relay, accepted, apply, baton, eventually, identify, ingest, track};
+use crate::erasure::{DOCUMENTS, did, with_default_email};
+use crate::harness::{NodeProcess, ScriptedSmtpServer, accepted, apply, baton, eventually, identify, ingest, track};
 
 const JOURNEY: &str = "{kind: Journey, id: a, category: service, reentry: {policy: after_exit}, entry: {event: Seen}, steps: [{id: a, exit: a}]}";
 
@@ -27,13 +27,13 @@ impl Export {
         Self(tempfile::tempdir().unwrap())
     }
 
-    fn words(&self) -> [&str; 4] {
+    fn arguments(&self) -> [&str; 4] {
         ["export", self.0.path().to_str().unwrap(), "--part-mib", "1"]
     }
 
     /// The JSON result of a run that ends with that code, or its error.
-    async fn run(&self, node: &Node, code: i32) -> Value {
-        let output = node.begin(&self.words()).wait_with_output().await.unwrap();
+    async fn run(&self, node: &NodeProcess, code: i32) -> Value {
+        let output = node.spawn_command(&self.arguments()).wait_with_output().await.unwrap();
         let error = String::from_utf8(output.stderr).unwrap();
         assert_eq!(output.status.code(), Some(code), "{error}");
         serde_json::from_slice(&output.stdout).unwrap_or(error.into())
@@ -62,18 +62,18 @@ impl Export {
     }
 }
 
-async fn start(settings: &str) -> (Node, Caller, Export) {
-    let node = Node::with_test_clock(2, "2026-01-01T09:00:00Z", settings).await;
-    let caller = Caller::to(node.endpoint().to_owned());
+async fn start(settings: &str) -> (NodeProcess, TestCaller, Export) {
+    let node = NodeProcess::with_test_clock(2, "2026-01-01T09:00:00Z", settings).await;
+    let caller = TestCaller::new(node.endpoint().to_owned());
     (node, caller, Export::new())
 }
 
-async fn send(node: &Node, customer: &str, id: &str) {
+async fn send(node: &NodeProcess, customer: &str, id: &str) {
     accepted(node.connection(), vec![track(customer, id, "Seen", &json!({}))]).await;
 }
 
 /// Sends events with notes of that size to that many customers in turn.
-async fn send_many(caller: &Caller, numbers: Range<usize>, customers: usize, bytes: usize) {
+async fn send_many(caller: &TestCaller, numbers: Range<usize>, customers: usize, bytes: usize) {
     let properties = json!({"note": "x".repeat(bytes)});
     let event = |number: usize| track(&format!("c{}", number % customers), &number.to_string(), "Seen", &properties);
     let answers = caller.client().ingest(numbers.map(event).collect()).await;
@@ -84,12 +84,12 @@ async fn send_many(caller: &Caller, numbers: Range<usize>, customers: usize, byt
 async fn positions_carry_over_pages_parts_and_runs() {
     let (node, caller, export) = start("").await;
     send_many(&caller, 0..3_000, 3_000, 0).await;
-    caller.applies(JOURNEY).await;
+    caller.apply(JOURNEY).await;
     // One history is longer than two parts.
     send_many(&caller, 3_000..4_000, 1, 2_000).await;
     export.run(&node, 0).await;
     assert!(export.files("events").len() > 3);
-    let decisions = crate::harness::life(node.connection(), "c0").await.records().count();
+    let decisions = crate::harness::read_timeline(node.connection(), "c0").await.records().count();
     assert!(decisions >= 2_000);
     export.has_distinct("decisions", decisions);
     // New customers sort between the known ones.
@@ -104,14 +104,14 @@ async fn positions_carry_over_pages_parts_and_runs() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_export_continues_across_splits() {
     let (node, caller, export) = start("").await;
-    caller.applies("{kind: Topic, id: news, default: subscribed}").await;
+    caller.apply("{kind: Topic, id: news, default: subscribed}").await;
     send_many(&caller, 0..3_000, 3_000, 0).await;
     export.run(&node, 0).await;
     send_many(&caller, 3_000..4_000, 1, 2_000).await;
-    tokio::join!(caller.does("cluster split --to-count 5 --wait"), export.run(&node, 0));
+    tokio::join!(caller.run("cluster split --to-count 5 --wait"), export.run(&node, 0));
     send_many(&caller, 4_000..8_000, 4_000, 0).await;
     send_many(&caller, 8_000..9_000, 2, 2_000).await;
-    caller.does("customer erase c77 --reason asked").await;
+    caller.run("customer erase c77 --reason asked").await;
     export.run(&node, 0).await;
     export.has_distinct("events", 8_999);
     assert_eq!(export.rows("changes", "customer_id"), ["c77"]);
@@ -124,14 +124,14 @@ async fn merges_copy_nothing_and_erasures_are_listed() {
         send(&node, customer, customer).await;
     }
     export.run(&node, 0).await;
-    caller.does("cluster advance-clock 2026-01-02T09:00:00Z").await;
+    caller.run("cluster advance-clock 2026-01-02T09:00:00Z").await;
     send(&node, "ada2", "before").await;
-    caller.does("customer merge ada2 ada --reason same").await;
+    caller.run("customer merge ada2 ada --reason same").await;
     send(&node, "ada2", "after").await;
     send(&node, "ben", "never-exported").await;
-    caller.does("customer erase ben --reason ticket").await;
-    caller.does("customer erase cleo --reason ticket").await;
-    caller.does("customer allow cleo").await;
+    caller.run("customer erase ben --reason ticket").await;
+    caller.run("customer erase cleo --reason ticket").await;
+    caller.run("customer allow cleo").await;
     send(&node, "cleo", "returned").await;
     for _ in 0..2 {
         export.run(&node, 0).await;
@@ -151,30 +151,30 @@ async fn merges_copy_nothing_and_erasures_are_listed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_event_of_a_parked_customer_follows_although_it_is_older_than_the_last_run() {
     let (node, caller, export) = start("").await;
-    caller.applies(&panicking_journey("Asked")).await;
+    caller.apply(&panicking_journey("Asked")).await;
     for id in ["1", "2", "3"] {
         ingest(node.connection(), vec![track("ada", id, "Asked", &json!({}))]).await.unwrap();
     }
     let events = vec![track("ada", "stored", "Seen", &json!({}))];
     let request = pb::IngestRequest { events, store_if_parked: true, ..Default::default() };
     node.connection().events().ingest(request).await.unwrap();
-    caller.does("cluster advance-clock 2026-01-02T09:00:00Z").await;
+    caller.run("cluster advance-clock 2026-01-02T09:00:00Z").await;
     export.run(&node, 0).await;
     assert_eq!(export.rows("events", "origin"), ["set_aside"; 3]);
-    caller.does("customer resume ada").await;
+    caller.run("customer resume ada").await;
     eventually("it is exported", async || (export.run(&node, 0).await["rows"]["events"] == 1).then_some(())).await;
     assert_eq!(export.rows("events", "event_id time")[3], "stored 2026-01-01T09:00:00.000Z");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_retention_removed_too_early_is_reported_once() {
+async fn rows_lost_to_retention_are_reported_once() {
     let (node, caller, export) = start("cluster.history_days = 30\ncluster.records_days = 30").await;
-    caller.applies(JOURNEY).await;
+    caller.apply(JOURNEY).await;
     send(&node, "ada", "exported").await;
     send(&node, "ben", "exported").await;
     let decisions = export.run(&node, 0).await["rows"]["decisions"].as_u64().unwrap() / 2;
     send(&node, "ben", "missed").await;
-    caller.does("cluster advance-clock 2026-03-01T09:00:00Z").await;
+    caller.run("cluster advance-clock 2026-03-01T09:00:00Z").await;
     send(&node, "ada", "active-again").await;
     assert_eq!(export.run(&node, 6).await["gaps"]["missed"], 1 + decisions);
     export.run(&node, 0).await;
@@ -182,9 +182,9 @@ async fn what_retention_removed_too_early_is_reported_once() {
     assert_eq!(gaps, [format!("ben gap 1 {decisions}")]);
     assert_eq!(Export::new().run(&node, 0).await["gaps"]["before_first_run"], 3 * (1 + decisions));
 
-    caller.does("cluster settings --visitor-days 10").await;
+    caller.run("cluster settings --visitor-days 10").await;
     export.run(&node, 0).await;
-    caller.does("cluster advance-clock 2026-03-12T09:00:00Z").await;
+    caller.run("cluster advance-clock 2026-03-12T09:00:00Z").await;
     assert_eq!(export.run(&node, 6).await["gaps"]["may_lack_customers"], true);
 }
 
@@ -199,9 +199,9 @@ async fn events_beyond_the_limit_of_one_history_are_counted_as_a_gap() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_that_the_provider_rejects_is_a_bounce() {
-    let relay = Relay::start().await;
-    relay.answer(["550 5.1.1 no such user"]);
-    let node = Node::start_with(&relay.sections("")).await;
+    let relay = ScriptedSmtpServer::start().await;
+    relay.script(["550 5.1.1 no such user"]);
+    let node = NodeProcess::start_with(&relay.sections("")).await;
     let export = Export::new();
     let documents = "{kind: Channel, id: email, type: email}\n---\n{kind: Template, id: hi, subject: Hi, text: Hi}\n---\n\
         {kind: Journey, id: hi, category: transactional, entry: {event: Seen}, \
@@ -244,10 +244,10 @@ async fn a_committed_part_is_published_by_the_next_run_and_other_attempts_are_de
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_cluster_and_lost_progress_are_refused() {
-    let node = Node::start().await;
-    let restored = Node::start().await;
+    let node = NodeProcess::start().await;
+    let restored = NodeProcess::start().await;
     let export = Export::new();
-    let backup = Node::folder();
+    let backup = NodeProcess::directory();
     send(&node, "ada", "1").await;
     export.run(&node, 0).await;
     // Both nodes are configured with the same `cluster.id`.
@@ -269,20 +269,22 @@ async fn a_restored_cluster_and_lost_progress_are_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn competing_runs_write_each_event_once_while_events_arrive_and_a_leader_dies() {
-    let mut cluster = LocalCluster::start(Config { shard_count: 6, ..Config::new(baton(), 3) }).await.unwrap();
-    let caller = Caller::to(cluster.node(1).endpoint());
+    let mut cluster = LocalCluster::start(LocalClusterConfig { shard_count: 6, ..LocalClusterConfig::new(baton(), 3) })
+        .await
+        .unwrap();
+    let caller = TestCaller::new(cluster.node(1).endpoint());
     let export = Export::new();
     send_many(&caller, 0..2_000, 200, 5_000).await;
-    let words = export.words().join(" ");
+    let words = export.arguments().join(" ");
     let faults = async {
         eventually("a part is written", async || export.files("events").into_iter().nth(1)).await;
         cluster.node_mut(3).kill().await.unwrap();
         send_many(&caller, 2_000..3_000, 300, 0).await;
     };
-    let (first, second, ()) = tokio::join!(caller.tries(&words), caller.tries(&words), faults);
+    let (first, second, ()) = tokio::join!(caller.try_run(&words), caller.try_run(&words), faults);
     let errors: Vec<_> = [first, second].into_iter().filter_map(Result::err).collect();
     assert!(matches!(&errors[..], [error] if error.contains("another export is writing")), "{errors:?}");
-    caller.does(&words).await;
+    caller.run(&words).await;
     export.has_distinct("events", 3_000);
 }
 
@@ -292,8 +294,8 @@ async fn a_first_export_has_the_events_of_an_old_merge() {
     for customer in ["ada", "ada2"] {
         send(&node, customer, customer).await;
     }
-    caller.does("customer merge ada2 ada --reason same").await;
-    caller.does("cluster advance-clock 2026-06-01T09:00:00Z").await;
+    caller.run("customer merge ada2 ada --reason same").await;
+    caller.run("cluster advance-clock 2026-06-01T09:00:00Z").await;
     export.run(&node, 0).await;
     assert_eq!(export.rows("merged_events", "customer_id alias event_id"), ["ada ada2 ada2"]);
     fs::remove_dir_all(export.0.path().join("changes")).unwrap();
@@ -306,11 +308,11 @@ async fn an_erasure_is_listed_once_although_the_id_returned_and_its_history_expi
     let (node, caller, export) = start("cluster.history_days = 30\ncluster.records_days = 30").await;
     send(&node, "ada", "before").await;
     export.run(&node, 0).await;
-    caller.does("cluster advance-clock 2026-01-02T09:00:00Z").await;
-    caller.does("customer erase ada --reason ticket").await;
-    caller.does("customer allow ada").await;
+    caller.run("cluster advance-clock 2026-01-02T09:00:00Z").await;
+    caller.run("customer erase ada --reason ticket").await;
+    caller.run("customer allow ada").await;
     send(&node, "ada", "returned").await;
-    caller.does("cluster advance-clock 2026-06-01T09:00:00Z").await;
+    caller.run("cluster advance-clock 2026-06-01T09:00:00Z").await;
     export.run(&node, 6).await;
     // As if that run had been killed before it deleted the previous checkpoint and reported the gap.
     fs::write(export.0.path().join("_state/0000000001.checkpoint"), "").unwrap();
@@ -322,12 +324,12 @@ async fn an_erasure_is_listed_once_although_the_id_returned_and_its_history_expi
 #[tokio::test(flavor = "multi_thread")]
 async fn later_runs_add_only_the_state_that_has_changed() {
     let (node, caller, export) = start("public.url = 'https://go.shop.example'").await;
-    caller.applies(DOCUMENTS).await;
-    accepted(node.connection(), vec![known("ada"), known("ben"), did("ada", "Joined")]).await;
-    caller.does("cluster advance-clock 2026-01-02T09:00:00Z").await;
+    caller.apply(DOCUMENTS).await;
+    accepted(node.connection(), vec![with_default_email("ada"), with_default_email("ben"), did("ada", "Joined")]).await;
+    caller.run("cluster advance-clock 2026-01-02T09:00:00Z").await;
     export.run(&node, 0).await;
-    caller.does(&format!("message report ada {} opened", export.rows("messages", "message_id")[0])).await;
-    caller.does("suppression add BEN@example.org").await;
+    caller.run(&format!("message report ada {} opened", export.rows("messages", "message_id")[0])).await;
+    caller.run("suppression add BEN@example.org").await;
     export.run(&node, 0).await;
     assert_eq!(export.rows("profiles", "traits"), [r#"{"email":"ada@example.org"}"#, r#"{"email":"ben@example.org"}"#]);
     assert_eq!(export.rows("messages", "template state opened"), ["hello accepted false", "hello accepted true"]);
@@ -340,17 +342,17 @@ async fn an_export_after_a_restore_lists_earlier_erasures_and_tells_two_restores
     send(&node, "ada", "1").await;
     send(&node, "ben", "1").await;
     old.run(&node, 0).await;
-    caller.does("customer erase ben --reason asked").await;
-    let backup = Node::folder();
-    caller.does(&format!("backup {}", backup.path().display())).await;
+    caller.run("customer erase ben --reason asked").await;
+    let backup = NodeProcess::directory();
+    caller.run(&format!("backup {}", backup.path().display())).await;
     let restore = async || {
         let (node, caller, _) = start("").await;
-        caller.does(&format!("restore {}", backup.path().display())).await;
+        caller.run(&format!("restore {}", backup.path().display())).await;
         (node, caller)
     };
     let (_first, caller) = restore().await;
     let new = Export::new();
-    caller.does(&format!("{} --previous {}", new.words().join(" "), old.0.path().display())).await;
+    caller.run(&format!("{} --previous {}", new.arguments().join(" "), old.0.path().display())).await;
     assert_eq!(new.rows("changes", "customer_id kind"), ["ben erased"]);
     assert!(new.run(&restore().await.0, 3).await.to_string().contains("from before a restore"));
 }

@@ -1,18 +1,19 @@
-//! A disk that refuses a write. Nobody knows what it holds then, so the process ends and says why; the next one has all that was acknowledged.
+//! Tests a failed disk write. The disk's contents are then uncertain, so the node exits and logs why. After a restart
+//! it has every acknowledged event.
 
 use std::process::Command;
 
 use baton_wire::pb::v1::event_result::Result as Answer;
 use serde_json::json;
 
-use crate::harness::{Node, eventually, identify, ingest, result};
+use crate::harness::{NodeProcess, eventually, identify, ingest, result};
 
 /// No file of the node may grow beyond this: enough for what it logs, and not for its data.
 const FILE_BYTES_MAX: usize = 256 << 10;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_whose_disk_refuses_a_write_ends_and_says_why() {
-    let mut node = Node::start().await;
+async fn node_exits_with_a_reason_when_a_write_fails() {
+    let mut node = NodeProcess::start().await;
     let event = |number: usize| identify("ada", &format!("event-{number}"), &json!({"text": "x".repeat(4_000)}));
     let limit = format!("--fsize={FILE_BYTES_MAX}:unlimited");
     let limited = Command::new("prlimit").args(["--pid", &node.process_id().to_string(), &limit]).status();
@@ -23,14 +24,14 @@ async fn a_node_whose_disk_refuses_a_write_ends_and_says_why() {
         sent += 1;
         let answer = ingest(node.connection(), vec![event(sent)]).await;
         taken.extend(matches!(answer.as_deref(), Ok([Answer::Accepted(_)])).then_some(sent));
-        node.has_ended().then_some(())
+        node.has_exited().then_some(())
     })
     .await;
     let log = node.log();
     let told = log.lines().find(|line| line.contains("this node cannot continue: "));
     assert!(told.is_some_and(|told| told.contains("File too large")), "{log}");
 
-    // The limit goes with the process.
+    // The file size limit applied only to the old process.
     node.start_again().await;
     assert!(!taken.is_empty());
     for number in taken {

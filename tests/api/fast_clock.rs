@@ -1,11 +1,11 @@
-//! Customer time that runs faster than the clock: a day passes in two seconds, and never comes back.
+//! Tests `clock.time_scale`: a day of customer time passes in two seconds, and time never goes backwards.
 
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, life, track};
+use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, eventually, read_timeline, track};
 
 const CLOCK: &str = "
 [clock]
@@ -40,23 +40,23 @@ fn signed_up(id: &str) -> pb::Event {
 }
 
 /// When the newest thing happened to the customer.
-async fn newest(node: &Node) -> Timestamp {
-    let life = life(node.connection(), "ana").await;
-    life.entries.iter().map(|entry| instant::from_pb(entry.time.unwrap()).unwrap()).max().unwrap()
+async fn newest(node: &NodeProcess) -> Timestamp {
+    let timeline = read_timeline(node.connection(), "ana").await;
+    timeline.entries.iter().map(|entry| instant::from_pb(entry.time.unwrap()).unwrap()).max().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_day_passes_in_two_seconds_and_no_restart_takes_it_back() {
-    let mut node = Node::start_with(&format!("{FILE_SINK}{CLOCK}")).await;
+async fn scaled_clock_runs_fast_and_never_goes_back_after_a_restart() {
+    let mut node = NodeProcess::start_with(&format!("{FILE_SINK}{CLOCK}")).await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![signed_up("m-1")]).await;
-    let life = eventually("the message of the next day is accepted", async || {
-        let life = life(node.connection(), "ana").await;
-        (!life.fates("accepted").is_empty()).then_some(life)
+    let timeline = eventually("the message of the next day is accepted", async || {
+        let timeline = read_timeline(node.connection(), "ana").await;
+        (!timeline.send_outcomes("accepted").is_empty()).then_some(timeline)
     })
     .await;
-    let entered = at(life.verdicts("entered")[0]);
-    let released = at(life.fates("released")[0]);
+    let entered = at(timeline.verdicts("entered")[0]);
+    let released = at(timeline.send_outcomes("released")[0]);
     let passed = released.duration_since(entered);
     assert!(passed >= SignedDuration::from_hours(24), "it came early, after {passed:?}");
     // Half a second of the clock is six hours: well within that unless timers slept in customer time.

@@ -7,16 +7,16 @@ use tests::events::{identify, track};
 use tests::forensics::files_with;
 use tests::waiting::eventually;
 
-use crate::erasure::{DOCUMENTS, MONDAY, Stage, did, known, subscription, text};
+use crate::erasure::{CustomerFixture, DOCUMENTS, MONDAY, did, subscription, text, with_default_email};
 
-async fn start() -> Stage {
-    let stage = Stage::configured(2, MONDAY, "").await;
-    stage.operator().applies(DOCUMENTS).await;
-    stage
+async fn start() -> CustomerFixture {
+    let fixture = CustomerFixture::configured(2, MONDAY, "").await;
+    fixture.operator().apply(DOCUMENTS).await;
+    fixture
 }
 
-async fn read(stage: &Stage, arguments: &str) -> Vec<Value> {
-    stage.does(&format!("feed read {arguments}")).await.lines().map(|line| line.parse().unwrap()).collect()
+async fn read(fixture: &CustomerFixture, arguments: &str) -> Vec<Value> {
+    fixture.run(&format!("feed read {arguments}")).await.lines().map(|line| line.parse().unwrap()).collect()
 }
 
 /// The distinct types, sorted.
@@ -30,59 +30,59 @@ fn last<'a>(changes: &'a [Value], kind: &str) -> &'a Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_consumer_gets_a_snapshot_and_then_every_type_of_change() {
-    let stage = start().await;
-    stage
+    let fixture = start().await;
+    fixture
         .ingest([
-            known("ada"),
+            with_default_email("ada"),
             identify("ada", "pro", &json!({"plan": "pro"})),
             did("ada", "Joined"),
             did("ada", "Browsed"),
         ])
         .await;
-    stage.does("suppression add old@example.org").await;
-    stage.does("feed create all").await;
-    stage.does("feed create few --types permissions --no-snapshot").await;
-    let snapshot = read(&stage, "all").await;
+    fixture.run("suppression add old@example.org").await;
+    fixture.run("feed create all").await;
+    fixture.run("feed create few --types permissions --no-snapshot").await;
+    let snapshot = read(&fixture, "all").await;
     assert_eq!(types(&snapshot), "journey_entered message permissions profile segment_entered suppression");
     assert!(snapshot.iter().all(|change| change["snapshot"] == true));
 
-    stage.ingest([did("ada", "Asked"), identify("ada", "free", &json!({"plan": "free"}))]).await;
-    let changes = read(&stage, "all").await;
+    fixture.ingest([did("ada", "Asked"), identify("ada", "free", &json!({"plan": "free"}))]).await;
+    let changes = read(&fixture, "all").await;
     assert_eq!(types(&changes), "event journey_entered journey_exited message profile segment_left");
     assert_eq!(last(&changes, "message")["state"], "accepted");
     assert_eq!(last(&changes, "profile")["traits"]["plan"], "free");
     assert!(changes.is_sorted_by(|earlier, later| text(&earlier["id"]) < text(&later["id"])));
 
-    stage.does(&format!("message report ada {} bounced", text(&last(&changes, "message")["id"]))).await;
-    let changes = read(&stage, "all").await;
+    fixture.run(&format!("message report ada {} bounced", text(&last(&changes, "message")["id"]))).await;
+    let changes = read(&fixture, "all").await;
     assert_eq!(last(&changes, "outcome")["status"], "bounced");
     assert_eq!(last(&changes, "suppression")["address"], "ada@example.org");
 
-    stage.ingest([subscription("ada2", "news", "unsubscribed")]).await;
-    stage.does("customer merge ada2 ada --reason same").await;
-    assert!(types(&read(&stage, "all").await).contains("merged merged_into"));
-    let few = read(&stage, "few").await;
+    fixture.ingest([subscription("ada2", "news", "unsubscribed")]).await;
+    fixture.run("customer merge ada2 ada --reason same").await;
+    assert!(types(&read(&fixture, "all").await).contains("merged merged_into"));
+    let few = read(&fixture, "few").await;
     assert_eq!(types(&few), "merged_into permissions");
     let merged = few.iter().rfind(|change| change["customer_id"] == "ada").unwrap();
     assert_eq!(merged["permissions"]["changed"], json!(["subscription:news"]));
-    assert_eq!(types(&read(&stage, "few").await), "");
+    assert_eq!(types(&read(&fixture, "few").await), "");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_erasure_leaves_tombstones_and_a_scrub_removes_the_id() {
     const ERASED: &str = "qzjxkvwbm";
-    let stage = start().await;
-    stage.does("feed create all").await;
-    stage.ingest([known(ERASED), did(ERASED, "Joined")]).await;
-    let key = read(&stage, "all --peek").await[0]["key"].clone();
-    stage.erase(ERASED).await;
-    let changes = read(&stage, "all --peek").await;
+    let fixture = start().await;
+    fixture.run("feed create all").await;
+    fixture.ingest([with_default_email(ERASED), did(ERASED, "Joined")]).await;
+    let key = read(&fixture, "all --peek").await[0]["key"].clone();
+    fixture.erase(ERASED).await;
+    let changes = read(&fixture, "all --peek").await;
     assert_eq!(types(&changes), "erased tombstone");
     assert_eq!(json!(changes).to_string().matches(ERASED).count(), 1);
 
-    stage.does("cluster scrub --wait").await;
-    assert_eq!(files_with(stage.file("data").as_ref(), &[ERASED]), [] as [std::path::PathBuf; 0]);
-    let scrubbed = read(&stage, "all").await;
+    fixture.run("cluster scrub --wait").await;
+    assert_eq!(files_with(fixture.file("data").as_ref(), &[ERASED]), [] as [std::path::PathBuf; 0]);
+    let scrubbed = read(&fixture, "all").await;
     assert_eq!(types(&scrubbed), "erased tombstone");
     assert!(scrubbed.iter().all(|change| change["key"] == key));
     assert!(scrubbed.iter().map(|change| &change["id"]).eq(changes.iter().map(|change| &change["id"])));
@@ -90,63 +90,63 @@ async fn an_erasure_leaves_tombstones_and_a_scrub_removes_the_id() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ids_and_cursors_survive_a_split_and_a_crash() {
-    let mut stage = start().await;
-    stage.does("feed create all --types event").await;
+    let mut fixture = start().await;
+    fixture.run("feed create all --types event").await;
     let events = |round| (0..40).map(move |number| track(&format!("c{number}"), round, "Seen", &json!({})));
     let ids = |changes: Vec<Value>| changes.iter().map(|change| change["id"].to_string()).collect::<BTreeSet<_>>();
-    stage.ingest(events("read")).await;
-    assert_eq!(read(&stage, "all").await.len(), 40);
-    stage.ingest(events("before")).await;
-    let before = ids(read(&stage, "all --peek").await);
-    stage.does("cluster split --to-count 4 --wait").await;
-    stage.node.kill().await;
-    stage.node.start_again().await;
-    stage.ingest(events("after")).await;
-    let changes = read(&stage, "all").await;
+    fixture.ingest(events("read")).await;
+    assert_eq!(read(&fixture, "all").await.len(), 40);
+    fixture.ingest(events("before")).await;
+    let before = ids(read(&fixture, "all --peek").await);
+    fixture.run("cluster split --to-count 4 --wait").await;
+    fixture.node.kill().await;
+    fixture.node.start_again().await;
+    fixture.ingest(events("after")).await;
+    let changes = read(&fixture, "all").await;
     assert_eq!(changes.len(), 80);
     assert_eq!(ids(changes).difference(&before).count(), 40);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_consumer_is_told_of_expired_changes_and_of_a_restore() {
+async fn consumer_is_notified_of_expired_changes_and_a_restore() {
     let old = start().await;
-    old.does("feed create crm --retention 1s").await;
-    old.ingest([known("ada")]).await;
+    old.run("feed create crm --retention 1s").await;
+    old.ingest([with_default_email("ada")]).await;
     let is_interrupted = async || {
-        old.operator().tries("cluster health").await.err().filter(|error| error.contains("crm is interrupted"))
+        old.operator().try_run("cluster health").await.err().filter(|error| error.contains("crm is interrupted"))
     };
     eventually("health names it", is_interrupted).await;
     let error = old.refusal("feed read crm").await;
     assert!(["FEED_INTERRUPTED", "retention", "baton feed reset"].iter().all(|part| error.contains(part)), "{error}");
     assert!(old.refusal("feed create crm").await.contains("--replace"));
-    old.does("feed create crm --replace").await;
-    old.does("feed reset crm").await;
+    old.run("feed create crm --replace").await;
+    old.run("feed reset crm").await;
     assert_eq!(types(&read(&old, "crm").await), "permissions profile");
 
-    old.does(&format!("backup {}", old.file("backups"))).await;
-    let new = Stage::configured(3, MONDAY, "").await;
-    new.does(&format!("restore {}", old.file("backups"))).await;
+    old.run(&format!("backup {}", old.file("backups"))).await;
+    let new = CustomerFixture::configured(3, MONDAY, "").await;
+    new.run(&format!("restore {}", old.file("backups"))).await;
     assert!(new.refusal("feed read crm").await.contains("was restored"));
-    new.does("feed reset crm").await;
+    new.run("feed reset crm").await;
     assert_eq!(types(&read(&new, "crm").await), "permissions profile");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_feed_is_written_only_while_it_has_a_consumer() {
-    let stage = start().await;
+    let fixture = start().await;
     // Only an entry of the feed has this text.
     let is_written = async |topic: &str| {
-        stage.ingest([subscription(topic, topic, "unsubscribed")]).await;
-        !files_with(stage.file("data").as_ref(), &[&format!("subscription:{topic}")]).is_empty()
+        fixture.ingest([subscription(topic, topic, "unsubscribed")]).await;
+        !files_with(fixture.file("data").as_ref(), &[&format!("subscription:{topic}")]).is_empty()
     };
     assert!(!is_written("news").await);
-    stage.does("feed create all").await;
+    fixture.run("feed create all").await;
     assert!(is_written("offers").await);
-    stage.does("feed delete all").await;
+    fixture.run("feed delete all").await;
     let mut number = 0;
     eventually("the feed is off", async || {
         number += 1;
-        stage.operator().applies(&format!("{{kind: Topic, id: t{number}, default: subscribed}}")).await;
+        fixture.operator().apply(&format!("{{kind: Topic, id: t{number}, default: subscribed}}")).await;
         (!is_written(&format!("t{number}")).await).then_some(())
     })
     .await;

@@ -1,15 +1,16 @@
-//! A first start that is killed: the next one finishes what it began.
+//! Tests that a node which is killed during its first start completes its setup on the next.
 
-use crate::harness::{FILE_SINK, Node};
+use crate::harness::{FILE_SINK, NodeProcess};
 
-/// After so many files and folders the node is killed: closer together at first, where it makes what it cannot do without.
+/// The node is killed once it has created this many files and directories. The early steps are smaller, because the
+/// essential files come first.
 const FILES: [usize; 8] = [1, 2, 3, 4, 6, 9, 13, 18];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_moment_of_a_first_start_may_be_its_last() {
+async fn node_recovers_from_a_kill_at_any_point_of_its_first_start() {
     for files in FILES {
-        let folder = Node::folder();
-        assert!(Node::begin_in(&folder, files).await, "it serves with fewer than {files} files");
-        Node::start_in(folder, Vec::new(), FILE_SINK).await.kill().await;
+        let directory = NodeProcess::directory();
+        assert!(NodeProcess::start_and_kill(&directory, files).await, "it serves with fewer than {files} files");
+        NodeProcess::start_in(directory, Vec::new(), FILE_SINK).await.kill().await;
     }
 }

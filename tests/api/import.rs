@@ -1,4 +1,5 @@
-//! `baton event import --resume`: interrupted in the middle and begun again, every row is there once and counted once.
+//! Tests `baton event import` against one node. After an interruption and `--resume`, every row is stored and counted
+//! once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -10,7 +11,7 @@ use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 
-use crate::harness::{Node, Shop, eventually, life};
+use crate::harness::{IngressFixture, NodeProcess, eventually, read_timeline};
 
 /// Enough that an import can be interrupted in the middle.
 const ROWS: usize = 3_000;
@@ -18,7 +19,7 @@ const ROWS: usize = 3_000;
 /// The customers of the rows.
 const CUSTOMERS: usize = 6;
 
-/// The place of a row that is rejected, and of one that cannot be read, both before the interruption.
+/// The indexes of a rejected row and an unreadable row, both before the interruption.
 const REJECTED: usize = 5;
 const UNREADABLE: usize = 9;
 
@@ -48,21 +49,21 @@ fn csv() -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_of_json_lines_that_was_killed_goes_on() {
+async fn killed_json_lines_import_resumes() {
     check("rows.jsonl", &json_lines(), &[], "-KILL").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_of_csv_that_was_terminated_goes_on() {
+async fn terminated_csv_import_resumes() {
     let columns = ["customer_id=customer", "timestamp=when", "properties.row=row:number", "properties.note=note"];
     let mut mapping: Vec<&str> = columns.iter().flat_map(|column| ["--map", *column]).collect();
     mapping.extend(["--set", "name=Seen"]);
     check("rows.csv", &csv(), &mapping, "-TERM").await;
 }
 
-/// As the specification of Segment prints them, but made today; those that do not say whose they are cannot be read.
+/// Uses the payloads of Segment's specification, dated today. Those without a customer id are unreadable.
 #[tokio::test(flavor = "multi_thread")]
-async fn calls_as_companies_make_them_today_are_imported() {
+async fn segment_spec_payloads_are_imported() {
     let payloads = include_str!("../../crates/wire/data/segment-payloads.jsonl");
     let payload = |line| {
         let mut payload = serde_json::from_str::<Value>(line).unwrap()["payload"].take();
@@ -71,7 +72,7 @@ async fn calls_as_companies_make_them_today_are_imported() {
         payload
     };
     let payloads: Vec<Value> = payloads.lines().map(payload).collect();
-    // Some have one message id: of a customer they are one call.
+    // Some payloads share a message id, which makes them duplicates for the same customer.
     let mut lives = BTreeMap::<&str, BTreeSet<String>>::new();
     for payload in &payloads {
         if let Some(customer) = ["userId", "user_id", "anonymousId"].iter().find_map(|name| payload[*name].as_str()) {
@@ -80,11 +81,11 @@ async fn calls_as_companies_make_them_today_are_imported() {
         }
     }
 
-    let node = Node::start().await;
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("payloads.jsonl");
+    let node = NodeProcess::start().await;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("payloads.jsonl");
     std::fs::write(&file, payloads.iter().fold(String::new(), |text, payload| format!("{text}{payload}\n"))).unwrap();
-    let told = told(&node.command(&["event", "import", file.to_str().unwrap()]).await, 6);
+    let told = parse_report(&node.command(&["event", "import", file.to_str().unwrap()]).await, 6);
     let calls: usize = lives.values().map(BTreeSet::len).sum();
     assert_eq!(
         (&told["accepted"], &told["rejected"], &told["unreadable"]),
@@ -92,23 +93,23 @@ async fn calls_as_companies_make_them_today_are_imported() {
         "{told}"
     );
     for (customer, calls) in lives {
-        let entries = life(node.connection(), customer).await.entries;
+        let entries = read_timeline(node.connection(), customer).await.entries;
         assert_eq!(entries.len(), calls.len(), "{customer}: {entries:?}");
     }
 }
 
-/// The next export has the name of the last one, and its note.
+/// A newer file with the same name finds the progress file of the older one.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_note_of_other_rows_holds_nothing_back() {
-    let node = Node::start().await;
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("orders.csv");
-    let note = folder.path().join("note");
+async fn progress_file_of_other_rows_skips_nothing() {
+    let node = NodeProcess::start().await;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("orders.csv");
+    let note = directory.path().join("note");
     let import = async |rows: &str| {
         std::fs::write(&file, format!("id,total\n{rows}")).unwrap();
         let mapping = ["--map", "customer_id=id", "--map", "properties.total=total:number"];
-        let words = [&["event", "import", file.to_str().unwrap(), "--set", "name=Seen"][..], &mapping].concat();
-        told(&node.command(&[&words[..], &["--resume", note.to_str().unwrap()]].concat()).await, 0)
+        let args = [&["event", "import", file.to_str().unwrap(), "--set", "name=Seen"][..], &mapping].concat();
+        parse_report(&node.command(&[&args[..], &["--resume", note.to_str().unwrap()]].concat()).await, 0)
     };
     let taken = |told: &Value| ["accepted", "duplicates", "resumed_after"].map(|name| told[name].as_u64().unwrap());
     assert_eq!(taken(&import("a,1\na,2\n").await), [2, 0, 0]);
@@ -118,36 +119,36 @@ async fn a_note_of_other_rows_holds_nothing_back() {
 }
 
 async fn check(name: &str, rows: &str, mapping: &[&str], signal: &str) {
-    let node = Node::start().await;
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join(name);
-    let note = folder.path().join("note");
+    let node = NodeProcess::start().await;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join(name);
+    let note = directory.path().join("note");
     std::fs::write(&file, rows).unwrap();
     let import = [&["event", "import", file.to_str().unwrap()], mapping].concat();
     let resumable = [&import[..], &["--resume", note.to_str().unwrap()]].concat();
 
     // Row by row it takes seconds, so it is interrupted in the middle on any machine.
     interrupt(&node, &[&resumable[..], &["--batch", "1"]].concat(), &note, signal).await;
-    let resumed = told(&node.command(&resumable).await, 6);
+    let resumed = parse_report(&node.command(&resumable).await, 6);
     assert!(resumed["resumed_after"].as_u64().unwrap() > 0, "{resumed}");
     let good = u64::try_from(ROWS - 2).unwrap();
     let taken = |told: &Value| (told["accepted"].as_u64().unwrap(), told["duplicates"].as_u64().unwrap());
     let (accepted, duplicates) = taken(&resumed);
-    // What the killed import had sent and not noted is a duplicate now.
+    // A row that the killed import sent but did not record is now a duplicate.
     assert!(accepted + duplicates == good && duplicates <= 1, "{resumed}");
     assert_eq!((&resumed["rejected"], &resumed["unreadable"]), (&1.into(), &1.into()), "{resumed}");
-    there_once(&node).await;
+    assert_imported_once(&node).await;
 
-    let finished = told(&node.command(&resumable).await, 6);
+    let finished = parse_report(&node.command(&resumable).await, 6);
     assert_eq!(taken(&finished), (accepted, duplicates), "nothing is left to do, and the numbers stay");
-    let again = told(&node.command(&import).await, 6);
+    let again = parse_report(&node.command(&import).await, 6);
     assert_eq!(taken(&again), (0, good), "without its note everything is a repeat");
-    there_once(&node).await;
+    assert_imported_once(&node).await;
 }
 
-/// Begins an import and sends it a signal once it has noted some rows; it must not have come to its end.
-async fn interrupt(node: &Node, words: &[&str], note: &Path, signal: &str) {
-    let mut import = node.begin(words);
+/// Starts an import, and signals it once it has recorded some progress. The import must not have finished.
+async fn interrupt(node: &NodeProcess, args: &[&str], note: &Path, signal: &str) {
+    let mut import = node.spawn_command(args);
     eventually("the import notes how far it is", async || note.exists().then_some(())).await;
     let pid = import.id().unwrap().to_string();
     assert!(Command::new("sh").args(["-c", &format!("kill {signal} {pid}")]).status().await.unwrap().success());
@@ -155,19 +156,19 @@ async fn interrupt(node: &Node, words: &[&str], note: &Path, signal: &str) {
     assert!(status.code().is_none(), "the import had ended with {status}");
 }
 
-/// What an import that came to its end says.
-fn told(output: &Output, code: i32) -> Value {
+/// Checks the exit code of a finished import, and returns its report.
+fn parse_report(output: &Output, code: i32) -> Value {
     let complaint = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(code), "{complaint}");
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// Every good row is there once.
-async fn there_once(node: &Node) {
+/// Asserts that every valid row is stored once.
+async fn assert_imported_once(node: &NodeProcess) {
     let mut rows = BTreeSet::new();
     let mut events = 0;
     for customer in 0..CUSTOMERS {
-        for entry in life(node.connection(), &format!("customer-{customer}")).await.entries {
+        for entry in read_timeline(node.connection(), &format!("customer-{customer}")).await.entries {
             let event = from_pb(entry.event.as_ref().unwrap());
             rows.insert(event["properties"]["row"].as_f64().unwrap().to_string());
             events += 1;
@@ -178,52 +179,55 @@ async fn there_once(node: &Node) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ids_that_look_like_mistakes_get_a_warning() {
-    let shop = Shop::start(1, "").await;
-    let folder = tempfile::tempdir().unwrap();
-    let rows = folder.path().join("rows.csv");
-    let topic = folder.path().join("topic.yaml");
+    let shop = IngressFixture::start(1, "").await;
+    let directory = tempfile::tempdir().unwrap();
+    let rows = directory.path().join("rows.csv");
+    let topic = directory.path().join("topic.yaml");
     std::fs::write(&rows, "id,total\n7001.0,12.0\n").unwrap();
     let import =
         format!("event import {} --map customer_id=id --map properties.total=total --set name=Seen", rows.display());
-    let said = shop.operator.does(&import).await;
-    assert!(said.contains("(line 2: `7001.0`): add --integer-ids") && !said.contains("12.0"), "{said}");
-    assert!(!shop.operator.does(&format!("{import} --integer-ids")).await.contains("warning"));
+    let output = shop.operator.run(&import).await;
+    assert!(output.contains("(line 2: `7001.0`): add --integer-ids") && !output.contains("12.0"), "{output}");
+    assert!(!shop.operator.run(&format!("{import} --integer-ids")).await.contains("warning"));
     assert_eq!((shop.events("7001.0").await.len(), shop.events("7001").await.len()), (1, 1));
 
     std::fs::write(&topic, "kind: Topic\nid: “offers”\ndefault: subscribed\n").unwrap();
     for verb in ["validate", "apply"] {
-        let said = shop.operator.does(&format!("{verb} -f {}", topic.display())).await;
-        assert!(said.contains("topic.yaml:2:5: id: the id of this Topic is `“offers”`"), "{said}");
+        let output = shop.operator.run(&format!("{verb} -f {}", topic.display())).await;
+        assert!(output.contains("topic.yaml:2:5: id: the id of this Topic is `“offers”`"), "{output}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_that_is_repeated_with_integer_ids_doubles_and_skips_nothing() {
-    let shop = Shop::start(1, "").await;
-    let folder = tempfile::tempdir().unwrap();
-    let rows = folder.path().join("rows.csv");
-    let note = folder.path().join("note");
+    let shop = IngressFixture::start(1, "").await;
+    let directory = tempfile::tempdir().unwrap();
+    let rows = directory.path().join("rows.csv");
+    let note = directory.path().join("note");
     std::fs::write(&rows, "user,order,paid\nada,5001.0,12.00\nada,,12.00\n7004.000000,5002.0,1.00\n").unwrap();
     let import = |field: &str| {
         let columns = format!("--map customer_id=user --map {field}=order --map properties.PAID=paid");
         format!("event import {} {columns} --set name={field} --resume {}-{field}", rows.display(), note.display())
     };
     for field in ["message_id", "properties.order_id"] {
-        let said = shop.operator.does(&import(field)).await;
-        assert!(said.contains("`5001.0`") && said.contains("`7004.000000`") && !said.contains("`paid`"), "{said}");
-        let said = shop.operator.does(&format!("{} --integer-ids", import(field))).await;
-        assert!(said.ends_with("1 accepted, 2 duplicates, 0 rejected, 0 unreadable, 0 unanswered"), "{said}");
+        let output = shop.operator.run(&import(field)).await;
+        assert!(
+            output.contains("`5001.0`") && output.contains("`7004.000000`") && !output.contains("`paid`"),
+            "{output}"
+        );
+        let output = shop.operator.run(&format!("{} --integer-ids", import(field))).await;
+        assert!(output.ends_with("1 accepted, 2 duplicates, 0 rejected, 0 unreadable, 0 unanswered"), "{output}");
     }
     assert_eq!((shop.events("ada").await.len(), shop.events("7004").await.len()), (4, 2));
-    let said = shop.operator.does(&format!("{} --integer-ids --preview", import("properties.order_id"))).await;
-    assert!(said.contains("5001 · 5002") && said.contains("12.00 · 12.00"), "{said}");
+    let output = shop.operator.run(&format!("{} --integer-ids --preview", import("properties.order_id"))).await;
+    assert!(output.contains("5001 · 5002") && output.contains("12.00 · 12.00"), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn float_ids_get_a_warning_before_anything_is_sent() {
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let rows = folder.path().join("rows.jsonl");
+    let directory = tempfile::tempdir().unwrap();
+    let rows = directory.path().join("rows.jsonl");
     std::fs::write(&rows, r#"{"userId": "7002.0", "event": "Seen"}"#).unwrap();
     let mut command = Command::new(tests::binary::baton());
     command
@@ -237,26 +241,26 @@ async fn float_ids_get_a_warning_before_anything_is_sent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn float_ids_are_found_in_nested_json_catalogs_and_suppressions() {
-    let shop = Shop::start(1, "").await;
-    let folder = tempfile::tempdir().unwrap();
+    let shop = IngressFixture::start(1, "").await;
+    let directory = tempfile::tempdir().unwrap();
     let file = |name: &str, content: &str| {
-        let path = folder.path().join(name);
+        let path = directory.path().join(name);
         std::fs::write(&path, content).unwrap();
         path.display().to_string()
     };
     let rows =
         file("a.jsonl", r#"{"userId": "7.0", "event": "Seen", "properties": {"ticket_id": "55.0", "v": "1.0"}}"#);
-    shop.operator.does(&format!("event import {rows} --integer-ids")).await;
+    shop.operator.run(&format!("event import {rows} --integer-ids")).await;
     assert_eq!(shop.events("7").await[0]["properties"], serde_json::json!({"ticket_id": "55", "v": "1.0"}));
 
-    shop.operator.applies("{kind: Catalog, id: products}").await;
+    shop.operator.apply("{kind: Catalog, id: products}").await;
     let upload = format!("catalog upload products {}", file("items.csv", "id,name\n7001.0,Hat\n"));
-    assert!(shop.operator.does(&upload).await.contains("line 2: warning: `7001.0` is written as a float"));
-    assert!(!shop.operator.does(&format!("{upload} --integer-ids")).await.contains("warning"));
+    assert!(shop.operator.run(&upload).await.contains("line 2: warning: `7001.0` is written as a float"));
+    assert!(!shop.operator.run(&format!("{upload} --integer-ids")).await.contains("warning"));
 
     let import = format!("suppression import {}", file("stops.csv", "phone,cause\n+4915112345670.0,stop\n"));
-    assert!(shop.operator.tries(&import).await.unwrap_err().contains("add --integer-ids"));
-    shop.operator.does(&format!("{import} --integer-ids")).await;
-    let listed = shop.operator.does("suppression list").await;
+    assert!(shop.operator.try_run(&import).await.unwrap_err().contains("add --integer-ids"));
+    shop.operator.run(&format!("{import} --integer-ids")).await;
+    let listed = shop.operator.run("suppression list").await;
     assert!(listed.contains("+4915112345670 ") && !listed.contains("+49151123456700"), "{listed}");
 }

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::experiments::{consents, each};
-use crate::figures::{Shop, columns};
+use crate::experiments::{consents, event_for_each};
 use crate::harness::{eventually, identify};
+use crate::statistics::{StatsFixture, columns};
 
 const SHOP: &str = "
 {kind: Channel, id: bell, type: inbox, cost: 0.25}
@@ -33,13 +33,13 @@ steps:
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_is_credited_once_and_costs_are_counted_by_channel_and_segment() {
-    let shop = Shop::open(3, "").await;
-    shop.caller.applies(SHOP).await;
-    shop.sees([identify("c0", "is", &json!({"vip": true})), identify("c1", "is", &json!({"vip": true}))]).await;
-    shop.sees(each(0..8, "Looked", &json!({}))).await;
-    shop.at("2024-01-03T00:00:00Z").await;
-    shop.sees(each(1..5, "Bought", &json!({"total": 30}))).await;
-    shop.sees([identify("c1", "is not", &json!({"vip": false}))]).await;
+    let shop = StatsFixture::open(3, "").await;
+    shop.caller.apply(SHOP).await;
+    shop.ingest([identify("c0", "is", &json!({"vip": true})), identify("c1", "is", &json!({"vip": true}))]).await;
+    shop.ingest(event_for_each(0..8, "Looked", &json!({}))).await;
+    shop.advance_to("2024-01-03T00:00:00Z").await;
+    shop.ingest(event_for_each(1..5, "Bought", &json!({"total": 30}))).await;
+    shop.ingest([identify("c1", "is not", &json!({"vip": false}))]).await;
 
     for (model, early, late) in [("first-touch", 4, 0), ("last-touch", 0, 4), ("equal-shares", 2, 2)] {
         let mut insights = shop.json(&format!("insights --attribution {model}")).await;
@@ -59,7 +59,7 @@ async fn an_order_is_credited_once_and_costs_are_counted_by_channel_and_segment(
     assert_eq!(columns(&waited, &["up_to", "count"]), json!([[7200, 8]]));
     let sizes = shop.json("segment history vips --days 3").await["days"].take();
     assert_eq!(columns(&sizes, &["members", "entered", "left"]), json!([[2, 2, 0], [2, 0, 0], [1, 0, 1]]));
-    let csv = shop.caller.does("insights --csv channels").await;
+    let csv = shop.caller.run("insights --csv channels").await;
     assert_eq!(
         csv.lines().take(2).collect::<Vec<_>>(),
         ["channel,sent,credited.goals,credited.value,cost", "horn,8,4,120,48"]
@@ -80,11 +80,11 @@ steps: [{id: tell, message: {channel: horn, template: note}}]
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_beyond_a_budget_wait_until_it_is_raised_or_renewed() {
-    let mut shop = Shop::open(3, BUDGETED).await;
-    let has_sent = async |shop: &Shop, sent: u64| {
+    let mut shop = StatsFixture::open(3, BUDGETED).await;
+    let has_sent = async |shop: &StatsFixture, sent: u64| {
         let row = async || {
             let stats: Value =
-                shop.caller.tries("journey stats offer --by version -o json").await.ok()?.parse().unwrap();
+                shop.caller.try_run("journey stats offer --by version -o json").await.ok()?.parse().unwrap();
             Some(stats["rows"][0].clone()).filter(|row| row["underway"] == 0 && row["sent"].as_u64() >= Some(sent))
         };
         let row = eventually("the budget is spent", row).await;
@@ -93,7 +93,7 @@ async fn messages_beyond_a_budget_wait_until_it_is_raised_or_renewed() {
             json!([sent, [["budget", 70 - sent]]])
         );
     };
-    shop.sees(each(0..70, "Looked", &json!({}))).await;
+    shop.ingest(event_for_each(0..70, "Looked", &json!({}))).await;
     has_sent(&shop, 20).await;
     let used = shop.json("insights").await["budgets"].take();
     assert_eq!(columns(&used, &["period", "amount", "used", "waiting"]), json!([["2024-W01", 10, 10, 50]]));
@@ -101,10 +101,10 @@ async fn messages_beyond_a_budget_wait_until_it_is_raised_or_renewed() {
     shop.cluster.node_mut(2).kill().await.unwrap();
     shop.cluster.node_mut(2).start().unwrap();
     shop.caller.until_settled().await;
-    shop.caller.applies(&BUDGETED.replace("amount: 10", "amount: 15")).await;
-    shop.at("2024-01-02T00:00:00Z").await;
+    shop.caller.apply(&BUDGETED.replace("amount: 10", "amount: 15")).await;
+    shop.advance_to("2024-01-02T00:00:00Z").await;
     has_sent(&shop, 30).await;
-    shop.at("2024-01-08T06:00:00Z").await;
+    shop.advance_to("2024-01-08T06:00:00Z").await;
     has_sent(&shop, 60).await;
 }
 
@@ -145,10 +145,10 @@ steps: [{id: tell, message: {channel: bell, template: note}}]
 
 #[tokio::test(flavor = "multi_thread")]
 async fn conflicts_are_forecast_and_then_counted() {
-    let shop = Shop::open(3, CAMPAIGNS).await;
+    let shop = StatsFixture::open(3, CAMPAIGNS).await;
     let traits = |number| json!({"cake": number < 25, "born": if number == 39 { "1990-01-23" } else { "1990-01-24" }});
-    shop.sees((0..40).map(|number| identify(&format!("c{number}"), "is", &traits(number)))).await;
-    shop.sees(consents(0..40)).await;
+    shop.ingest((0..40).map(|number| identify(&format!("c{number}"), "is", &traits(number)))).await;
+    shop.ingest(consents(0..40)).await;
     let conflicts = shop.json("journey conflicts").await;
     assert_eq!(
         columns(
@@ -161,29 +161,29 @@ async fn conflicts_are_forecast_and_then_counted() {
         ])
     );
     assert_eq!(conflicts["not_forecast"], json!(["offer"]));
-    assert!(shop.caller.does("journey conflicts --csv").await.contains("\nmondays,'=tea,tuesdays,"));
-    assert!(shop.caller.does("journey conflicts --days 7").await.contains("no campaigns share recipients"));
+    assert!(shop.caller.run("journey conflicts --csv").await.contains("\nmondays,'=tea,tuesdays,"));
+    assert!(shop.caller.run("journey conflicts --days 7").await.contains("no campaigns share recipients"));
     let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
     std::fs::write(&file, CAMPAIGNS.replace("cake == true", "cake == false")).unwrap();
     let preview = shop.json(&format!("journey preview {}", file.path().display())).await;
     assert_eq!(preview["conflicts"]["overlaps"][0]["shared_customers"], 15);
 
-    shop.at("2024-01-10T00:00:00Z").await;
+    shop.advance_to("2024-01-10T00:00:00Z").await;
     let held = shop.json("journey conflicts").await["held_back"].take();
     assert_eq!(
         columns(&held, &["journey", "other_journey", "count", "messages"]),
         json!([["tuesdays", "mondays", 25, 25]])
     );
-    // Nobody has asked for a review.
+    // The review runs without being requested.
     let note =
         eventually("the daily review", async || shop.json("proposal list").await["proposals"].get(0).cloned()).await;
     assert_eq!(json!([note["title"], note["is_note"]]), json!(["mondays often holds back tuesdays", true]));
-    assert!(shop.caller.does("proposal show 1").await.contains("tuesdays (owner: cakes)"));
-    assert!(shop.caller.tries("proposal approve 1").await.unwrap_err().contains("it is a note"));
-    shop.caller.does("proposal reject 1").await;
-    assert_eq!(shop.caller.does("proposal review").await, "the review found nothing new");
-    shop.at("2024-01-17T00:00:00Z").await;
-    shop.caller.does("proposal review").await;
+    assert!(shop.caller.run("proposal show 1").await.contains("tuesdays (owner: cakes)"));
+    assert!(shop.caller.try_run("proposal approve 1").await.unwrap_err().contains("it is a note"));
+    shop.caller.run("proposal reject 1").await;
+    assert_eq!(shop.caller.run("proposal review").await, "the review found nothing new");
+    shop.advance_to("2024-01-17T00:00:00Z").await;
+    shop.caller.run("proposal review").await;
     let states = columns(&shop.json("proposal list").await["proposals"], &["state"]);
     assert_eq!(states, json!([["open"], ["rejected"]]), "the evidence has doubled");
 }
@@ -191,10 +191,10 @@ async fn conflicts_are_forecast_and_then_counted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deleted_journey_keeps_its_last_budget() {
     let delayed = BUDGETED.replace("steps: [", "steps: [{id: wait, delay: {for: 1h}}, ");
-    let shop = Shop::open(1, &delayed.replace("amount: 10", "amount: 100")).await;
-    shop.sees(each(0..30, "Looked", &json!({}))).await;
-    shop.caller.applies(&delayed).await;
-    shop.caller.does("delete journey offer").await;
-    shop.at("2024-01-02T00:00:00Z").await;
+    let shop = StatsFixture::open(1, &delayed.replace("amount: 10", "amount: 100")).await;
+    shop.ingest(event_for_each(0..30, "Looked", &json!({}))).await;
+    shop.caller.apply(&delayed).await;
+    shop.caller.run("delete journey offer").await;
+    shop.advance_to("2024-01-02T00:00:00Z").await;
     assert_eq!(shop.stats("--by channel --channel horn").await["rows"][0]["sent"], 20);
 }

@@ -1,32 +1,32 @@
 //! Scheduled jobs remember their last run.
 
 use serde_json::Value;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
-use crate::harness::{Node, eventually};
+use crate::harness::{NodeProcess, eventually};
 
 const DOCUMENTS: &str =
     "{kind: Journey, id: unused, category: service, entry: {event: Never}, steps: [{id: wait, delay: {for: 1d}}]}";
 
-fn operator(node: &Node) -> Caller {
-    Caller::to(node.endpoint().to_owned())
+fn operator(node: &NodeProcess) -> TestCaller {
+    TestCaller::new(node.endpoint().to_owned())
 }
 
-async fn last_review(node: &Node) -> Option<String> {
-    let listed: Value = operator(node).does("cluster jobs -o json").await.parse().unwrap();
+async fn last_review(node: &NodeProcess) -> Option<String> {
+    let listed: Value = operator(node).run("cluster jobs -o json").await.parse().unwrap();
     let review = listed["jobs"].as_array()?.iter().find(|job| job["name"] == "daily-review")?;
     review["last_run_time"].as_str().filter(|_| review["state"] == "waiting").map(str::to_owned)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_job_that_became_due_while_the_node_was_down_runs_once() {
-    let mut node = Node::with_test_clock(1, "2026-03-02T09:00:00Z", "").await;
-    operator(&node).applies(DOCUMENTS).await;
+    let mut node = NodeProcess::with_test_clock(1, "2026-03-02T09:00:00Z", "").await;
+    operator(&node).apply(DOCUMENTS).await;
     node.stop().await;
     let settings = node.sink().with_file_name("node.toml");
     std::fs::write(&settings, std::fs::read_to_string(&settings).unwrap().replace("2026-03-02", "2026-06-20")).unwrap();
     node.start_again().await;
-    eventually("the review has a finding", async || operator(&node).does("proposal list -o json").await.find("unused"))
+    eventually("the review has a finding", async || operator(&node).run("proposal list -o json").await.find("unused"))
         .await;
     eventually("the review has ended", async || last_review(&node).await).await;
     assert!(

@@ -1,70 +1,71 @@
-//! The life of keys and certificates at a closed node, and contexts that hold them.
+//! Tests the lifecycle of API keys and certificates on a secured node, and the CLI contexts that store them.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use serde_json::Value;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::harness::Node;
-use crate::harness::{Stream, baton, closed, eventually, get};
+use crate::harness::NodeProcess;
+use crate::harness::{TestEventStream, baton, eventually, get, start_secured};
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_is_rotated_expires_and_is_revoked_with_its_streams() {
-    let (_cluster, admin) = closed("").await;
+    let (_cluster, admin) = start_secured("").await;
     let first = admin.with_key("create shop --role ingest").await;
     let brief = admin.with_key("create brief --role read --for 1s").await;
     let was_used = async || {
-        let keys: Value = serde_json::from_str(&admin.does("key list -o json").await).unwrap();
+        let keys: Value = serde_json::from_str(&admin.run("key list -o json").await).unwrap();
         keys["keys"].as_array().unwrap().iter().any(|key| key["name"] == "shop" && key["last_use_time"].is_string())
     };
     assert!(!was_used().await);
-    let mut busy = Stream::open(&first).await.unwrap();
+    let mut busy = TestEventStream::open(&first).await.unwrap();
     let second = admin.with_key("rotate shop").await;
     assert!(was_used().await);
-    let mut idle = Stream::open(&second).await.unwrap();
-    first.does("event send ada --trait plan=pro").await;
+    let mut idle = TestEventStream::open(&second).await.unwrap();
+    first.run("event send ada --trait plan=pro").await;
     busy.send().await.unwrap();
 
-    admin.does("key revoke shop").await;
+    admin.run("key revoke shop").await;
     tokio::time::sleep(Duration::from_secs(1)).await;
-    // A busy machine may have the node doubt that it knows all keys.
+    // On a busy machine, the node may be unsure whether its list of keys is current.
     let is_refusal = |reason: String| reason == "KEY_UNKNOWN" || reason == "OUT_OF_TOUCH";
     assert!(busy.send().await.is_err_and(is_refusal));
-    assert!(timeout(WAIT_MAX, idle.answer()).await.unwrap().is_err_and(is_refusal));
-    assert!(second.tries("cluster status").await.unwrap_err().contains("KEY_UNKNOWN"));
-    assert!(brief.tries("list").await.unwrap_err().contains("KEY_EXPIRED"));
+    assert!(timeout(WAIT_MAX, idle.receive()).await.unwrap().is_err_and(is_refusal));
+    assert!(second.try_run("cluster status").await.unwrap_err().contains("KEY_UNKNOWN"));
+    assert!(brief.try_run("list").await.unwrap_err().contains("KEY_EXPIRED"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn records_name_the_key_and_nothing_keeps_its_secret() {
-    let (mut cluster, admin) = closed("telemetry.filter = 'info,baton=trace'").await;
+    let (mut cluster, admin) = start_secured("telemetry.filter = 'info,baton=trace'").await;
     let desk = admin.with_key("create desk --role ingest,approver").await;
-    desk.does("event send grace --trait plan=pro").await;
-    desk.does("customer pause grace --reason holiday").await;
-    assert!(desk.does("customer timeline grace -o json").await.contains("ada (key desk)"));
-    admin.does("key revoke admin").await;
+    desk.run("event send grace --trait plan=pro").await;
+    desk.run("customer pause grace --reason holiday").await;
+    assert!(desk.run("customer timeline grace -o json").await.contains("ada (key desk)"));
+    admin.run("key revoke admin").await;
 
     cluster.node_mut(1).restart().await.unwrap();
     cluster.wait_until_ready(WAIT_MAX).await.unwrap();
     let data = cluster.node(1).home().join("data");
     assert_eq!(fs::metadata(data.join("admin.sock")).unwrap().permissions().mode() & 0o777, 0o600);
-    let key = Caller::to(cluster.node(1).socket()).with_key("create spare --role admin").await.key;
-    assert!(admin.tries("list").await.unwrap_err().contains("KEY_UNKNOWN"));
-    let audit = Caller { key, ..admin }.does("cluster audit").await;
+    let key = TestCaller::new(cluster.node(1).socket()).with_key("create spare --role admin").await.key;
+    assert!(admin.try_run("list").await.unwrap_err().contains("KEY_UNKNOWN"));
+    let audit = TestCaller { key, ..admin }.run("cluster audit").await;
     assert!(
         ["ada (key admin)", "ada (socket)", "key desk: [ingest, approver]"].iter().all(|part| audit.contains(part)),
         "{audit}"
     );
-    let found = Command::new("grep").args(["-rlF", &desk.key.unwrap()]).arg(cluster.folder()).output().await.unwrap();
+    let found =
+        Command::new("grep").args(["-rlF", &desk.key.unwrap()]).arg(cluster.directory()).output().await.unwrap();
     assert_eq!(String::from_utf8_lossy(&found.stdout), "");
 
-    let file = cluster.folder().join("node-1.toml");
+    let file = cluster.directory().join("node-1.toml");
     let mut settings: toml::Table = fs::read_to_string(&file).unwrap().parse().unwrap();
     settings.remove("tls");
     fs::write(file, settings.to_string()).unwrap();
@@ -74,9 +75,9 @@ async fn records_name_the_key_and_nothing_keeps_its_secret() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_context_holds_the_way_to_its_own_cluster_alone() {
-    let (cluster, admin) = closed("").await;
-    let home = cluster.folder();
+async fn context_credentials_apply_only_to_their_cluster() {
+    let (cluster, admin) = start_secured("").await;
+    let home = cluster.directory();
     let key = admin.key.unwrap();
     fs::write(home.join("admin.key"), format!("\u{feff}{key}\r\n")).unwrap();
     let say = async |words: &str| {
@@ -115,23 +116,23 @@ async fn a_context_holds_the_way_to_its_own_cluster_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_is_not_ready_from_the_end_of_its_certificate_to_its_renewal() {
-    let (mut cluster, admin) = closed("").await;
-    let renew = format!("cert node node-1 127.0.0.1 --dir {}", cluster.folder().join("certs").display());
-    admin.does(&format!("{renew} --for 5s")).await;
+async fn node_is_unready_while_its_certificate_is_expired() {
+    let (mut cluster, admin) = start_secured("").await;
+    let renew = format!("cert node node-1 127.0.0.1 --dir {}", cluster.directory().join("certs").display());
+    admin.run(&format!("{renew} --for 5s")).await;
     let says_so =
         async || get(cluster.node(1).http(), "/readyz").await.unwrap().body.contains("expired at").then_some(());
     eventually("it is not ready", says_so).await;
-    admin.does(&renew).await;
+    admin.run(&renew).await;
     cluster.wait_until_ready(WAIT_MAX).await.unwrap();
-    admin.does("cluster health").await;
+    admin.run("cluster health").await;
 }
 
 #[tokio::test]
 async fn a_configured_admin_key_counts_when_a_cluster_is_secured() {
     let secret = format!("baton_{:032}", 7);
-    let node = Node::start_with(&format!("[keys.root]\nroles = ['admin']\nsecret = '{secret}'\n")).await;
-    let admin = Caller { key: Some(secret), ..Caller::to(node.endpoint().to_owned()) };
-    let refused = admin.tries("cluster secure").await.unwrap_err();
+    let node = NodeProcess::start_with(&format!("[keys.root]\nroles = ['admin']\nsecret = '{secret}'\n")).await;
+    let admin = TestCaller { key: Some(secret), ..TestCaller::new(node.endpoint().to_owned()) };
+    let refused = admin.try_run("cluster secure").await.unwrap_err();
     assert!(refused.contains("has no certificate") && !refused.contains("no admin API key"), "{refused}");
 }

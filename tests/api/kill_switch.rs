@@ -1,4 +1,4 @@
-//! Kill switches: what a journey sends is held, and goes on at once when the switch is turned off, long before its end.
+//! Tests on one node that a kill switch pauses messages, and that they are sent as soon as it is turned off.
 
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::admin::v1::set_kill_switch_request::Scope;
@@ -6,9 +6,9 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tonic::Code;
 
-use crate::harness::{Node, Sinks, accepted, apply, eventually, track};
+use crate::harness::{NodeProcess, TestSinks, accepted, apply, eventually, track};
 
-/// Two journeys that say who they are.
+/// Two journeys that start on the same event.
 const DOCUMENTS: &str = "
 kind: Channel
 id: app
@@ -35,13 +35,17 @@ steps:
   - {id: only, message: {channel: app, template: note}}
 ";
 
-/// More than are looked for at a time.
+/// More than a shard scans in one batch.
 const CUSTOMERS: usize = 300;
 
 const HOUR: i64 = 3_600_000;
 
-/// Holds something for a while, or no more if that is zero.
-async fn turn(node: &Node, scope: Scope, duration_ms: i64) -> Result<Vec<admin::KillSwitch>, tonic::Status> {
+/// Turns a kill switch on for `duration_ms`, or off if that is zero.
+async fn set_kill_switch(
+    node: &NodeProcess,
+    scope: Scope,
+    duration_ms: i64,
+) -> Result<Vec<admin::KillSwitch>, tonic::Status> {
     let by = "ada".to_owned();
     let reason = "the price is wrong".to_owned();
     let request = admin::SetKillSwitchRequest {
@@ -56,50 +60,50 @@ async fn turn(node: &Node, scope: Scope, duration_ms: i64) -> Result<Vec<admin::
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_held_journey_sends_nothing_and_goes_on_when_its_switch_is_turned_off() {
-    let sinks = Sinks::start().await;
-    let node = Node::start_with(&sinks.sections("app")).await;
+async fn paused_journey_resumes_when_its_switch_is_turned_off() {
+    let sinks = TestSinks::start().await;
+    let node = NodeProcess::start_with(&sinks.sections("app")).await;
     apply(&node, DOCUMENTS).await;
     let journey = |id: &str| Scope::Journey(id.to_owned());
-    let unknown = turn(&node, journey("wrnog"), HOUR).await.unwrap_err();
+    let unknown = set_kill_switch(&node, journey("wrnog"), HOUR).await.unwrap_err();
     assert_eq!(
         (unknown.code(), unknown.message()),
         (Code::FailedPrecondition, "journey wrnog does not exist: run `baton list` to see the published documents")
     );
 
-    let on = turn(&node, journey("wrong"), HOUR).await.unwrap();
+    let on = set_kill_switch(&node, journey("wrong"), HOUR).await.unwrap();
     assert_eq!((on.len(), on[0].scope.as_str(), on[0].by.as_str()), (1, "journey wrong", "ada"));
     let asked =
         (0..CUSTOMERS).map(|number| track(&format!("customer-{number}"), "asked", "Asked", &json!({}))).collect();
     accepted(node.connection(), asked).await;
-    let sent = || sinks.hook.receipts().sends();
+    let sent = || sinks.webhook.receipts().sends();
     eventually("the other journey goes on", async || (sent() >= CUSTOMERS).then_some(())).await;
     assert_eq!(sent(), CUSTOMERS, "the held one sends nothing");
 
-    // Those who wait have a timer at the first end, and go on all the same.
-    turn(&node, journey("wrong"), 2 * HOUR).await.unwrap();
-    assert_eq!(turn(&node, journey("wrong"), 0).await.unwrap(), []);
+    // Waiting customers have a timer for the original expiry, and must resume regardless.
+    set_kill_switch(&node, journey("wrong"), 2 * HOUR).await.unwrap();
+    assert_eq!(set_kill_switch(&node, journey("wrong"), 0).await.unwrap(), []);
     eventually("what waited goes on", async || (sent() >= 3 * CUSTOMERS).then_some(())).await;
     assert_eq!(sent(), 3 * CUSTOMERS);
 }
 
-/// A send gives up waiting before such a hold ends, so that its customer has a timer long before that.
+/// The message would expire before this switch does, so the customer's timer is much earlier than the switch's end.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_long_hold_of_a_channel_kept_goes_out_when_it_is_lifted() {
-    let sinks = Sinks::start().await;
-    let node = Node::start_with(&sinks.sections("app")).await;
+async fn messages_are_sent_when_a_long_channel_pause_is_lifted() {
+    let sinks = TestSinks::start().await;
+    let node = NodeProcess::start_with(&sinks.sections("app")).await;
     apply(&node, DOCUMENTS).await;
     let channel = || Scope::Channel("app".to_owned());
-    turn(&node, channel(), 24 * 7 * HOUR).await.unwrap();
+    set_kill_switch(&node, channel(), 24 * 7 * HOUR).await.unwrap();
     accepted(node.connection(), vec![track("ana", "asked", "Asked", &json!({}))]).await;
     let output = node.command(&["customer", "timeline", "ana"]).await;
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(said.contains("channel paused by ada"), "{said}");
-    assert_eq!(sinks.hook.receipts().sends(), 0, "it is held");
-    assert_eq!(turn(&node, channel(), 0).await.unwrap(), []);
-    eventually("it goes out", async || (sinks.hook.receipts().sends() == 3).then_some(())).await;
+    assert_eq!(sinks.webhook.receipts().sends(), 0, "it is held");
+    assert_eq!(set_kill_switch(&node, channel(), 0).await.unwrap(), []);
+    eventually("it goes out", async || (sinks.webhook.receipts().sends() == 3).then_some(())).await;
 
-    // What was held then was not sent then, though nothing is held now.
+    // An explanation as of that time still shows the pause, although it has been lifted.
     let held = said.lines().filter(|line| line.contains("channel paused by ada")).count();
     let asked = async |as_of| {
         let subject = Some(pb::explain_request::Subject::Journey("right".to_owned()));

@@ -11,9 +11,9 @@ use std::ops::Range;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
-use crate::experiments::each;
-use crate::figures::{Shop, columns};
+use crate::experiments::event_for_each;
 use crate::harness::{eventually, identify, track};
+use crate::statistics::{StatsFixture, columns};
 
 /// The message of the variant `voucher` costs 6.
 const OFFER: &str = "
@@ -38,16 +38,16 @@ steps:
 ";
 
 /// Every other customer is a VIP.
-async fn enter(shop: &Shop, customers: Range<u64>) {
+async fn enter(shop: &StatsFixture, customers: Range<u64>) {
     let traits = |number: u64| identify(&format!("c{number}"), "is", &json!({"vip": number.is_multiple_of(2)}));
-    shop.sees(customers.clone().map(traits).chain(each(customers, "Looked", &json!({})))).await;
+    shop.ingest(customers.clone().map(traits).chain(event_for_each(customers, "Looked", &json!({})))).await;
 }
 
 /// A third of the customers buy for 10. With a voucher, all of them do, but only a VIP spends enough to pay for it.
-async fn shop_with_results(nodes: usize, documents: &str) -> Shop {
-    let shop = Shop::open(nodes, documents).await;
+async fn shop_with_results(nodes: usize, documents: &str) -> StatsFixture {
+    let shop = StatsFixture::open(nodes, documents).await;
     enter(&shop, 0..500).await;
-    shop.at("2024-01-02T00:00:00Z").await;
+    shop.advance_to("2024-01-02T00:00:00Z").await;
     let with_voucher: Vec<_> = shop.messages().await.into_iter().map(|message| message.customer_id).collect();
     let order = |number: u64| {
         let id = format!("c{number}");
@@ -58,17 +58,17 @@ async fn shop_with_results(nodes: usize, documents: &str) -> Shop {
         };
         Some(track(&id, "bought", "Bought", &json!({"total": total})))
     };
-    shop.sees((0..500).filter_map(order)).await;
+    shop.ingest((0..500).filter_map(order)).await;
     shop
 }
 
-async fn weights(shop: &Shop) -> Value {
+async fn weights(shop: &StatsFixture) -> Value {
     let model = shop.json("model show offer/offer").await;
     let percent = |weight: &Value| format!("{:.0}", 100.0 * weight["weight"].as_f64().unwrap());
     model["weights"].as_array().unwrap().iter().map(percent).collect::<Vec<_>>().join(" ").into()
 }
 
-async fn replay(shop: &Shop, customer: &str) -> Vec<pb::DecisionRecord> {
+async fn replay(shop: &StatsFixture, customer: &str) -> Vec<pb::DecisionRecord> {
     let request = pb::SimulateRequest { customer_id: customer.to_owned(), as_decided: true, ..Default::default() };
     let call = async |node: baton_client::Node, request| node.journeys().simulate(request).await;
     shop.caller.client().ask(request, call).await.unwrap().decisions
@@ -80,25 +80,25 @@ async fn a_split_learns_by_segment_after_costs(nodes: usize) {
     assert_eq!((&early["result"], weights(&shop).await), (&json!("too_little_data"), json!("50 50 50 50")), "{early}");
     assert!(early["detail"].as_str().unwrap().contains("nothing has 0"), "no window has ended: {early}");
 
-    shop.at("2024-01-06T00:00:00Z").await;
+    shop.advance_to("2024-01-06T00:00:00Z").await;
     let before = replay(&shop, "c1").await;
     assert_eq!(shop.json("model fit offer/offer").await["result"], "published");
     assert_eq!(weights(&shop).await, "5 95 95 5");
-    assert!(shop.caller.does("cluster audit").await.contains("standing approval"));
-    assert!(!shop.caller.does("get fit offer/offer").await.contains("c1"));
+    assert!(shop.caller.run("cluster audit").await.contains("standing approval"));
+    assert!(!shop.caller.run("get fit offer/offer").await.contains("c1"));
 
     enter(&shop, 500..900).await;
-    shop.at("2024-01-07T00:00:00Z").await;
+    shop.advance_to("2024-01-07T00:00:00Z").await;
     let later = |message: &pb::Message| message.customer_id[1..].parse::<u64>().ok().filter(|number| *number >= 500);
     let (vips, others): (Vec<_>, Vec<_>) = shop.messages().await.iter().filter_map(later).partition(|it| it % 2 == 0);
     assert!(vips.len() > 180 && (1..20).contains(&others.len()), "{} and {}", vips.len(), others.len());
-    let explained = shop.caller.does("customer explain c500 --journey offer -v").await;
+    let explained = shop.caller.run("customer explain c500 --journey offer -v").await;
     assert!(explained.contains("nothing 5.0%, voucher 95.0%, from fit 1, for the segment vip"), "{explained}");
 
-    shop.sees(each(500..900, "Bought", &json!({"total": 10}))).await;
-    shop.at("2024-01-11T00:00:00Z").await;
+    shop.ingest(event_for_each(500..900, "Bought", &json!({"total": 10}))).await;
+    shop.advance_to("2024-01-11T00:00:00Z").await;
     let under_first_fit = replay(&shop, "c500").await;
-    shop.caller.does("model fit offer/offer").await;
+    shop.caller.run("model fit offer/offer").await;
     assert_eq!((replay(&shop, "c1").await, replay(&shop, "c500").await), (before, under_first_fit));
     let quality = shop.json("model show offer/offer").await["fits"][0]["quality"].take();
     assert_eq!(columns(&quality, &["cases"]), json!([[400]]), "only those who had learned weights");
@@ -108,12 +108,12 @@ async fn a_split_learns_by_segment_after_costs(nodes: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn on_one_node_a_split_learns_by_segment_after_costs_and_replays_alike() {
+async fn split_learns_by_segment_and_replays_identically_on_one_node() {
     a_split_learns_by_segment_after_costs(1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn on_three_nodes_a_split_learns_by_segment_after_costs_and_replays_alike() {
+async fn split_learns_by_segment_and_replays_identically_on_three_nodes() {
     a_split_learns_by_segment_after_costs(3).await;
 }
 
@@ -121,19 +121,19 @@ async fn on_three_nodes_a_split_learns_by_segment_after_costs_and_replays_alike(
 async fn a_fit_is_proposed_when_due_and_survives_files_until_an_earlier_one_is_restored() {
     let manual = OFFER.replace("every: 7d, by: [vip], approve: automatic", "by: [vip]");
     let shop = shop_with_results(1, &manual).await;
-    shop.at("2024-01-06T00:00:00Z").await;
+    shop.advance_to("2024-01-06T00:00:00Z").await;
     let proposed = async || shop.json("model show offer/offer").await["proposal"].as_u64().filter(|number| *number > 0);
     let first = eventually("the daily fit is proposed", proposed).await;
-    assert!(shop.caller.does(&format!("proposal show {first}")).await.contains("vip: nothing from 50% to 5%"));
+    assert!(shop.caller.run(&format!("proposal show {first}")).await.contains("vip: nothing from 50% to 5%"));
     assert_eq!(weights(&shop).await, "50 50 50 50");
-    shop.caller.does(&format!("proposal approve {first}")).await;
+    shop.caller.run(&format!("proposal approve {first}")).await;
     assert_eq!(weights(&shop).await, "5 95 95 5");
 
-    shop.caller.applies(&manual.replace("learn: {", "learn: {floor: 0.2, ")).await;
+    shop.caller.apply(&manual.replace("learn: {", "learn: {floor: 0.2, ")).await;
     let replaced = shop.json("model fit offer/offer").await;
     let second = shop.json("model fit offer/offer").await;
     assert_eq!(replaced["proposal"], second["proposal"], "the same fit is not proposed twice");
-    shop.caller.does(&format!("proposal approve {}", second["proposal"])).await;
+    shop.caller.run(&format!("proposal approve {}", second["proposal"])).await;
     assert_eq!(weights(&shop).await, "20 80 80 20");
 
     let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
@@ -149,34 +149,36 @@ async fn a_fit_is_proposed_when_due_and_survives_files_until_an_earlier_one_is_r
     }
     assert_eq!(shop.json("model restore offer/offer 1").await["number"], 3);
     assert_eq!(weights(&shop).await, "5 95 95 5");
-    let refusal = shop.caller.tries("model fit offer/ofer").await.unwrap_err();
+    let refusal = shop.caller.try_run("model fit offer/ofer").await.unwrap_err();
     assert!(refusal.contains("`offer/offer`"), "{refusal}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_guardrail_stops_a_variant_also_for_who_is_enrolled_until_it_is_changed() {
+async fn guardrail_stops_a_variant_for_enrolled_customers_until_it_is_changed() {
     let unguarded = OFFER.replace("      learn: {every: 7d, by: [vip], approve: automatic}\n", "");
-    let shop =
-        Shop::open(1, &unguarded.replace("      guardrails: {unsubscribed: 0.01}\n", "").replace("for: 1h", "for: 3d"))
-            .await;
+    let shop = StatsFixture::open(
+        1,
+        &unguarded.replace("      guardrails: {unsubscribed: 0.01}\n", "").replace("for: 1h", "for: 3d"),
+    )
+    .await;
     enter(&shop, 0..50).await;
-    shop.caller.applies(&unguarded).await;
+    shop.caller.apply(&unguarded).await;
     enter(&shop, 50..150).await;
-    shop.at("2024-01-02T00:00:00Z").await;
+    shop.advance_to("2024-01-02T00:00:00Z").await;
     let sent = shop.messages().await;
     for message in &sent[..10] {
-        shop.caller.does(&format!("message report {} {} unsubscribed", message.customer_id, message.id)).await;
+        shop.caller.run(&format!("message report {} {} unsubscribed", message.customer_id, message.id)).await;
     }
-    shop.at("2024-01-02T01:00:00Z").await;
+    shop.advance_to("2024-01-02T01:00:00Z").await;
     eventually("the variant is stopped", async || (weights(&shop).await == "100 0").then_some(())).await;
-    let note = shop.caller.does("proposal show 1").await;
+    let note = shop.caller.run("proposal show 1").await;
     assert!(note.contains("has stopped voucher in offer") && note.contains("For sales: 10 of "), "{note}");
 
     enter(&shop, 150..200).await;
-    shop.sees(each(50..150, "Looked", &json!({"again": true}))).await;
-    shop.at("2024-01-06T00:00:00Z").await;
+    shop.ingest(event_for_each(50..150, "Looked", &json!({"again": true}))).await;
+    shop.advance_to("2024-01-06T00:00:00Z").await;
     assert_eq!(shop.messages().await.len(), sent.len());
-    shop.caller.applies(&unguarded.replace("0.01", "0.5")).await;
+    shop.caller.apply(&unguarded.replace("0.01", "0.5")).await;
     assert_eq!(
         (shop.json("model fit offer/offer").await["result"].take(), weights(&shop).await),
         (json!("not_learning"), json!("50 50"))
@@ -187,13 +189,13 @@ async fn a_guardrail_stops_a_variant_also_for_who_is_enrolled_until_it_is_change
 async fn a_guardrail_gives_no_customers_to_a_retired_variant() {
     let variants = "{id: retired, weight: 0, then: done}, {id: letter, weight: 0.5, then: tell}";
     let documents = OFFER.replace("      learn: {every: 7d, by: [vip], approve: automatic}\n", "");
-    let shop = Shop::open(1, &documents.replace("{id: nothing, weight: 0.5, then: done}", variants)).await;
+    let shop = StatsFixture::open(1, &documents.replace("{id: nothing, weight: 0.5, then: done}", variants)).await;
     enter(&shop, 0..60).await;
-    shop.at("2024-01-02T00:00:00Z").await;
+    shop.advance_to("2024-01-02T00:00:00Z").await;
     for message in shop.messages().await {
-        shop.caller.does(&format!("message report {} {} unsubscribed", message.customer_id, message.id)).await;
+        shop.caller.run(&format!("message report {} {} unsubscribed", message.customer_id, message.id)).await;
     }
-    shop.at("2024-01-02T01:00:00Z").await;
+    shop.advance_to("2024-01-02T01:00:00Z").await;
     let stopped = async || Some(weights(&shop).await).filter(|weights| weights != "0 50 50");
     let after = eventually("a variant is stopped", stopped).await;
     assert!(after == "0 100 0" || after == "0 0 100", "{after}");
@@ -205,7 +207,7 @@ async fn a_guardrail_gives_no_customers_to_a_retired_variant() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_split_learns_nothing_from_orders_without_a_value() {
     let shop = shop_with_results(1, &OFFER.replace("properties.total", "properties.revenue")).await;
-    shop.at("2024-01-06T00:00:00Z").await;
+    shop.advance_to("2024-01-06T00:00:00Z").await;
     let fit = shop.json("model fit offer/offer").await;
     assert!(fit["detail"].as_str().unwrap().contains("have no value"), "{fit}");
     assert_eq!(weights(&shop).await, "50 50 50 50");

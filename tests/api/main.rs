@@ -1,6 +1,6 @@
-//! One real node, the `baton` binary as a child process, asked only through its public API and its command line.
+//! Black-box tests that run the `baton` binary, usually as one node, and use only its public API and CLI.
 //!
-//! A failing test keeps the folder of its node (configuration, data, log, what the sink received) and prints its path.
+//! A failing test keeps its node's directory (configuration, data, log and delivered messages), and prints the path.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -11,7 +11,6 @@ mod audit;
 mod backup;
 mod bad_input;
 mod broadcasts;
-mod by_hand;
 mod campaigns;
 mod configuration;
 mod console;
@@ -19,22 +18,22 @@ mod conversations;
 mod crash;
 mod delivery;
 mod demo;
+mod diagnose;
 mod draft_counts;
-mod endings;
+mod end_to_end;
 mod erasure;
 mod event_names;
 mod expensive_rules;
 mod experiments;
 mod explain;
+mod explain_summaries;
 mod export;
 mod failed_disk;
 mod fast_clock;
 mod feed;
-mod figures;
 mod first_start;
 mod harness;
 mod health_wait;
-mod hints;
 mod import;
 mod insights;
 mod jobs;
@@ -46,11 +45,10 @@ mod limits;
 mod measures;
 mod merge;
 mod message_text;
-mod odd_events;
 mod onboarding;
 mod outcomes;
 mod overload;
-mod pages;
+mod pagination;
 mod personal_data;
 mod proposals;
 mod proposer;
@@ -69,15 +67,17 @@ mod schema;
 mod segment_api;
 mod segment_export;
 mod sensitive;
-mod short_answers;
+mod shutdown;
 mod sources;
-mod spine;
-mod support_acts;
-mod support_request;
+mod start_errors;
+mod statistics;
+mod support_actions;
 mod template_preview;
 mod test_clock;
 mod tested_journeys;
 mod transactional;
+mod tutorials;
 mod unsubscribe;
+mod unusual_events;
 mod versions;
 mod wake_sources;

@@ -3,8 +3,8 @@
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
-use crate::figures::{Shop, columns};
 use crate::harness::track;
+use crate::statistics::{StatsFixture, columns};
 
 fn at(customer: &str, time: &str, name: &str, properties: &Value) -> pb::Event {
     let timestamp = format!("2023-12-{time}:00Z");
@@ -13,7 +13,7 @@ fn at(customer: &str, time: &str, name: &str, properties: &Value) -> pb::Event {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_example_measures_what_it_says() {
-    let mut shop = Shop::open(3, include_str!("../../journeys/measures.yaml")).await;
+    let mut shop = StatsFixture::open(3, include_str!("../../journeys/measures.yaml")).await;
     let none = json!({});
     let ticket = |id: &str| json!({"ticket_id": id});
     let topic = json!({"topic": "=refunds"});
@@ -35,7 +35,7 @@ async fn each_example_measures_what_it_says() {
         at("eve", "06T09:00", "Survey Answered", &json!({"question": "effort", "answer": 5, "journey": "help"})),
         at("eve", "07T09:00", "Survey Answered", &json!({"question": "taste", "answer": 7})),
     ];
-    shop.sees(events.clone()).await;
+    shop.ingest(events.clone()).await;
     shop.caller.client().ingest(events.into()).await;
     shop.cluster.node_mut(2).restart().await.unwrap();
     shop.caller.until_settled().await;
@@ -54,6 +54,6 @@ async fn each_example_measures_what_it_says() {
     let effort = shop.json("measure effort --by-day").await["rows"].take();
     assert_eq!(columns(&effort, &["start_time", "group"])[1], json!(["2023-12-05T18:30:00Z", "help"]));
     assert_eq!(columns(&effort[1]["buckets"], &["up_to", "count"]), json!([[2, 1], [5, 1]]));
-    assert!(shop.caller.does("measure repeated-questions --csv").await.contains(",'=refunds,"));
-    assert!(shop.caller.tries("measure efort").await.unwrap_err().contains("did you mean `effort`?"));
+    assert!(shop.caller.run("measure repeated-questions --csv").await.contains(",'=refunds,"));
+    assert!(shop.caller.try_run("measure efort").await.unwrap_err().contains("did you mean `effort`?"));
 }

@@ -3,7 +3,7 @@
 mod experiments;
 mod export;
 mod in_progress;
-mod known;
+mod known_customers;
 mod restores;
 mod retention;
 mod visitors;
@@ -11,7 +11,7 @@ mod visitors;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
-use crate::erasure::{DOCUMENTS, MONDAY, Stage, text};
+use crate::erasure::{CustomerFixture, DOCUMENTS, MONDAY, text};
 use crate::harness::{apply, identify};
 
 const VISITOR: &str = "anonymous:v7";
@@ -69,10 +69,10 @@ steps: [{id: tell, message: {channel: app, template: news}}]
 ";
 
 /// A cluster of four shards on Monday that merges visitors.
-async fn start() -> Stage {
-    let stage = Stage::configured(4, MONDAY, "cluster.merge = 'on'").await;
-    apply(&stage.node, &format!("{DOCUMENTS}{MORE_DOCUMENTS}")).await;
-    stage
+async fn start() -> CustomerFixture {
+    let fixture = CustomerFixture::configured(4, MONDAY, "cluster.merge = 'on'").await;
+    apply(&fixture.node, &format!("{DOCUMENTS}{MORE_DOCUMENTS}")).await;
+    fixture
 }
 
 /// The `identify` that a page sends when the customer signs in on that browser.
@@ -84,8 +84,8 @@ fn sign_in(customer: &str, anonymous_id: &str) -> pb::Event {
     }
 }
 
-async fn get(stage: &Stage, id: &str) -> Value {
-    stage.json(&format!("customer get {id}")).await
+async fn get(fixture: &CustomerFixture, id: &str) -> Value {
+    fixture.json(&format!("customer get {id}")).await
 }
 
 /// One field of each element of a list.
@@ -93,11 +93,11 @@ fn each<'v>(list: &'v Value, field: &str) -> Vec<&'v str> {
     list.as_array().into_iter().flatten().map(|element| text(&element[field])).collect()
 }
 
-async fn aliases(stage: &Stage, id: &str) -> Vec<String> {
-    each(&get(stage, id).await["aliases"], "customer_id").into_iter().map(str::to_owned).collect()
+async fn aliases(fixture: &CustomerFixture, id: &str) -> Vec<String> {
+    each(&get(fixture, id).await["aliases"], "customer_id").into_iter().map(str::to_owned).collect()
 }
 
 /// Checks the timers, the outbox and the statistics, and returns the number of customers that the check has seen.
-async fn check(stage: &Stage) -> Value {
-    stage.json("cluster check").await["customers"].clone()
+async fn check(fixture: &CustomerFixture) -> Value {
+    fixture.json("cluster check").await["customers"].clone()
 }

@@ -1,4 +1,4 @@
-//! What a customer was sent can be read afterwards, whatever has changed since.
+//! Tests that a sent message's content can be shown later, even after the profile and the template have changed.
 
 use std::process::Output;
 
@@ -9,7 +9,7 @@ use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::harness::{FILE_SINK, Node, Sinks, accepted, apply, eventually, identify, track};
+use crate::harness::{FILE_SINK, NodeProcess, TestSinks, accepted, apply, eventually, identify, track};
 
 const CHANNELS: &str = "
 kind: Channel
@@ -21,7 +21,7 @@ id: app
 type: webhook
 ";
 
-/// A letter by mail and a note in the app, each told apart by its event.
+/// Returns an email journey and an app journey, each with its own entry event.
 fn documents(greeting: &str) -> String {
     let template = |id: &str, rest: &str| {
         format!("---\nkind: Template\nid: {id}\nsubject: '{greeting} {{{{ customer.name }}}}'\n{rest}")
@@ -43,17 +43,17 @@ fn documents(greeting: &str) -> String {
     .concat()
 }
 
-async fn is_named(node: &Node, id: &str, name: &str) {
+async fn set_name(node: &NodeProcess, id: &str, name: &str) {
     let traits = json!({"name": name, "email": "ada@example.org"});
     accepted(node.connection(), vec![identify("ada", id, &traits)]).await;
 }
 
-async fn buys(node: &Node, event: &str, item: &str) {
+async fn buys(node: &NodeProcess, event: &str, item: &str) {
     accepted(node.connection(), vec![track("ada", event, event, &json!({"item": item}))]).await;
 }
 
 /// The id of the only message of that journey, once it is in that state.
-async fn message(node: &Node, journey: &str, state: &str) -> String {
+async fn message(node: &NodeProcess, journey: &str, state: &str) -> String {
     let request = pb::ListMessagesRequest {
         customer_id: "ada".to_owned(),
         journey: journey.to_owned(),
@@ -67,7 +67,7 @@ async fn message(node: &Node, journey: &str, state: &str) -> String {
     .await
 }
 
-async fn show(node: &Node, message: &str) -> Value {
+async fn show(node: &NodeProcess, message: &str) -> Value {
     let shown = node.command(&["message", "show", "ada", message]).await;
     assert!(shown.status.success(), "{}", error(&shown));
     serde_json::from_slice(&shown.stdout).unwrap()
@@ -79,17 +79,17 @@ fn error(output: &Output) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_is_shown_as_it_was_sent() {
-    let sinks = Sinks::start().await;
-    let node = Node::start_with(&sinks.sections("app")).await;
+    let sinks = TestSinks::start().await;
+    let node = NodeProcess::start_with(&sinks.sections("app")).await;
     apply(&node, &documents("Dear")).await;
-    is_named(&node, "1", "Ada").await;
+    set_name(&node, "1", "Ada").await;
     buys(&node, "letter", "tea").await;
     buys(&node, "note", "tea").await;
     let letter = message(&node, "letter", "accepted").await;
     let note = message(&node, "note", "accepted").await;
 
-    // All of it is another one now.
-    is_named(&node, "2", "Eve").await;
+    // Change both the profile and the template.
+    set_name(&node, "2", "Eve").await;
     apply(&node, &documents("Goodbye")).await;
     let shown = show(&node, &letter).await;
     for (field, expected) in [
@@ -102,7 +102,7 @@ async fn a_message_is_shown_as_it_was_sent() {
         assert_eq!(shown[field], expected, "{shown}");
     }
     assert!(shown["attempt_time"].is_string(), "{shown}");
-    let receipt = sinks.mail.receipts().get(letter.parse().unwrap()).unwrap();
+    let receipt = sinks.email.receipts().get(letter.parse().unwrap()).unwrap();
     let mail = String::from_utf8(receipt.body.unwrap().to_vec()).unwrap();
     for field in ["subject", "text", "html"] {
         assert!(mail.contains(shown[field].as_str().unwrap()), "{field} of {shown} is not in\n{mail}");
@@ -123,29 +123,29 @@ async fn a_message_is_shown_as_it_was_sent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_waits_is_shown_as_it_would_go_out() {
-    let node = Node::start().await;
+    let node = NodeProcess::start().await;
     apply(&node, &documents("Dear")).await;
-    is_named(&node, "1", "Ada").await;
+    set_name(&node, "1", "Ada").await;
     let held = node.command(&["cluster", "kill-switch", "--channel", "app", "--reason", "a test", "--by", "ada"]).await;
     assert!(held.status.success(), "{}", error(&held));
     buys(&node, "note", "tea").await;
     let waiting = message(&node, "note", "").await;
-    is_named(&node, "2", "Eve").await;
+    set_name(&node, "2", "Eve").await;
     let shown = show(&node, &waiting).await;
     assert_eq!((&shown["subject"], &shown["attempt_time"]), (&json!("Dear Eve"), &Value::Null), "{shown}");
     assert_eq!(read(&node.sink()).map_or(0, |sink| sink.attempts.len()), 0, "nothing was sent");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_of_which_too_much_is_forgotten_is_not_shown() {
+async fn message_is_not_shown_once_its_inputs_have_expired() {
     let clock = "\n[clock]\ntest_start = \"2024-01-01T09:00:00Z\"\n";
-    let node = Node::start_with(&format!("{FILE_SINK}{clock}")).await;
+    let node = NodeProcess::start_with(&format!("{FILE_SINK}{clock}")).await;
     for days in [["--dedup-days", "1"], ["--history-days", "2"]] {
         let set = node.command(&["cluster", "settings", days[0], days[1], "--by", "ada"]).await;
         assert!(set.status.success(), "{}", error(&set));
     }
     apply(&node, &documents("Dear")).await;
-    is_named(&node, "1", "Ada").await;
+    set_name(&node, "1", "Ada").await;
     buys(&node, "note", "tea").await;
     let note = message(&node, "note", "accepted").await;
     assert_eq!(show(&node, &note).await["subject"], "Dear Ada");
@@ -154,7 +154,7 @@ async fn a_message_of_which_too_much_is_forgotten_is_not_shown() {
         let request =
             admin::AdvanceClockRequest { to: Some(instant::to_pb(to)), settle: false, by: "a test".to_owned() };
         node.connection().cluster().advance_clock(request).await.unwrap();
-        is_named(&node, name, name).await;
+        set_name(&node, name, name).await;
     }
     let refused = node.command(&["message", "show", "ada", &note]).await;
     assert!(!refused.status.success() && error(&refused).contains("no longer retained"), "{}", error(&refused));

@@ -7,10 +7,10 @@ mod suppressions;
 
 use baton_providers::file::read;
 use serde_json::Value;
-use tests::caller::Caller;
-use tests::curl::{Reply, curl, public_address};
+use tests::caller::TestCaller;
+use tests::curl::{CurlResponse, curl, public_address};
 
-use crate::harness::Node;
+use crate::harness::NodeProcess;
 
 const URL: &str = "https://news.shop.example";
 
@@ -41,20 +41,20 @@ const LIST: &str = "
   entry: {segment: {enters: readers}}, steps: [{id: send, message: {channel: email, template: hello}}]}
 ";
 
-struct Shop {
-    node: Node,
-    caller: Caller,
+struct OnboardingFixture {
+    node: NodeProcess,
+    caller: TestCaller,
 }
 
-impl Shop {
+impl OnboardingFixture {
     async fn empty() -> Self {
-        let node = Node::start_with(SETTINGS).await;
-        Self { caller: Caller::to(node.endpoint().to_owned()), node }
+        let node = NodeProcess::start_with(SETTINGS).await;
+        Self { caller: TestCaller::new(node.endpoint().to_owned()), node }
     }
 
     async fn start() -> Self {
         let shop = Self::empty().await;
-        shop.caller.applies(LIST).await;
+        shop.caller.apply(LIST).await;
         shop
     }
 
@@ -67,17 +67,17 @@ impl Shop {
 
     /// The JSON output of a command, even if it has rejected some rows.
     async fn json(&self, command: &str) -> Value {
-        let (Ok(output) | Err(output)) = self.caller.tries(&format!("{command} -o json")).await;
+        let (Ok(output) | Err(output)) = self.caller.try_run(&format!("{command} -o json")).await;
         serde_json::Deserializer::from_str(&output).into_iter().next().unwrap().unwrap_or_else(|_| panic!("{output}"))
     }
 
     async fn event(&self, event: Value) {
-        self.caller.does(&format!("event import {}", self.file("event.json", event.to_string()))).await;
+        self.caller.run(&format!("event import {}", self.file("event.json", event.to_string()))).await;
     }
 
     /// Advances the clock to a day and time in March, and returns all messages so far.
     async fn sent_by(&self, time: &str) -> Vec<Value> {
-        self.caller.does(&format!("cluster advance-clock 2026-03-{time}:00Z")).await;
+        self.caller.run(&format!("cluster advance-clock 2026-03-{time}:00Z")).await;
         read(&self.node.sink())
             .map(|sink| sink.attempts)
             .unwrap_or_default()
@@ -90,7 +90,7 @@ impl Shop {
     async fn newsletter(&self, template: &str) -> Vec<Value> {
         let journey = format!("{{kind: Journey, id: issue, category: marketing, topic: news, purpose: personalised_marketing,
             entry: {{schedule: {{at: '2026-03-04T10:00'}}}}, steps: [{{id: send, message: {{channel: email, template: {template}}}}}]}}");
-        self.caller.applies(&journey).await;
+        self.caller.apply(&journey).await;
         let before = self.sent_by("04T09:00").await.len();
         let mut sent = self.sent_by("04T11:00").await.split_off(before);
         sent.sort_by_key(|email| email["to"].to_string());
@@ -98,7 +98,7 @@ impl Shop {
     }
 
     /// Requests a public page.
-    async fn visit(&self, url: &str, options: &[&str]) -> Reply {
+    async fn visit(&self, url: &str, options: &[&str]) -> CurlResponse {
         let url = url.replace(URL, &format!("http://{}", public_address(&self.node.sink().with_file_name("node.log"))));
         curl(&[options, &[&url]].concat(), b"").await
     }

@@ -4,7 +4,7 @@ use baton_providers::sink::ScriptedResponse;
 use serde_json::{Value, json};
 use tests::curl::curl;
 
-use crate::harness::{FILE_SINK, Node, Sinks, accepted, apply, eventually, track};
+use crate::harness::{FILE_SINK, NodeProcess, TestSinks, accepted, apply, eventually, track};
 
 const DOCUMENTS: &str = "
 {kind: Channel, id: app, type: webhook, at_most_once: true}
@@ -19,23 +19,23 @@ steps: [{id: bill, message: {channel: app, template: note}}]
 ";
 
 /// The exit code of a command, and all that it prints.
-async fn run(node: &Node, words: &str) -> (i32, String) {
+async fn run(node: &NodeProcess, words: &str) -> (i32, String) {
     let output = node.command(&words.split(' ').collect::<Vec<_>>()).await;
     (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
-async fn json(node: &Node, words: &str) -> Value {
+async fn json(node: &NodeProcess, words: &str) -> Value {
     let (code, text) = run(node, words).await;
     assert_eq!(code, 0, "{words}: {text}");
     text.parse().unwrap()
 }
 
-async fn table(node: &Node, words: &str) -> String {
-    tests::caller::Caller::to(node.endpoint().to_owned()).does(words).await
+async fn table(node: &NodeProcess, words: &str) -> String {
+    tests::caller::TestCaller::new(node.endpoint().to_owned()).run(words).await
 }
 
 /// The id of a customer's newest message in that state, once there is one.
-async fn message(node: &Node, customer: &str, state: &str) -> String {
+async fn message(node: &NodeProcess, customer: &str, state: &str) -> String {
     eventually(&format!("a message to {customer} is {state}"), async || {
         let listed = json(node, &format!("message list --customer {customer} --state {state}")).await;
         listed["messages"][0]["id"].as_str().map(str::to_owned)
@@ -43,14 +43,14 @@ async fn message(node: &Node, customer: &str, state: &str) -> String {
     .await
 }
 
-async fn order(node: &Node, customer: &str, state: &str) -> String {
+async fn order(node: &NodeProcess, customer: &str, state: &str) -> String {
     accepted(node.connection(), vec![track(customer, "order", "Order Completed", &json!({"what": "hat"}))]).await;
     message(node, customer, state).await
 }
 
-async fn start(documents: &str) -> (Sinks, Node) {
-    let sinks = Sinks::start().await;
-    let node = Node::start_with(&sinks.sections("app")).await;
+async fn start(documents: &str) -> (TestSinks, NodeProcess) {
+    let sinks = TestSinks::start().await;
+    let node = NodeProcess::start_with(&sinks.sections("app")).await;
     apply(&node, documents).await;
     (sinks, node)
 }
@@ -59,9 +59,9 @@ async fn start(documents: &str) -> (Sinks, Node) {
 async fn an_unknown_message_is_not_counted_as_sent_until_a_report_settles_it() {
     let (sinks, mut node) = start(DOCUMENTS).await;
     let sent = order(&node, "ana", "accepted").await;
-    sinks.hook.script([ScriptedResponse::AcceptAndHangUp]);
+    sinks.webhook.script([ScriptedResponse::AcceptAndHangUp]);
     let unknown = order(&node, "bo", "unknown").await;
-    let counts = async |node: &Node| {
+    let counts = async |node: &NodeProcess| {
         let row = json(node, "journey stats receipt --days 2").await["rows"][0].take();
         let health = json(node, "cluster health").await;
         json!([row["sent"], row["unknown"], row["opened"], health["unknown_messages"]])
@@ -97,7 +97,7 @@ async fn failed_messages_are_retried_once_with_the_published_template() {
     assert!(curl(&[&page], b"").await.body.contains("action=\"/console/retry\""));
     assert_eq!(run(&node, "message retry").await.0, 2, "a filter is required");
     assert_eq!(run(&node, "message retry --customer=").await.0, 2, "an empty one is none");
-    let retry = async |node: &Node, filter: &str| {
+    let retry = async |node: &NodeProcess, filter: &str| {
         let done = json(node, &format!("message retry {filter}")).await;
         json!([done["retried"], done["already_retried"]])
     };
@@ -105,7 +105,7 @@ async fn failed_messages_are_retried_once_with_the_published_template() {
 
     // The template is fixed, and now the provider refuses the first retry.
     apply(&node, DOCUMENTS).await;
-    sinks.hook.script([ScriptedResponse::Refuse(410, None)]);
+    sinks.webhook.script([ScriptedResponse::Refuse(410, None)]);
     json(&node, &format!("message retry ana {first}")).await;
     let refused = message(&node, "ana", "failed").await;
     let again = format!("message retry ana {first}");
@@ -121,7 +121,7 @@ async fn failed_messages_are_retried_once_with_the_published_template() {
     node.stop().await;
     node.start_again().await;
     assert_eq!(retry(&node, "--journey receipt").await, json!([0, 2]));
-    let receipts = sinks.hook.receipts();
+    let receipts = sinks.webhook.receipts();
     assert_eq!(receipts.attempts(), 2);
     let body = receipts.get(sent.parse().unwrap()).unwrap().body.unwrap();
     assert!(String::from_utf8_lossy(&body).contains("Your hat"));
@@ -132,9 +132,9 @@ async fn failed_messages_are_retried_once_with_the_published_template() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_message_is_not_retried_before_all_nodes_are_upgraded() {
     let launcher = ["env", "BATON__CLUSTER__FORMAT_MAX=7"].map(ToOwned::to_owned).to_vec();
-    let node = Node::start_in(Node::folder(), launcher, FILE_SINK).await;
+    let node = NodeProcess::start_in(NodeProcess::directory(), launcher, FILE_SINK).await;
     apply(&node, &DOCUMENTS.replace("context.what", "customer.missing")).await;
     let failed = order(&node, "ana", "render_error").await;
-    let (_, said) = run(&node, &format!("message retry ana {failed}")).await;
-    assert!(said.contains("does not support this feature: upgrade all nodes"), "{said}");
+    let (_, output) = run(&node, &format!("message retry ana {failed}")).await;
+    assert!(output.contains("does not support this feature: upgrade all nodes"), "{output}");
 }

@@ -1,13 +1,13 @@
-//! More than a bound allows is refused, and counted.
+//! Tests that events beyond a queue's limit are refused and counted.
 
 use baton_wire::pb::v1::event_result::Result as Answer;
 use serde_json::json;
 
-use crate::harness::{FILE_SINK, Node, accepted, get, ingest, track};
+use crate::harness::{FILE_SINK, NodeProcess, accepted, get, ingest, track};
 
 #[tokio::test]
-async fn what_a_full_customer_refuses_is_counted_and_taken_later() {
-    let node = Node::start_with(&format!("{FILE_SINK}[actors]\ncustomer_queue_max = 1\n")).await;
+async fn events_refused_by_a_full_customer_queue_are_counted_and_accepted_later() {
+    let node = NodeProcess::start_with(&format!("{FILE_SINK}[actors]\ncustomer_queue_max = 1\n")).await;
     let seen = |number: usize| track("ana", &format!("m{number}"), "Seen", &json!({}));
     let answers = ingest(node.connection(), (0..50).map(seen).collect()).await.unwrap();
     let taken = answers.iter().take_while(|answer| matches!(answer, Answer::Accepted(_))).count();

@@ -1,21 +1,24 @@
-//! Whatever goes wrong about a customer, log and metrics have nothing of them but a pseudonym. `demo.rs` searches a run in which all goes well.
+//! Tests that after failures, logs and metrics identify a customer only by a pseudonym. `demo.rs` checks a run without
+//! failures.
 
 use baton_wire::json::to_struct;
 use baton_wire::pb::v1::event_result::Result as Answer;
 use serde_json::json;
 use tokio::process::Command;
 
-use crate::harness::{Node, Relay, accepted, apply, baton, eventually, get, identify, ingest, result, track};
+use crate::harness::{
+    NodeProcess, ScriptedSmtpServer, accepted, apply, baton, eventually, get, identify, ingest, result, track,
+};
 
 /// The filter for all that Baton's own crates log.
-pub(crate) const EVERYTHING: &str = "info,openraft=error,baton=trace";
+pub(crate) const TRACE_FILTER: &str = "info,openraft=error,baton=trace";
 
 const CUSTOMER: &str = "zelda.q@planted.example";
 const NAME: &str = "Quillfeather";
 const PHONE: &str = "+4917012345678";
 const TOKEN: &str = "pushtoken-Xy7";
 
-/// A relay that fails, and repeats all that it could know.
+/// An SMTP error that echoes all the customer's personal data.
 const REFUSAL: &str = "451 4.3.0 <zelda.q@planted.example>: nothing for Quillfeather, +4917012345678, pushtoken-Xy7";
 
 const DOCUMENTS: &str = "
@@ -36,8 +39,8 @@ steps:
   - {id: note, message: {channel: email, template: note}}
 ";
 
-/// Fails if a line has something of what was planted, as text or as the hexadecimal digits of a key.
-pub(crate) fn assert_nobody_in(text: &str, planted: &[&str]) {
+/// Panics if a line contains a planted value, as text or hex-encoded.
+pub(crate) fn assert_no_personal_data(text: &str, planted: &[&str]) {
     for plain in planted {
         let hex = plain.bytes().fold(String::new(), |hex, byte| format!("{hex}{byte:02x}"));
         assert_eq!(text.lines().find(|line| line.contains(plain) || line.contains(&hex)), None, "{plain} is told");
@@ -46,10 +49,11 @@ pub(crate) fn assert_nobody_in(text: &str, planted: &[&str]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn trouble_with_a_customer_is_logged_under_a_pseudonym() {
-    let relay = Relay::start().await;
-    relay.answer([REFUSAL; 100]);
-    let launcher = vec!["env".to_owned(), format!("BATON__TELEMETRY__FILTER={EVERYTHING}")];
-    let mut node = Node::start_in(Node::folder(), launcher, &relay.sections("retry_wait_ms = 10")).await;
+    let relay = ScriptedSmtpServer::start().await;
+    relay.script([REFUSAL; 100]);
+    let launcher = vec!["env".to_owned(), format!("BATON__TELEMETRY__FILTER={TRACE_FILTER}")];
+    let mut node =
+        NodeProcess::start_in(NodeProcess::directory(), launcher, &relay.sections("retry_wait_ms = 10")).await;
     fail_to_deliver(&node).await;
     send_bad_events(&node).await;
     let parked = park(&node).await;
@@ -62,11 +66,11 @@ async fn trouble_with_a_customer_is_logged_under_a_pseudonym() {
     let metrics = get(node.http(), "/metrics").await.unwrap().body;
     node.stop().await;
     for told in [metrics, node.log()] {
-        assert_nobody_in(&told, &["zelda", "planted.example", NAME, PHONE, TOKEN]);
+        assert_no_personal_data(&told, &["zelda", "planted.example", NAME, PHONE, TOKEN]);
     }
 }
 
-async fn fail_to_deliver(node: &Node) {
+async fn fail_to_deliver(node: &NodeProcess) {
     apply(node, DOCUMENTS).await;
     let mut known = identify(CUSTOMER, CUSTOMER, &json!({"email": CUSTOMER, "name": NAME, "phone": PHONE}));
     known.context = json!({"device": {"token": TOKEN, "type": "ios"}}).as_object().map(to_struct);
@@ -76,7 +80,7 @@ async fn fail_to_deliver(node: &Node) {
 }
 
 /// Events that are refused or warned of, with personal data in the wrong places.
-async fn send_bad_events(node: &Node) {
+async fn send_bad_events(node: &NodeProcess) {
     let mut untimely = track(CUSTOMER, "untimely", NAME, &json!({}));
     PHONE.clone_into(&mut untimely.timestamp);
     let events = vec![
@@ -89,10 +93,10 @@ async fn send_bad_events(node: &Node) {
     assert!(matches!(answers[1], Answer::Rejected(_)), "{answers:?}");
 }
 
-/// Makes three decisions panic. Gives the line of the log that tells of it.
-async fn park(node: &Node) -> String {
+/// Parks the customer by making three decisions panic, and returns the log line that reports it.
+async fn park(node: &NodeProcess) -> String {
     let visit = |number: usize| track(CUSTOMER, &format!("{NAME}-{number}"), "Visited", &json!({}));
-    apply(node, &format!("{}---\n{DOCUMENTS}", tests::troubles::panicking_journey("Visited"))).await;
+    apply(node, &format!("{}---\n{DOCUMENTS}", tests::console_fixture::panicking_journey("Visited"))).await;
     // More than three: one may find the customer busy.
     for number in 0..10 {
         result(node.connection(), visit(number)).await;
@@ -100,6 +104,6 @@ async fn park(node: &Node) -> String {
     logged(node, "too many decisions failed").await
 }
 
-async fn logged(node: &Node, words: &str) -> String {
+async fn logged(node: &NodeProcess, words: &str) -> String {
     eventually(words, async || node.log().lines().find(|line| line.contains(words)).map(str::to_owned)).await
 }

@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::process::Command;
 
-use baton_local_cluster::{Config, LocalCluster};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
-use crate::figures::{Shop, columns};
-use crate::harness::{baton, closed, eventually, track};
+use crate::harness::{baton, eventually, start_secured, track};
+use crate::statistics::{StatsFixture, columns};
 
 const PUBLISHED: &str = "# The shop.
 {kind: Channel, id: app, type: inbox}
@@ -38,14 +38,14 @@ steps:
 ---
 {kind: Template, id: bye, text: Bye}";
 
-async fn propose(caller: &Caller, documents: &str) -> Result<Value, String> {
+async fn propose(caller: &TestCaller, documents: &str) -> Result<Value, String> {
     let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
     std::fs::write(&file, documents).unwrap();
     let words = format!("proposal create {} --title =Later --reason Patience -o json", file.path().display());
-    caller.tries(&words).await.map(|printed| printed.parse().unwrap())
+    caller.try_run(&words).await.map(|printed| printed.parse().unwrap())
 }
 
-fn shell(directory: &Path, caller: &Caller, script: &str) {
+fn shell(directory: &Path, caller: &TestCaller, script: &str) {
     let mut shell = Command::new("sh");
     shell
         .args(["-e", "-c", script])
@@ -59,43 +59,46 @@ fn shell(directory: &Path, caller: &Caller, script: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn another_person_approves_it_and_its_patch_gives_the_same_files() {
     for line_end in ["\n", "\r\n"] {
-        let shop = Shop::open(1, "").await;
+        let shop = StatsFixture::open(1, "").await;
         let directory = tempfile::tempdir().unwrap();
         let caller = &shop.caller;
         let directory = directory.path();
         std::fs::write(directory.join("shop.yaml"), PUBLISHED.replace('\n', line_end)).unwrap();
         shell(directory, caller, "git init -q; $BATON apply shop.yaml");
-        shop.sees([track("ada", "looked", "Looked", &json!({}))]).await;
+        shop.ingest([track("ada", "looked", "Looked", &json!({}))]).await;
 
         let made = propose(caller, &CHANGED.replace('\n', line_end)).await.unwrap();
         assert_eq!(propose(caller, &CHANGED.replace('\n', line_end)).await.unwrap()["number"], 1, "a retry adds none");
         assert_eq!(columns(&made["details"]["preview"]["journeys"], &["journey", "move"]), json!([["offer", 1]]));
-        assert!(caller.tries("get template bye").await.is_err());
-        assert!(caller.tries("proposal approve 1").await.unwrap_err().contains("ask another person"));
+        assert!(caller.try_run("get template bye").await.is_err());
+        assert!(caller.try_run("proposal approve 1").await.unwrap_err().contains("ask another person"));
         for _ in 0..2 {
-            assert!(caller.does("proposal approve 1 --by ben").await.starts_with("published as version 3"));
+            assert!(caller.run("proposal approve 1 --by ben").await.starts_with("published as version 3"));
         }
-        assert!(caller.tries("proposal reject 1 --comment no").await.unwrap_err().contains("already approved by ben"));
-        assert!(caller.does("cluster audit").await.contains("proposal approve 1"));
-        assert!(caller.does("proposal show 1").await.contains("Since its approval:"));
-        assert!(caller.does("proposal list --csv").await.contains("\n1,approved,'=Later,ada,"));
+        assert!(
+            caller.try_run("proposal reject 1 --comment no").await.unwrap_err().contains("already approved by ben")
+        );
+        assert!(caller.run("cluster audit").await.contains("proposal approve 1"));
+        assert!(caller.run("proposal show 1").await.contains("Since its approval:"));
+        assert!(caller.run("proposal list --csv").await.contains("\n1,approved,'=Later,ada,"));
         let twin = format!("---\n{}---\n", PUBLISHED.rsplit("---\n").next().unwrap().replace("id: offer", "id: twin"));
         std::fs::write(directory.join("shop.yaml"), format!("{twin}{PUBLISHED}").replace('\n', line_end)).unwrap();
         shell(directory, caller, "$BATON proposal show 1 --patch | git apply --unidiff-zero");
         let applied = shop.json(&format!("apply {}", directory.display())).await;
         assert_eq!(applied["changed"].to_string().matches("Journey/").count(), 1, "only the twin is new: {applied}");
-        assert!(caller.does("get journey twin").await.contains("for: 1d"));
+        assert!(caller.run("get journey twin").await.contains("for: 1d"));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_outdated_or_invalid_proposal_is_refused() {
-    let mut shop = Shop::open(3, "").await;
-    shop.caller.applies(PUBLISHED).await;
-    let caller = Caller::to(shop.cluster.endpoints().join(","));
-    for (documents, said) in [(PUBLISHED, "published as they are"), (&CHANGED.replace("id: bye", "id: by"), "`bye`")] {
+    let mut shop = StatsFixture::open(3, "").await;
+    shop.caller.apply(PUBLISHED).await;
+    let caller = TestCaller::new(shop.cluster.endpoints().join(","));
+    for (documents, output) in [(PUBLISHED, "published as they are"), (&CHANGED.replace("id: bye", "id: by"), "`bye`")]
+    {
         let refusal = propose(&caller, documents).await.unwrap_err();
-        assert!(refusal.contains(said), "{refusal}");
+        assert!(refusal.contains(output), "{refusal}");
     }
     let large = format!("{CHANGED}\n# {}\n", "x".repeat(130 * 1024));
     assert!(propose(&caller, &large).await.unwrap_err().contains("128 KiB"));
@@ -103,24 +106,24 @@ async fn an_outdated_or_invalid_proposal_is_refused() {
         propose(&caller, documents).await.unwrap();
     }
     assert_eq!(shop.json("proposal show 1").await["details"]["competing"], json!([2]));
-    assert!(caller.tries("proposal reject 2").await.unwrap_err().contains("comment: is required"));
-    caller.does("proposal approve 1 --by ben").await;
-    caller.does("delete template note").await;
+    assert!(caller.try_run("proposal reject 2").await.unwrap_err().contains("comment: is required"));
+    caller.run("proposal approve 1 --by ben").await;
+    caller.run("delete template note").await;
 
     let backups = tempfile::tempdir().unwrap();
-    caller.does(&format!("backup {}", backups.path().display())).await;
-    let mut config = Config::new(baton(), 1);
+    caller.run(&format!("backup {}", backups.path().display())).await;
+    let mut config = LocalClusterConfig::new(baton(), 1);
     config.every_node.settings = "cluster.fallback_time_zone = 'Asia/Kolkata'".parse().unwrap();
     let restored = LocalCluster::start(config).await.unwrap();
-    let successor = Caller::to(restored.node(1).endpoint());
-    successor.does(&format!("restore {}", backups.path().display())).await;
+    let successor = TestCaller::new(restored.node(1).endpoint());
+    successor.run(&format!("restore {}", backups.path().display())).await;
     shop.cluster.node_mut(1).kill().await.unwrap();
     for caller in [caller, successor] {
         let listed: Value =
-            eventually("a leader", async || caller.tries("proposal list -o json").await.ok()).await.parse().unwrap();
+            eventually("a leader", async || caller.try_run("proposal list -o json").await.ok()).await.parse().unwrap();
         assert_eq!(columns(&listed["proposals"], &["state"]), json!([["outdated"], ["outdated"], ["approved"]]));
         for number in [2, 3] {
-            let refusal = caller.tries(&format!("proposal approve {number} --by ben")).await.unwrap_err();
+            let refusal = caller.try_run(&format!("proposal approve {number} --by ben")).await.unwrap_err();
             assert!(refusal.contains("it is outdated"), "{refusal}");
         }
     }
@@ -128,37 +131,37 @@ async fn an_outdated_or_invalid_proposal_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_edit_from_before_a_deletion_does_not_undo_it() {
-    let shop = Shop::empty(1).await;
+    let shop = StatsFixture::empty(1).await;
     let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
     let caller = &shop.caller;
     let path = file.path().display();
     std::fs::write(&file, CHANGED).unwrap();
-    caller.applies(PUBLISHED).await;
+    caller.apply(PUBLISHED).await;
     propose(caller, CHANGED).await.unwrap();
-    caller.does("delete journey offer").await;
-    assert!(caller.tries("proposal approve 1 --by ben").await.unwrap_err().contains("it is outdated"));
+    caller.run("delete journey offer").await;
+    assert!(caller.try_run("proposal approve 1 --by ben").await.unwrap_err().contains("it is outdated"));
     for verb in ["apply", "proposal create --title Later --reason Patience"] {
-        let refusal = caller.tries(&format!("{verb} {path} --edited 1")).await.unwrap_err();
+        let refusal = caller.try_run(&format!("{verb} {path} --edited 1")).await.unwrap_err();
         assert!(refusal.contains("`Journey/offer` was changed in version 2"), "{refusal}");
     }
-    caller.does(&format!("apply {path} --edited 2")).await;
+    caller.run(&format!("apply {path} --edited 2")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_is_one_person_and_a_proposer_sees_no_customer() {
-    let (_cluster, admin) = closed("").await;
-    admin.applies(PUBLISHED).await;
+    let (_cluster, admin) = start_secured("").await;
+    admin.apply(PUBLISHED).await;
     admin.client().ingest(vec![track("cleo", "looked", "Looked", &json!({}))]).await;
     let author = admin.with_key("create mara --role author").await;
     let assistant = admin.with_key("create assistant --role proposer").await;
     propose(&author, CHANGED).await.unwrap();
-    assert!(author.tries("proposal approve 1 --by ben").await.unwrap_err().contains("made by key mara, too"));
+    assert!(author.try_run("proposal approve 1 --by ben").await.unwrap_err().contains("made by key mara, too"));
     assert_eq!(propose(&assistant, CHANGED).await.unwrap()["author"], "ada (key assistant)");
     for words in ["proposal approve 1", "customer get cleo", "journey simulate cleo"] {
-        let refusal = assistant.tries(words).await.unwrap_err();
+        let refusal = assistant.try_run(words).await.unwrap_err();
         assert!(refusal.contains("requires the role"), "{words}: {refusal}");
     }
     let stats = "journey stats offer --by step -o json";
-    assert!(author.does(stats).await.contains("cleo") && !assistant.does(stats).await.contains("cleo"));
-    author.does("proposal approve 2").await;
+    assert!(author.run(stats).await.contains("cleo") && !assistant.run(stats).await.contains("cleo"));
+    author.run("proposal approve 2").await;
 }

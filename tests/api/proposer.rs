@@ -1,9 +1,9 @@
-//! The role `proposer` learns nothing about a customer, and destroys nobody's work.
+//! Tests that the role `proposer` can neither learn about a customer nor delete other users' work.
 
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
-use crate::harness::closed;
+use crate::harness::start_secured;
 
 /// Two broadcasts to one person, if she is 47.
 const PROBE: &str = "
@@ -18,13 +18,13 @@ const PROBE: &str = "
 {kind: Template, id: note, text: Hello}
 ";
 
-async fn call(caller: &Caller, method: &str, request: Value) -> Value {
+async fn call(caller: &TestCaller, method: &str, request: Value) -> Value {
     let reply = caller.post(&format!("/baton.v1.{method}"), &request.to_string()).await;
     assert_eq!(reply.status, 200, "{method}: {}", reply.body);
     reply.body.parse().unwrap()
 }
 
-async fn probe(caller: &Caller) -> [Value; 3] {
+async fn probe(caller: &TestCaller) -> [Value; 3] {
     let files = json!([{"name": "probe.yaml", "text": PROBE}]);
     let proposal =
         call(caller, "ProposalService/Create", json!({"files": files, "title": "Probe", "reason": "Why not"})).await;
@@ -38,19 +38,19 @@ async fn probe(caller: &Caller) -> [Value; 3] {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn responses_do_not_depend_on_one_customer() {
-    let (_cluster, admin) = closed("").await;
+    let (_cluster, admin) = start_secured("").await;
     let assistant = admin.with_key("create assistant --role proposer").await;
-    admin.does("event send ada --trait age=46").await;
+    admin.run("event send ada --trait age=46").await;
     let assistant_before = probe(&assistant).await;
     let admin_before = probe(&admin).await;
-    admin.does("event send ada --trait age=47").await;
+    admin.run("event send ada --trait age=47").await;
     assert_eq!(probe(&assistant).await, assistant_before);
     assert_ne!(probe(&admin).await, admin_before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_its_own_drafts_can_be_deleted() {
-    let (_cluster, admin) = closed("").await;
+    let (_cluster, admin) = start_secured("").await;
     let assistant = admin.with_key("create assistant --role proposer").await;
     for (editor, name, is_deleted) in [(&admin, "Segment/theirs", false), (&assistant, "Segment/own", true)] {
         let saved =

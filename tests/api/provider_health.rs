@@ -1,13 +1,13 @@
-//! A provider that fails is told of wherever operators look: with its last answer, and how many messages wait.
+//! Tests that operators see a failing provider, with its last response and the number of waiting messages.
 
 use std::net::SocketAddr;
 
-use baton_local_cluster::Port;
+use baton_local_cluster::ReservedPort;
 use baton_providers::sink::SmtpSink;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
-use crate::harness::{Node, accepted, apply, eventually, get, identify, track};
+use crate::harness::{NodeProcess, accepted, apply, eventually, get, identify, track};
 
 const DOCUMENTS: &str = "
 kind: Channel
@@ -29,14 +29,14 @@ steps:
 
 const CUSTOMERS: [&str; 3] = ["ada", "ben", "cleo"];
 
-/// A node that delivers mails to `relay`, with a mail for each customer.
-async fn node(relay: SocketAddr, login: &str) -> Node {
+/// Starts a node that delivers to `relay`, and triggers one email per customer.
+async fn node(relay: SocketAddr, login: &str) -> NodeProcess {
     let port = relay.port();
     let relay = format!(
         "type = \"smtp\"\nhost = \"127.0.0.1\"\nport = {port}\nsecurity = \"plaintext\"\nfrom = \"shop@shop.example\""
     );
     let channel = "[delivery.channels.email]\nproviders = [\"relay\"]";
-    let node = Node::start_with(&format!(
+    let node = NodeProcess::start_with(&format!(
         "[delivery]\nretry_wait_ms = 100\n[delivery.providers.relay]\n{relay}\n{login}\n{channel}\n"
     ))
     .await;
@@ -49,16 +49,16 @@ async fn node(relay: SocketAddr, login: &str) -> Node {
     node
 }
 
-/// What `baton cluster health` finds, and whether it ended well.
-async fn health(node: &Node) -> (bool, Vec<String>) {
+/// Returns whether `baton cluster health` succeeds, and its findings.
+async fn health(node: &NodeProcess) -> (bool, Vec<String>) {
     let output = node.command(&["cluster", "health"]).await;
     let told: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(told["healthy"], output.status.success(), "{told}");
     (output.status.success(), serde_json::from_value(told["findings"].clone()).unwrap())
 }
 
-/// Waits until the relay fails and all messages wait, and gives what is found.
-async fn failing(node: &Node) -> String {
+/// Waits until the relay is failing and all messages are waiting, and returns the finding.
+async fn failing(node: &NodeProcess) -> String {
     eventually("the provider fails", async || {
         let (is_healthy, findings) = health(node).await;
         let finding = findings.into_iter().find(|finding| finding.ends_with("; 3 messages waiting)"))?;
@@ -69,15 +69,15 @@ async fn failing(node: &Node) -> String {
 }
 
 /// The lines of the log that say this.
-fn logged(node: &Node, message: &str) -> Vec<Value> {
+fn logged(node: &NodeProcess, message: &str) -> Vec<Value> {
     let lines = node.log();
     let lines = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     lines.filter(|line| line["message"] == message).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_that_is_down_is_told_of_until_it_is_back() {
-    let port = Port::reserve().unwrap();
+async fn relay_outage_is_reported_until_it_ends() {
+    let port = ReservedPort::reserve().unwrap();
     let address = port.address();
     let node = node(address, "").await;
     let finding = failing(&node).await;
@@ -102,8 +102,8 @@ async fn a_relay_that_is_down_is_told_of_until_it_is_back() {
     assert_eq!(logged(&node, "a provider has recovered").len(), 1);
 }
 
-/// A relay that knows nobody, and repeats what it was told.
-async fn unfriendly_relay() -> SocketAddr {
+/// Starts an SMTP server that rejects every login and echoes what it received.
+async fn rejecting_relay() -> SocketAddr {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
@@ -111,12 +111,12 @@ async fn unfriendly_relay() -> SocketAddr {
             let (stream, _) = listener.accept().await.unwrap();
             tokio::spawn(async move {
                 let mut stream = BufReader::new(stream);
-                let said = [
+                let output = [
                     "220 hi",
                     "250-relay\r\n250 AUTH PLAIN",
                     "535 5.7.8 authentication\u{1b}[31m failed: hunter2hunter2",
                 ];
-                for answer in said {
+                for answer in output {
                     stream.write_all(format!("{answer}\r\n").as_bytes()).await?;
                     stream.read_line(&mut String::new()).await?;
                 }
@@ -128,9 +128,9 @@ async fn unfriendly_relay() -> SocketAddr {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_is_told_without_secrets_and_control_characters() {
+async fn provider_response_is_reported_without_secrets_or_control_characters() {
     let login = "user = \"shop\"\npassword = \"hunter2hunter2\"";
-    let node = node(unfriendly_relay().await, login).await;
+    let node = node(rejecting_relay().await, login).await;
     let finding = failing(&node).await;
     assert!(finding.starts_with("provider relay: 535 5.7.8 authentication"), "{finding}");
     let metrics = eventually("the metrics have the code", async || {
@@ -147,7 +147,7 @@ async fn an_answer_is_told_without_secrets_and_control_characters() {
 async fn a_call_that_is_refused_says_why_and_is_counted() {
     let sections =
         "[delivery.providers.crm]\ntype = 'call'\nhosts = []\n[delivery.channels.call]\nproviders = ['crm']\n";
-    let node = Node::start_with(sections).await;
+    let node = NodeProcess::start_with(sections).await;
     let step = format!("{{id: ask, call: {{url: 'http://{}/livez', timeout: 1h, output: crm}}}}", node.http());
     let journey = "kind: Journey\nid: asks\ncategory: transactional\nentry: {event: Asked}";
     apply(&node, &format!("{journey}\nsteps: [{step}]\n")).await;

@@ -1,21 +1,21 @@
-//! Providers with a recipe, each played by a server on this machine that answers as the provider's documentation prints it.
+//! Tests the HTTP providers that recipes describe. A local fake of each gives the responses from its documentation.
 
 mod account;
 mod admission;
 mod catalogs;
 mod conversations;
 mod credentials;
+mod custom_recipe;
 mod email_options;
 mod feed_webhooks;
+mod fixture;
 mod inbox;
 mod limits;
 mod other_recipients;
-mod own_recipe;
 mod push;
 mod quoted_links;
 mod recipient_pages;
 mod replies;
-mod stage;
 mod suite;
 mod suppression;
 mod suppression_files;

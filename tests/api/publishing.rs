@@ -1,9 +1,9 @@
-//! What a publish means for customers to whom nothing happens: told before, and done after.
+//! Tests how a publish affects idle customers: the preview beforehand, and the effect afterwards.
 
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
-use crate::harness::{Node, Sinks, accepted, apply, eventually, track};
+use crate::harness::{NodeProcess, TestSinks, accepted, apply, eventually, track};
 
 const BEFORE: &str = "
 kind: Channel
@@ -24,7 +24,7 @@ steps:
   - {id: first, message: {channel: app, template: note}}
 ";
 
-/// Running enrolments go on, and whoever enrolled is welcomed.
+/// Running enrolments follow the new version, and a new journey welcomes the enrolled customers.
 const AFTER: &str = "
 kind: Journey
 id: course
@@ -53,16 +53,16 @@ fn files(text: &str) -> Vec<pb::DocumentFile> {
     vec![pb::DocumentFile { name: "after.yaml".to_owned(), text: text.to_owned() }]
 }
 
-/// Where enrolments stand: journey, version, step, how many.
-async fn stats(node: &Node) -> Vec<(String, u64, String, u64)> {
+/// Returns enrolment counts as (journey, version, step, count).
+async fn stats(node: &NodeProcess) -> Vec<(String, u64, String, u64)> {
     let stats = node.connection().journeys().get_stats(pb::GetStatsRequest::default()).await.unwrap().into_inner();
     stats.steps.into_iter().map(|step| (step.journey, step.version, step.step, step.live)).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everybody_hears_of_a_publish() {
-    let sinks = Sinks::start().await;
-    let node = Node::start_with(&sinks.sections("app")).await;
+async fn publish_reaches_idle_customers() {
+    let sinks = TestSinks::start().await;
+    let node = NodeProcess::start_with(&sinks.sections("app")).await;
     apply(&node, BEFORE).await;
     let enrol = |number: u64| track(&format!("customer-{number}"), "m1", "Enrolled", &json!({}));
     accepted(node.connection(), (0..CUSTOMERS).map(enrol).collect()).await;
@@ -81,7 +81,7 @@ async fn everybody_hears_of_a_publish() {
 
     apply(&node, AFTER).await;
     eventually("everybody goes on", async || (stats(&node).await == [on(2)]).then_some(())).await;
-    let sent = async || (sinks.hook.receipts().send_ids().len() as u64 == CUSTOMERS).then_some(());
+    let sent = async || (sinks.webhook.receipts().send_ids().len() as u64 == CUSTOMERS).then_some(());
     eventually("everybody is welcomed", sent).await;
     apply(&node, "{kind: Template, id: note, subject: A new note, text: A new note}").await;
     assert_eq!(stats(&node).await, [on(2)], "the journeys are what they were");
@@ -119,8 +119,8 @@ const REFUSED: [(&str, &str); 4] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nobody_is_shown_what_would_be_refused() {
-    let node = Node::start().await;
+async fn invalid_documents_are_not_previewed() {
+    let node = NodeProcess::start().await;
     apply(&node, BEFORE).await;
     accepted(node.connection(), vec![track("ada", "m1", "Enrolled", &json!({}))]).await;
     for (text, fault) in REFUSED {
@@ -142,8 +142,8 @@ async fn nobody_is_shown_what_would_be_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_publish_that_names_what_was_edited_overwrites_nobody() {
-    let node = Node::start().await;
+async fn conditional_publish_does_not_overwrite_concurrent_edits() {
+    let node = NodeProcess::start().await;
     let edited = apply(&node, BEFORE).await;
     let publish = async |text: &str| {
         let request =
@@ -160,8 +160,8 @@ async fn a_publish_that_names_what_was_edited_overwrites_nobody() {
     );
     let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
     std::fs::write(&file, BEFORE).unwrap();
-    let said = node.command(&["apply", "-f", file.path().to_str().unwrap(), "--edited", "1"]).await.stderr;
-    assert!(String::from_utf8_lossy(&said).contains("run `baton get -o json` to see the current text"), "{said:?}");
+    let output = node.command(&["apply", "-f", file.path().to_str().unwrap(), "--edited", "1"]).await.stderr;
+    assert!(String::from_utf8_lossy(&output).contains("run `baton get -o json` to see the current text"), "{output:?}");
     assert_eq!(
         publish("{kind: Template, id: note, text: Another}").await.unwrap(),
         edited + 2,

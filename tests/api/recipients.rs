@@ -1,11 +1,12 @@
-//! Whether a person may be contacted, and whether each message reaches the person that it was for. Judged by what providers receive.
+//! Whether a person may be contacted, and whether each message reaches the person that it was for. Judged by what
+//! providers receive.
 
 mod combinations;
 mod erasure;
+mod fixture;
 mod guests;
 mod isolation;
 mod opt_outs;
 mod own_address;
 mod restores;
-mod shop;
 mod splits;

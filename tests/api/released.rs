@@ -1,7 +1,7 @@
-//! What a release has stored opens whole: the data folder of a node that was killed, and a backup of it.
+//! Tests that data from earlier releases is read intact: the data directory of a killed node, and a backup of it.
 //!
-//! `released/format-<N>.tar.gz` has both, as the release that wrote format N left them, with the node's configuration and what it said of
-//! each customer.
+//! `released/format-<N>.tar.gz` has both, as written by the release with format N. It also has the node's configuration
+//! and its responses about each customer.
 
 use std::path::Path;
 use std::sync::{LazyLock, Mutex};
@@ -10,12 +10,12 @@ use baton_ctl::{CliExit, CredentialArgs, Endpoints, ProcessEnv, Verb};
 use clap::{Command, FromArgMatches as _, Subcommand as _};
 use serde_json::{Map, Value};
 use tempfile::TempDir;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::curl::public_address;
 
-use crate::harness::{Node, eventually, get};
+use crate::harness::{NodeProcess, eventually, get};
 
-/// The formats of which there is a data folder. A release that writes another one adds its own.
+/// The formats that have an archive. A release with a new format adds its own.
 const FORMATS: [u32; 3] = [3, 7, 8];
 
 /// Phrases in the summaries that the releases printed, each with its current wording.
@@ -30,32 +30,33 @@ const REWORDED: [(&str, &str); 6] = [
 
 fn unpacked(format: u32) -> TempDir {
     let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("api/released/format-{format}.tar.gz"));
-    let folder = Node::folder();
+    let directory = NodeProcess::directory();
     let mut tar = std::process::Command::new("tar");
-    let status = tar.arg("-xzf").arg(&archive).arg("-C").arg(folder.path()).status().unwrap();
+    let status = tar.arg("-xzf").arg(&archive).arg("-C").arg(directory.path()).status().unwrap();
     assert!(status.success(), "{} cannot be unpacked", archive.display());
-    folder
+    directory
 }
 
-fn answers(folder: &Path) -> Value {
-    numbers(serde_json::from_slice(&std::fs::read(folder.join("answers.json")).unwrap()).unwrap())
+fn recorded_responses(directory: &Path) -> Value {
+    normalise_numbers(serde_json::from_slice(&std::fs::read(directory.join("answers.json")).unwrap()).unwrap())
 }
 
 /// JSON with the same spelling of equal numbers: to JSON, `1.0` is `1`.
-fn numbers(value: Value) -> Value {
+fn normalise_numbers(value: Value) -> Value {
     match value {
         Value::Number(number) => match number.as_f64() {
             #[expect(clippy::cast_possible_truncation, reason = "it is small and whole")]
             Some(double) if double.fract() == 0.0 && double.abs() < 1e15 => (double as i64).into(),
             _ => number.into(),
         },
-        Value::Array(items) => items.into_iter().map(numbers).collect(),
-        Value::Object(fields) => fields.into_iter().map(|(name, value)| (name, numbers(value))).collect(),
+        Value::Array(items) => items.into_iter().map(normalise_numbers).collect(),
+        Value::Object(fields) => fields.into_iter().map(|(name, value)| (name, normalise_numbers(value))).collect(),
         other => other,
     }
 }
 
-/// Messages in the order of their ids and without their shards and the attempts, which are counted: the release listed them so.
+/// Messages in the order of their ids and without their shards and the attempts, which are counted: the release listed
+/// them so.
 fn by_id(list: &Value, attempts: &mut usize) -> Value {
     let mut messages = list["messages"].as_array().unwrap().clone();
     for message in &mut messages {
@@ -82,7 +83,7 @@ fn reworded(summary: &str) -> String {
     REWORDED.iter().fold(summary.trim_end().to_owned(), |text, (old, new)| text.replace(old, new))
 }
 
-/// Whether all that a release said is there, with the same values. Summaries may be reworded, and may say more.
+/// Returns whether `now` contains all values of `then`. Summaries may be reworded or extended.
 fn includes(now: &Value, then: &Value) -> bool {
     match (now, then) {
         (Value::Object(now), Value::Object(then)) => then.iter().all(|(name, then)| match (now.get(name), then) {
@@ -98,8 +99,8 @@ fn includes(now: &Value, then: &Value) -> bool {
     }
 }
 
-/// Customers of a release that had no index of addresses are found by theirs.
-async fn check_addresses(node: &Node, customers: &Map<String, Value>) {
+/// Asserts that customers are found by address, even if the release had no address index.
+async fn check_addresses(node: &NodeProcess, customers: &Map<String, Value>) {
     let emails = customers.iter().filter_map(|(id, known)| Some((id, known["get"]["traits"]["email"].as_str()?)));
     let emails: Vec<_> = emails.step_by(10).collect();
     assert!(emails.len() >= 3, "{emails:?}");
@@ -110,11 +111,10 @@ async fn check_addresses(node: &Node, customers: &Map<String, Value>) {
     }
 }
 
-/// The figures come to have the customers of a release that kept none.
-async fn check_figures(node: &Node, answers: &Value) {
-    let ask = async |words: &[&str]| -> Value {
-        serde_json::from_slice(&node.command(words).await.stdout).unwrap_or_default()
-    };
+/// Asserts that statistics are backfilled, even if the release kept none.
+async fn check_statistics(node: &NodeProcess, answers: &Value) {
+    let ask =
+        async |args: &[&str]| -> Value { serde_json::from_slice(&node.command(args).await.stdout).unwrap_or_default() };
     let whole = async || Some(ask(&["journey", "stats"]).await).filter(|stats| stats["is_partial"] == false);
     let stats = eventually("everybody is counted", whole).await;
     let check = ask(&["cluster", "check"]).await;
@@ -131,8 +131,8 @@ async fn check_figures(node: &Node, answers: &Value) {
     assert!(sum("waiting") > 0 && sum("asking") == approvals, "{stats}");
 }
 
-/// Bounces and STOP replies come to be in the suppression list, and an old unsubscribe link still opens its page.
-async fn check_opt_outs(node: &Node, opt_outs: &Value) {
+/// Asserts that bounces and STOP replies migrate to the suppression list, and that an old unsubscribe link still works.
+async fn check_opt_outs(node: &NodeProcess, opt_outs: &Value) {
     let Some(link) = opt_outs["link"].as_str() else { return };
     let bounced = opt_outs["barred"].as_array().unwrap().iter();
     for address in bounced.chain([&opt_outs["stopped"]]).map(|address| address.as_str().unwrap()) {
@@ -145,21 +145,21 @@ async fn check_opt_outs(node: &Node, opt_outs: &Value) {
 }
 
 /// Runs a command in this process, because starting the binary for each of the many calls would take minutes.
-async fn json_output(node: &Node, words: &[&str]) -> Value {
+async fn json_output(node: &NodeProcess, args: &[&str]) -> Value {
     static PARSER: LazyLock<Mutex<Command>> =
         LazyLock::new(|| Mutex::new(Verb::augment_subcommands(Command::new("baton").no_binary_name(true))));
-    let matches = PARSER.lock().unwrap().try_get_matches_from_mut(words).unwrap();
+    let matches = PARSER.lock().unwrap().try_get_matches_from_mut(args).unwrap();
     let verb = Verb::from_arg_matches(&matches).unwrap();
     let endpoints = Endpoints { urls: vec![node.endpoint().to_owned()] };
     let result = verb.run(&endpoints, &CredentialArgs::default(), &ProcessEnv::default()).await;
-    let answer = result.unwrap_or_else(|failure| panic!("{words:?}: {failure}"));
-    assert_eq!(answer.exit, CliExit::Success, "{words:?}");
+    let answer = result.unwrap_or_else(|failure| panic!("{args:?}: {failure}"));
+    assert_eq!(answer.exit, CliExit::Success, "{args:?}");
     answer.value
 }
 
-/// The node says what the released one said.
-async fn check_answers(node: &Node, answers: &Value) {
-    let ask = async |words: &[&str]| numbers(json_output(node, words).await);
+/// Asserts that the node's responses match those recorded from the release.
+async fn check_responses(node: &NodeProcess, answers: &Value) {
+    let ask = async |args: &[&str]| normalise_numbers(json_output(node, args).await);
     let customers = answers["customers"].as_object().unwrap();
     assert!(customers.len() >= 60, "only {} customers", customers.len());
     let mut attempts = 0;
@@ -178,23 +178,23 @@ async fn check_answers(node: &Node, answers: &Value) {
         assert!(includes(&messages, &then), "{id}: {messages}\ninstead of\n{then}");
     }
     check_addresses(node, customers).await;
-    check_figures(node, answers).await;
+    check_statistics(node, answers).await;
     check_opt_outs(node, &answers["opt_outs"]).await;
     assert!(attempts >= 40, "only {attempts} attempts are known");
     assert_eq!(approvals(&ask(&["approval", "list"]).await), approvals(&answers["approvals"]));
     assert_eq!(ask(&["list"]).await, answers["documents"]);
     // Since format 8, these cover a merge, an erasure, a fit, a proposal, a catalog, segments and statistics.
     for recorded in answers["commands"].as_array().into_iter().flatten() {
-        let words: Vec<_> = recorded["command"].as_array().unwrap().iter().map(|word| word.as_str().unwrap()).collect();
-        let output = ask(&words).await;
+        let args: Vec<_> = recorded["command"].as_array().unwrap().iter().map(|word| word.as_str().unwrap()).collect();
+        let output = ask(&args).await;
         // Up to format 8, a finding could include open windows.
         let then =
             recorded["output"].to_string().replace(r#""closed_windows_only":false"#, r#""closed_windows_only":true"#);
-        assert!(includes(&output, &then.parse().unwrap()), "{words:?}: {output}\ninstead of\n{then}");
+        assert!(includes(&output, &then.parse().unwrap()), "{args:?}: {output}\ninstead of\n{then}");
     }
     if let Some(erased) = answers["erased"].as_str() {
-        let caller = Caller::to(node.endpoint().to_owned());
-        let refusal = caller.tries(&format!("event send {erased} Returned")).await.unwrap_err();
+        let caller = TestCaller::new(node.endpoint().to_owned());
+        let refusal = caller.try_run(&format!("event send {erased} Returned")).await.unwrap_err();
         assert!(refusal.contains("rejected (erased)"), "{refusal}");
     }
     if let Some(sync) = answers.get("sync") {
@@ -204,36 +204,36 @@ async fn check_answers(node: &Node, answers: &Value) {
 }
 
 /// The API key that the release issued is still accepted.
-async fn check_key(node: &Node, answers: &Value) {
+async fn check_key(node: &NodeProcess, answers: &Value) {
     let Some(key) = answers["key"].as_str() else { return };
-    let caller = Caller { key: Some(key.to_owned()), ..Caller::to(node.endpoint().to_owned()) };
-    caller.does("event send newcomer Arrived").await;
+    let caller = TestCaller { key: Some(key.to_owned()), ..TestCaller::new(node.endpoint().to_owned()) };
+    caller.run("event send newcomer Arrived").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_data_of_a_release_opens_whole() {
+async fn released_data_directory_opens_intact() {
     for format in FORMATS {
-        let folder = unpacked(format);
-        let answers = answers(folder.path());
-        let mut node = Node::open(folder).await;
-        check_answers(&node, &answers).await;
+        let directory = unpacked(format);
+        let answers = recorded_responses(directory.path());
+        let mut node = NodeProcess::open(directory).await;
+        check_responses(&node, &answers).await;
         eventually("customers are converted", async || node.log().contains("converted customers").then_some(())).await;
         node.kill().await;
         node.start_again().await;
-        check_answers(&node, &answers).await;
+        check_responses(&node, &answers).await;
         check_key(&node, &answers).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn messages_in_a_backup_of_a_release_say_what_they_said() {
+async fn messages_in_a_released_backup_keep_their_content() {
     let released = unpacked(7);
-    let folder = Node::folder();
-    std::fs::copy(released.path().join("node.toml"), folder.path().join("node.toml")).unwrap();
-    let answers = answers(released.path());
+    let directory = NodeProcess::directory();
+    std::fs::copy(released.path().join("node.toml"), directory.path().join("node.toml")).unwrap();
+    let answers = recorded_responses(released.path());
     let backup = released.path().join("backup");
-    let old = Node::open(released).await;
-    let new = Node::open(folder).await;
+    let old = NodeProcess::open(released).await;
+    let new = NodeProcess::open(directory).await;
     assert!(new.command(&["restore", "--by", "tests", backup.to_str().unwrap()]).await.status.success());
     let messages = answers["customers"]
         .as_object()
@@ -244,38 +244,38 @@ async fn messages_in_a_backup_of_a_release_say_what_they_said() {
     assert!(accepted.len() >= 10, "{accepted:?}");
     for message in accepted {
         let show = ["message", "show", message["customer_id"].as_str().unwrap(), message["id"].as_str().unwrap()];
-        let said = old.command(&show).await;
+        let output = old.command(&show).await;
         let says = new.command(&show).await;
-        assert!(said.status.success() && said == says, "{said:?}\n{says:?}");
+        assert!(output.status.success() && output == says, "{output:?}\n{says:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_of_a_release_is_restored_whole() {
+async fn released_backup_is_restored_intact() {
     for (format, shard_count) in FORMATS.map(|format| (format, None)).into_iter().chain([(3, Some(2)), (7, Some(5))]) {
         let released = unpacked(format);
-        let folder = Node::folder();
+        let directory = NodeProcess::directory();
         let mut config: toml::Table =
             std::fs::read_to_string(released.path().join("node.toml")).unwrap().parse().unwrap();
         if let Some(count) = shard_count {
             config["cluster"]["shard_count"] = count.into();
         }
-        std::fs::write(folder.path().join("node.toml"), config.to_string()).unwrap();
-        let node = Node::open(folder).await;
+        std::fs::write(directory.path().join("node.toml"), config.to_string()).unwrap();
+        let node = NodeProcess::open(directory).await;
         let backup = released.path().join("backup");
         let restored = node.command(&["cluster", "restore", "--by", "tests", backup.to_str().unwrap()]).await;
         assert!(restored.status.success(), "{}", String::from_utf8_lossy(&restored.stderr));
-        check_answers(&node, &answers(released.path())).await;
+        check_responses(&node, &recorded_responses(released.path())).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_erasure_reaches_an_address_that_a_release_wrote_into_the_audit_log() {
-    let node = Node::open(unpacked(8)).await;
-    let operator = Caller::to(node.endpoint().to_owned());
-    let is_shown = async || operator.does("cluster audit").await.contains("listed@example.com");
+    let node = NodeProcess::open(unpacked(8)).await;
+    let operator = TestCaller::new(node.endpoint().to_owned());
+    let is_shown = async || operator.run("cluster audit").await.contains("listed@example.com");
     assert!(is_shown().await);
-    operator.does("event send holder -t email=listed@example.com").await;
-    operator.does("customer erase holder --reason asked").await;
+    operator.run("event send holder -t email=listed@example.com").await;
+    operator.run("customer erase holder --reason asked").await;
     eventually("the address is concealed", async || (!is_shown().await).then_some(())).await;
 }

@@ -3,9 +3,9 @@
 use baton_wire::document_faults;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
-use crate::harness::{FILE_SINK, Node, accepted, apply, files, identify};
+use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, files, identify};
 
 const DOCUMENTS: &str = "
 {kind: Channel, id: app, type: webhook}
@@ -16,16 +16,17 @@ const DOCUMENTS: &str = "
 ";
 
 /// A node that knows the customer `ada`.
-async fn start() -> (Node, Caller) {
-    let node = Node::start_with(&format!("{FILE_SINK}[clock]\ntest_start = '2026-01-01T09:00:00Z'")).await;
+async fn start() -> (NodeProcess, TestCaller) {
+    let node = NodeProcess::start_with(&format!("{FILE_SINK}[clock]\ntest_start = '2026-01-01T09:00:00Z'")).await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![identify("ada", "is", &json!({"plan": "pro"}))]).await;
-    let caller = Caller::to(node.endpoint().to_owned());
+    let caller = TestCaller::new(node.endpoint().to_owned());
     (node, caller)
 }
 
-/// Sends `valid` once for each case, with the fields of the case replaced. The error must begin with the text of the case.
-async fn refuses(caller: &Caller, method: &str, valid: &Value, cases: &[(Value, &str)]) {
+/// Sends `valid` once for each case, with the fields of the case replaced. The error must begin with the text of the
+/// case.
+async fn refuses(caller: &TestCaller, method: &str, valid: &Value, cases: &[(Value, &str)]) {
     for (change, expected) in cases {
         let mut request = valid.as_object().unwrap().clone();
         request.extend(change.as_object().unwrap().clone());
@@ -172,7 +173,7 @@ async fn requests_about_the_cluster_are_checked() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn apply_reports_the_errors_that_fit_in_a_header_and_validate_reports_all() {
-    let node = Node::start().await;
+    let node = NodeProcess::start().await;
     let broken: Vec<_> = (0..100).map(|number| format!("{{kind: Channel, id: c{number}, type: pigeon}}")).collect();
     let broken = broken.join("\n---\n");
     let mut client = node.connection().definitions();

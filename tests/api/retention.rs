@@ -1,4 +1,4 @@
-//! What is stored is there for as long as the settings say, and then leaves the disk.
+//! Tests that data is kept for the configured retention, and then removed from the disk.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use baton_wire::json::to_struct;
 use baton_wire::pb::v1 as pb;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
-use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, identify, track};
+use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, eventually, identify, track};
 
 const START: &str = "2026-01-01T09:00:00Z";
 
@@ -50,53 +50,58 @@ steps:
 {kind: Journey, id: note, category: transactional, entry: {event: Note}, steps: [{id: tell, message: {channel: bell, template: note}}]}
 ";
 
-async fn start(settings: &[&str]) -> Node {
+async fn start(settings: &[&str]) -> NodeProcess {
     let launcher = ["env"].iter().chain(settings).map(ToString::to_string).collect();
-    let node = Node::start_in(Node::folder(), launcher, &format!("{FILE_SINK}[clock]\ntest_start = '{START}'")).await;
+    let node = NodeProcess::start_in(
+        NodeProcess::directory(),
+        launcher,
+        &format!("{FILE_SINK}[clock]\ntest_start = '{START}'"),
+    )
+    .await;
     apply(&node, DOCUMENTS).await;
     node
 }
 
-async fn does(node: &Node, words: &str) -> String {
-    Caller::to(node.endpoint().to_owned()).does(words).await
+async fn run_command(node: &NodeProcess, words: &str) -> String {
+    TestCaller::new(node.endpoint().to_owned()).run(words).await
 }
 
-async fn advance_to_day(node: &Node, day: i64) {
+async fn advance_to_day(node: &NodeProcess, day: i64) {
     let instant = START.parse::<Timestamp>().unwrap() + SignedDuration::from_hours(24 * day);
-    does(node, &format!("cluster advance-clock {instant}")).await;
+    run_command(node, &format!("cluster advance-clock {instant}")).await;
 }
 
-async fn order(node: &Node) {
+async fn order(node: &NodeProcess) {
     let traits = json!({"name": "Ada", "shop": "Teas", "notes": "UNREAD"});
     let order = json!({"order": {"id": "o-1", "gift": "UNREAD"}, "total": 21, "coupon": "UNREAD"});
     accepted(node.connection(), vec![identify("ada", "is", &traits), track("ada", "order", "Ordered", &order)]).await;
 }
 
 /// Pays, and returns the id of the receipt once it is in that state.
-async fn pay(node: &Node, state: &str) -> String {
+async fn pay(node: &NodeProcess, state: &str) -> String {
     accepted(node.connection(), vec![track("ada", "paid", "Paid", &json!({"how": "cash"}))]).await;
     eventually(state, async || messages(node).await.into_iter().find(|it| it.state == state)).await.id
 }
 
-async fn messages(node: &Node) -> Vec<pb::Message> {
+async fn messages(node: &NodeProcess) -> Vec<pb::Message> {
     let request = pb::ListMessagesRequest { customer_id: "ada".to_owned(), ..Default::default() };
     node.connection().messages().list(request).await.unwrap().into_inner().messages
 }
 
-async fn shown(node: &Node, message: &str) -> Value {
-    serde_json::from_str::<Value>(&does(node, &format!("message show ada {message} -o json")).await).unwrap()["text"]
+async fn shown(node: &NodeProcess, message: &str) -> Value {
+    serde_json::from_str::<Value>(&run_command(node, &format!("message show ada {message} -o json")).await).unwrap()["text"]
         .take()
 }
 
 /// Waits until the sink has so many messages, and checks the text of the last.
-async fn is_delivered(node: &Node, count: usize, text: &str) {
+async fn is_delivered(node: &NodeProcess, count: usize, text: &str) {
     let last = async || read(&node.sink()).ok()?.attempts.get(count - 1).map(|attempt| attempt.json.to_string());
     let line = eventually("it is delivered", last).await;
     assert!(line.contains(text), "{line}");
 }
 
 /// Stops the node, looks at each of its keyspaces, and starts it again.
-async fn with_disk(node: &mut Node, mut look: impl FnMut(Arc<dyn Keyspace>)) {
+async fn with_disk(node: &mut NodeProcess, mut look: impl FnMut(Arc<dyn Keyspace>)) {
     node.stop().await;
     {
         let store = StorageEngine::Fjall.open(&node.sink().with_file_name("data/customers"), 8 << 20).unwrap();
@@ -109,7 +114,7 @@ async fn with_disk(node: &mut Node, mut look: impl FnMut(Arc<dyn Keyspace>)) {
 }
 
 /// The rows on the disk, by kind.
-async fn rows(node: &mut Node) -> impl Fn(u8) -> Vec<Row> + use<> {
+async fn rows(node: &mut NodeProcess) -> impl Fn(u8) -> Vec<Row> + use<> {
     let mut all = BTreeMap::<u8, Vec<Row>>::new();
     with_disk(node, |keyspace| {
         for row in keyspace.range(KeyRange::all()).map(Result::unwrap) {
@@ -131,7 +136,7 @@ async fn a_message_is_shown_and_sent_again_after_the_events_behind_it_have_expir
     let stored = rows(&mut node).await(RENDER_INPUTS);
     assert!(matches!(&stored[..], [row] if !String::from_utf8_lossy(&row.value).contains("UNREAD")), "{stored:?}");
     assert_eq!(shown(&node, &receipt).await, "Ada o-1 cash 42 Teas");
-    does(&node, &format!("message resend ada {receipt} --reason lost")).await;
+    run_command(&node, &format!("message resend ada {receipt} --reason lost")).await;
     is_delivered(&node, 2, "Eve o-1 cash 42 Teas").await;
 }
 
@@ -145,7 +150,7 @@ async fn a_retry_reads_fields_that_the_failed_template_did_not() {
     order(&node).await;
     let failed = pay(&node, "render_error").await;
     apply(&node, &template("{{ context.coupon }} {{ context.paid }}")).await;
-    does(&node, &format!("message retry ada {failed}")).await;
+    run_command(&node, &format!("message retry ada {failed}")).await;
     is_delivered(&node, 1, "UNREAD cash").await;
 }
 
@@ -158,10 +163,10 @@ async fn after_its_event_has_expired_a_retry_reads_only_what_was_stored() {
     advance_to_day(&node, 100).await;
     let retry = format!("message retry ada {}", pay(&node, "render_error").await);
     apply(&node, &template("{{ context.coupon | default: 0 }}")).await;
-    let refused = Caller::to(node.endpoint().to_owned()).tries(&retry).await.unwrap_err();
+    let refused = TestCaller::new(node.endpoint().to_owned()).try_run(&retry).await.unwrap_err();
     assert!(refused.contains("its event has expired"), "{refused}");
     apply(&node, &template("Order {{ context.order.id }}")).await;
-    does(&node, &retry).await;
+    run_command(&node, &retry).await;
     is_delivered(&node, 1, "Order o-1").await;
 }
 
@@ -172,7 +177,7 @@ async fn a_message_of_an_earlier_format_is_found_by_a_replay() {
     let receipt = pay(&node, "accepted").await;
     assert_eq!(rows(&mut node).await(RENDER_INPUTS), []);
     assert_eq!(shown(&node, &receipt).await, "Ada o-1 cash 42 Teas");
-    does(&node, &format!("message resend ada {receipt} --reason lost")).await;
+    run_command(&node, &format!("message resend ada {receipt} --reason lost")).await;
     is_delivered(&node, 2, "Ada o-1 cash 42 Teas").await;
 }
 
@@ -182,8 +187,8 @@ async fn the_rows_of_an_idle_customer_expire_and_then_nothing_wakes_them() {
     accepted(node.connection(), vec![track("ada", "note", "Note", &json!({}))]).await;
     let note =
         eventually("it is filed", async || messages(&node).await.pop().filter(|it| it.state == "accepted")).await;
-    let inbox = async |node: &Node| {
-        let caller = Caller::to(node.endpoint().to_owned());
+    let inbox = async |node: &NodeProcess| {
+        let caller = TestCaller::new(node.endpoint().to_owned());
         let key = caller.post("/baton.v1.InboxService/CreateKey", r#"{"customer_id": "ada"}"#).await.json();
         let request = json!({"inbox_key": key["inbox_key"]}).to_string();
         let inbox = caller.post("/baton.v1.InboxService/List", &request).await;
@@ -202,7 +207,7 @@ async fn the_rows_of_an_idle_customer_expire_and_then_nothing_wakes_them() {
     let kept = rows(&mut node).await;
     assert_eq!(kept(RENDER_INPUTS), []);
     assert!(kept(CUSTOMERS).iter().all(|row| !String::from_utf8_lossy(&row.value).contains("Hello")));
-    does(&node, &format!("message report ada {} complained", note.id)).await;
+    run_command(&node, &format!("message report ada {} complained", note.id)).await;
     advance_to_day(&node, 600).await;
     assert_eq!(messages(&node).await, []);
     let kept = rows(&mut node).await;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
-use crate::experiments::each;
-use crate::figures::{Shop, columns};
+use crate::experiments::event_for_each;
 use crate::harness::track;
+use crate::statistics::{StatsFixture, columns};
 
 const REVENUE: &str = "
 kind: Revenue
@@ -37,26 +37,27 @@ fn day(day: u64) -> String {
     format!("2024-01-{day:02}T06:30:00Z")
 }
 
-async fn insight(shop: &Shop, options: &str) -> Value {
+async fn insight(shop: &StatsFixture, options: &str) -> Value {
     shop.json(format!("insights {options}").trim()).await["journeys"][0].take()
 }
 
-/// 300 customers qualify. Seven in ten of those who get the offer buy, and two in ten of the others. Returns the recipients' number.
-async fn mailing(shop: &Shop, on: u64, order: Option<Value>) -> f64 {
-    shop.at(&day(on)).await;
-    shop.sees(each(0..300, "Looked", &json!({"on": on}))).await;
-    shop.at(&day(on + 1)).await;
+/// 300 customers qualify. Seven in ten of those who get the offer buy, and two in ten of the others. Returns the
+/// recipients' number.
+async fn mailing(shop: &StatsFixture, on: u64, order: Option<Value>) -> f64 {
+    shop.advance_to(&day(on)).await;
+    shop.ingest(event_for_each(0..300, "Looked", &json!({"on": on}))).await;
+    shop.advance_to(&day(on + 1)).await;
     let recipients: BTreeSet<_> = shop.messages().await.into_iter().map(|message| message.customer_id).collect();
     let buys = |number: &u64| (number + on) % 10 < if recipients.contains(&format!("c{number}")) { 7 } else { 2 };
     if let Some(order) = order {
-        shop.sees((0..300).filter(buys).map(|number| track(&format!("c{number}"), &day(on), "Bought", &order))).await;
+        shop.ingest((0..300).filter(buys).map(|number| track(&format!("c{number}"), &day(on), "Bought", &order))).await;
     }
     u32::try_from(recipients.len()).unwrap().into()
 }
 
 /// The open proposals after a review, each with whether it is a note.
-async fn review(shop: &Shop) -> BTreeSet<(String, bool)> {
-    shop.caller.does("proposal review").await;
+async fn review(shop: &StatsFixture) -> BTreeSet<(String, bool)> {
+    shop.caller.run("proposal review").await;
     let open = shop.json("proposal list --state open").await["proposals"].take();
     open.as_array()
         .into_iter()
@@ -67,10 +68,10 @@ async fn review(shop: &Shop) -> BTreeSet<(String, bool)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_count_by_their_own_time_in_one_currency_and_less_refunds() {
-    let shop = Shop::open(1, &format!("{REVENUE}{}", OFFER.replace("share: 0.5", "share: 0"))).await;
-    shop.at(&day(30)).await;
-    shop.sees(each(0..1, "Looked", &json!({}))).await;
-    shop.at("2024-02-10T00:00:00Z").await;
+    let shop = StatsFixture::open(1, &format!("{REVENUE}{}", OFFER.replace("share: 0.5", "share: 0"))).await;
+    shop.advance_to(&day(30)).await;
+    shop.ingest(event_for_each(0..1, "Looked", &json!({}))).await;
+    shop.advance_to("2024-02-10T00:00:00Z").await;
     let events = [
         ("Bought", "01-29", json!({"order": "before", "total": 1_000})),
         ("Bought", "01-31", json!({"order": "a", "total": 100})),
@@ -86,7 +87,7 @@ async fn orders_count_by_their_own_time_in_one_currency_and_less_refunds() {
         ("Refunded", "02-07", json!({"order": "overtaken"})),
     ];
     for (number, (name, day, properties)) in events.iter().enumerate() {
-        shop.sees([pb::Event {
+        shop.ingest([pb::Event {
             timestamp: format!("2024-{day}T06:00:00Z"),
             ..track("c0", &number.to_string(), name, properties)
         }])
@@ -103,26 +104,26 @@ async fn orders_count_by_their_own_time_in_one_currency_and_less_refunds() {
     assert_eq!(insight(&shop, "--from 2024-02-01 --until 2024-02-01").await["credited"], february);
     assert_eq!(columns(&shop.stats("offer --by version").await["rows"], &["goals", "goal_value"]), json!([[1, 100]]));
     assert_eq!(review(&shop).await, [("Conversions of offer have no value".to_owned(), true)].into());
-    assert!(shop.caller.tries("insights --month March").await.unwrap_err().contains("such as 2024-03"));
-    assert!(shop.caller.tries("delete revenue default").await.unwrap_err().contains("Revenue/default is used by"));
+    assert!(shop.caller.try_run("insights --month March").await.unwrap_err().contains("such as 2024-03"));
+    assert!(shop.caller.try_run("delete revenue default").await.unwrap_err().contains("Revenue/default is used by"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_entry_is_observed_and_only_a_material_edit_restarts_the_verdict() {
-    let shop = Shop::open(3, &format!("{REVENUE}{OFFER}")).await;
+    let shop = StatsFixture::open(3, &format!("{REVENUE}{OFFER}")).await;
     let order = || Some(json!({"total": 40}));
     let recipients = mailing(&shop, 2, order()).await;
-    shop.at(&day(7)).await;
+    shop.advance_to(&day(7)).await;
     let arm = shop.stats("offer").await["experiments"][0]["arms"][1].take();
     assert!(
         arm["verdict"]["finding"] == "too_early" && arm["provisional_lift"].is_number(),
         "in the grace period: {arm}"
     );
     shop.caller
-        .applies(&format!("{OFFER}why: You have looked.\n---\n{{kind: Template, id: note, text: Corrected}}"))
+        .apply(&format!("{OFFER}why: You have looked.\n---\n{{kind: Template, id: note, text: Corrected}}"))
         .await;
     mailing(&shop, 9, order()).await;
-    shop.at(&day(16)).await;
+    shop.advance_to(&day(16)).await;
     for (options, mailings) in [("", 2.0), ("--days 8", 1.0), ("--until 2024-01-04", 1.0)] {
         let found = insight(&shop, options).await;
         let [low, high] = ["low", "high"].map(|end| found["net_value"][end].as_f64().unwrap());
@@ -130,25 +131,25 @@ async fn every_entry_is_observed_and_only_a_material_edit_restarts_the_verdict()
         assert_eq!(found["measured_cost"].as_f64(), Some(2.0 * mailings * recipients));
     }
 
-    shop.caller.applies(&OFFER.replace("cost: 2", "cost: 18")).await;
+    shop.caller.apply(&OFFER.replace("cost: 2", "cost: 18")).await;
     assert_eq!(insight(&shop, "").await["finding"], "earlier_results");
     mailing(&shop, 17, order()).await;
-    shop.at(&day(23)).await;
+    shop.advance_to(&day(23)).await;
     assert_eq!(review(&shop).await, [("End offer".to_owned(), false)].into());
     assert_eq!(insight(&shop, "--until 2024-01-15").await["finding"], "pays_off");
-    shop.caller.applies(&REVENUE.replace("margin: 0.5", "margin: 1")).await;
+    shop.caller.apply(&REVENUE.replace("margin: 0.5", "margin: 1")).await;
     assert_eq!(insight(&shop, "").await["finding"], "unclear");
-    shop.caller.applies(&OFFER.replace("cost: 2", "cost: 18").replace("share: 0.5", "share: 0.1")).await;
+    shop.caller.apply(&OFFER.replace("cost: 2", "cost: 18").replace("share: 0.5", "share: 0.1")).await;
     assert_eq!(insight(&shop, "").await["finding"], "earlier_results", "customers change sides");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn broken_tracking_gives_notes_and_no_change() {
-    let shop = Shop::open(1, &format!("{REVENUE}{}", OFFER.replace("cost: 2", "cost: 7"))).await;
+    let shop = StatsFixture::open(1, &format!("{REVENUE}{}", OFFER.replace("cost: 2", "cost: 7"))).await;
     for (on, order) in [(2, Some(json!({"total": 40}))), (6, None), (10, None)] {
         mailing(&shop, on, order).await;
     }
-    shop.at(&day(17)).await;
+    shop.advance_to(&day(17)).await;
     assert_eq!(insight(&shop, "").await["finding"], "missing_orders");
     assert_eq!(
         review(&shop).await,
@@ -159,9 +160,9 @@ async fn broken_tracking_gives_notes_and_no_change() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shared_holdout_is_reported_once_with_all_its_costs() {
     let useless = OFFER.replace("id: offer", "id: useless").replace("cost: 2", "cost: 20");
-    let shop = Shop::open(1, &format!("{REVENUE}{OFFER}---{useless}")).await;
+    let shop = StatsFixture::open(1, &format!("{REVENUE}{OFFER}---{useless}")).await;
     let recipients = mailing(&shop, 2, Some(json!({"total": 40}))).await;
-    shop.at(&day(9)).await;
+    shop.advance_to(&day(9)).await;
     let insights = shop.json("insights").await;
     assert_eq!(
         columns(&insights["journeys"], &["finding", "caused_value"]),
@@ -177,9 +178,9 @@ async fn a_shared_holdout_is_reported_once_with_all_its_costs() {
         ["offer", "useless"].map(|id| (format!("Check the hold-out of {id}"), true)).into()
     );
 
-    shop.caller.applies(&useless.replace("Looked", "Asked").replace("cost: 20", "cost: 900")).await;
-    shop.sees(each(300..340, "Asked", &json!({}))).await;
-    shop.at(&day(16)).await;
+    shop.caller.apply(&useless.replace("Looked", "Asked").replace("cost: 20", "cost: 900")).await;
+    shop.ingest(event_for_each(300..340, "Asked", &json!({}))).await;
+    shop.advance_to(&day(16)).await;
     assert_eq!(
         shop.json("insights").await["shared_holdouts"][0]["net_value"],
         Value::Null,
@@ -190,11 +191,11 @@ async fn a_shared_holdout_is_reported_once_with_all_its_costs() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_goal_that_is_added_later_observes_both_sides_alike() {
     let offer = format!("{REVENUE}{OFFER}reentry: {{min_interval: 90d}}");
-    let shop = Shop::open(1, &offer.replace("goal: {revenue: true, within: 3d}", "")).await;
+    let shop = StatsFixture::open(1, &offer.replace("goal: {revenue: true, within: 3d}", "")).await;
     mailing(&shop, 2, None).await;
-    shop.caller.applies(&offer).await;
+    shop.caller.apply(&offer).await;
     mailing(&shop, 4, None).await;
-    shop.at(&day(11)).await;
+    shop.advance_to(&day(11)).await;
     let arms = shop.stats("offer").await["experiments"][0]["basis"]["periods"][0]["arms"].take();
     assert_eq!(arms[0]["units"].as_u64().unwrap() + arms[1]["units"].as_u64().unwrap(), 300);
 }
@@ -202,9 +203,9 @@ async fn a_goal_that_is_added_later_observes_both_sides_alike() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_edited_measure_starts_again() {
     let measure = |field| format!("{{kind: Measure, id: size, event: Bought, value: event.properties.{field}}}");
-    let shop = Shop::open(1, &measure("total")).await;
-    shop.sees(each(0..3, "Bought", &json!({"total": 40}))).await;
-    shop.caller.applies(&measure("items")).await;
-    shop.sees(each(0..1, "Bought", &json!({"items": 2}))).await;
+    let shop = StatsFixture::open(1, &measure("total")).await;
+    shop.ingest(event_for_each(0..3, "Bought", &json!({"total": 40}))).await;
+    shop.caller.apply(&measure("items")).await;
+    shop.ingest(event_for_each(0..1, "Bought", &json!({"items": 2}))).await;
     assert_eq!(columns(&shop.json("measure size").await["rows"], &["count", "sum"]), json!([[1, 2]]));
 }

@@ -1,17 +1,18 @@
-//! Every method of the protos and every HTTP route, by every role and a browser key, without a key and without TLS: served or refused as the table says.
+//! Every method of the protos and every HTTP route, by every role and a browser key, without a key and without TLS:
+//! served or refused as the table says.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_local_cluster::Node;
+use baton_local_cluster::LocalNode;
 use baton_model::access::{AccessRequirement, MethodAccess, Role};
 use baton_wire::methods::{self, METHODS};
 use prost_reflect::DescriptorPool;
 use serde_json::Value;
-use tests::caller::Caller;
-use tests::curl::{Reply, public_address};
+use tests::caller::TestCaller;
+use tests::curl::{CurlResponse, public_address};
 use tests::raw::{call, empty};
 
-use crate::harness::closed;
+use crate::harness::start_secured;
 
 const REFUSALS: [&str; 3] = ["TLS_REQUIRED", "KEY_REQUIRED", "ROLE_REQUIRED"];
 
@@ -101,17 +102,17 @@ fn the_manual_has_the_role_table_of_the_code() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everybody_may_do_what_the_table_says() {
+async fn each_role_has_exactly_its_listed_access() {
     use Role::{Admin, Approver, Author, Ingest, Operator, Privacy, Read};
-    let (cluster, admin) = closed("telemetry.json = true\npublic.listen = '127.0.0.1:0'").await;
-    let site: Value = admin.does("key create site --browser -o json").await.parse().unwrap();
-    let site = Caller { key: site["secret"].as_str().map(str::to_owned), ..admin.clone() };
-    admin.applies("{kind: Source, id: shop, webhook: {}, format: cloudevents}").await;
-    let plain = Caller { endpoint: admin.endpoint.replace("https", "http"), ..admin.clone() };
+    let (cluster, admin) = start_secured("telemetry.json = true\npublic.listen = '127.0.0.1:0'").await;
+    let site: Value = admin.run("key create site --browser -o json").await.parse().unwrap();
+    let site = TestCaller { key: site["secret"].as_str().map(str::to_owned), ..admin.clone() };
+    admin.apply("{kind: Source, id: shop, webhook: {}, format: cloudevents}").await;
+    let plain = TestCaller { endpoint: admin.endpoint.replace("https", "http"), ..admin.clone() };
     // Each with the roles whose methods they may call, or why they may call none.
     let mut callers = vec![
         (plain, Err("TLS_REQUIRED")),
-        (Caller { key: None, ..admin.clone() }, Err("KEY_REQUIRED")),
+        (TestCaller { key: None, ..admin.clone() }, Err("KEY_REQUIRED")),
         (site, Err("ROLE_REQUIRED")),
         (admin.with_key("create prometheus --metrics-only").await, Ok(vec![])),
     ];
@@ -157,15 +158,15 @@ async fn everybody_may_do_what_the_table_says() {
         for MethodAccess { path, .. } in METHODS.iter().filter(|method| !is_grpc(method) && !is_signed(method)) {
             let reply = visit(&caller, cluster.node(1), path).await;
             let status = expected(path).map_or(200, |refusal| if refusal == "ROLE_REQUIRED" { 403 } else { 401 });
-            // Who has no key has none to put into a path.
+            // A caller without a key cannot fill in `{key}`.
             let is_void = path.contains("{key}") && caller.key.is_none();
             assert!(reply.status == status || is_void, "{path} as {roles:?}: {reply:?}");
         }
     }
 }
 
-/// Asks for a route of HTTP, at its port.
-async fn visit(caller: &Caller, node: &Node, route: &str) -> Reply {
+/// Requests an HTTP route on the listener that serves it.
+async fn visit(caller: &TestCaller, node: &LocalNode, route: &str) -> CurlResponse {
     let (address, words) = match route {
         "/v1/{call}" => (public_address(node.log()), &["--json", r#"{"batch": []}"#][..]),
         "/in/{source}" => (public_address(node.log()), &["--json", "[]"][..]),
@@ -180,15 +181,15 @@ async fn visit(caller: &Caller, node: &Node, route: &str) -> Reply {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_sends_events_learns_who_leads_and_of_no_customer() {
-    let (cluster, admin) = closed("").await;
+async fn ingest_role_sees_leaders_but_no_customers() {
+    let (cluster, admin) = start_secured("").await;
     let shop = admin.with_key("create shop --role ingest").await;
-    shop.does("event send grace --trait timezone=Nowhere/Land").await;
-    assert!(admin.does("cluster status -o json").await.contains("grace"));
-    let routes = shop.does("cluster status -o json").await;
+    shop.run("event send grace --trait timezone=Nowhere/Land").await;
+    assert!(admin.run("cluster status -o json").await.contains("grace"));
+    let routes = shop.run("cluster status -o json").await;
     assert!(routes.contains("\"leader\": 1") && !routes.contains("grace"), "{routes}");
-    let backup = format!("backup {}", cluster.folder().join("backups").display());
+    let backup = format!("backup {}", cluster.directory().join("backups").display());
     let staff = admin.with_key("create staff --role ingest,author,approver,operator").await;
-    assert!(staff.tries(&backup).await.unwrap_err().contains("requires the role backup"));
-    admin.does(&backup).await;
+    assert!(staff.try_run(&backup).await.unwrap_err().contains("requires the role backup"));
+    admin.run(&backup).await;
 }

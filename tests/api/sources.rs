@@ -8,13 +8,13 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use jiff::Timestamp;
 use ring::hmac;
 use serde_json::{Value, json};
-use tests::curl::Reply;
+use tests::curl::CurlResponse;
 use tests::page;
 use tests::waiting::now;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::harness::{Shop, eventually, gzip};
+use crate::harness::{IngressFixture, eventually, gzip};
 
 const SECRETS: &str = "sources.secrets.helpdesk = {secret = 'new', previous = 'old'}";
 
@@ -44,25 +44,27 @@ fn by_helpdesk(body: &[u8]) -> Vec<String> {
     signature("zendesk", "new", body, now())
 }
 
-impl Shop {
+impl IngressFixture {
     /// With the source that the manual begins with.
     async fn with_helpdesk(nodes: usize, settings: &str) -> Self {
         let shop = Self::start(nodes, &format!("{SECRETS}\n{settings}")).await;
         let manual = page::read("docs/guides/sources.md");
-        shop.operator.applies(page::blocks(page::beginning(&manual))[0].1).await;
+        shop.operator.apply(page::blocks(page::beginning(&manual))[0].1).await;
         shop
     }
 
-    /// Posts as senders do: again while the node says so, which it does on a busy machine.
-    async fn deliver(&self, source: &str, headers: &[String], body: &[u8]) -> Reply {
+    /// Posts a webhook, and retries as senders do. A busy machine can cause retryable errors.
+    async fn deliver(&self, source: &str, headers: &[String], body: &[u8]) -> CurlResponse {
         let words: Vec<&str> = headers.iter().flat_map(|header| ["-H", header]).collect();
         let path = format!("/in/{source}");
-        eventually("it is answered", async || Some(self.ask(&path, &words, body).await).filter(|it| it.status != 503))
-            .await
+        eventually("it is answered", async || {
+            Some(self.request(&path, &words, body).await).filter(|it| it.status != 503)
+        })
+        .await
     }
 
     /// One field of each event of a customer.
-    async fn each(&self, customer: &str, field: &str) -> Value {
+    async fn event_fields(&self, customer: &str, field: &str) -> Value {
         self.events(customer).await.iter().map(|event| event[field].clone()).collect()
     }
 }
@@ -77,12 +79,12 @@ fn tickets(whose: &[Value]) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_becomes_its_events_once_and_what_is_left_is_shown() {
-    let shop = Shop::with_helpdesk(2, "").await;
+async fn request_creates_its_events_once_and_leftovers_are_listed() {
+    let shop = IngressFixture::with_helpdesk(2, "").await;
     for (customer, email) in [("bo", "Bo@example.org"), ("cy", "home@example.org"), ("dee", "home@example.org")] {
-        shop.operator.does(&format!("event send {customer} --trait email={email}")).await;
+        shop.operator.run(&format!("event send {customer} --trait email={email}")).await;
     }
-    let found = shop.operator.does("customer find HOME@example.org").await;
+    let found = shop.operator.run("customer find HOME@example.org").await;
     assert!(found.contains("cy") && found.contains("dee") && !found.contains("bo"), "{found}");
     let body = tickets(&[
         json!({"user_id": "ada"}),
@@ -92,7 +94,7 @@ async fn a_request_becomes_its_events_once_and_what_is_left_is_shown() {
     ]);
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, &body).unwrap();
-    let tried = shop.operator.tries(&format!("source try {}", file.path().display())).await.unwrap_err();
+    let tried = shop.operator.try_run(&format!("source try {}", file.path().display())).await.unwrap_err();
     assert!(tried.contains("Ticket Opened, for customer bo") && tried.contains("including `cy`, `dee`"), "{tried}");
     assert_eq!(shop.events("ada").await.len(), 0, "a trial takes nothing");
 
@@ -105,9 +107,9 @@ async fn a_request_becomes_its_events_once_and_what_is_left_is_shown() {
             "{receipt}"
         );
     }
-    assert_eq!(shop.each("ada", "properties").await, json!([{"ticket_id": 0, "severity": "high"}]));
-    assert_eq!(shop.each("bo", "name").await, json!([null, "Ticket Opened"]));
-    let shown = tests::caller::Caller::to(shop.cluster.node(2).endpoint()).does("source show helpdesk").await;
+    assert_eq!(shop.event_fields("ada", "properties").await, json!([{"ticket_id": 0, "severity": "high"}]));
+    assert_eq!(shop.event_fields("bo", "name").await, json!([null, "Ticket Opened"]));
+    let shown = tests::caller::TestCaller::new(shop.cluster.node(2).endpoint()).run("source show helpdesk").await;
     for words in ["2 payloads: 4 events", "item 2: events[0].customer: several", "item 3: no entry", "ticket.tagged"] {
         assert!(shown.contains(words), "{words}: {shown}");
     }
@@ -115,8 +117,8 @@ async fn a_request_becomes_its_events_once_and_what_is_left_is_shown() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_wrong_with_a_request_is_said_and_others_are_served_meanwhile() {
-    let shop = Shop::with_helpdesk(1, "limits.request_seconds = 2").await;
+async fn invalid_requests_get_specific_errors_and_block_no_others() {
+    let shop = IngressFixture::with_helpdesk(1, "limits.request_seconds = 2").await;
     let mut slow = TcpStream::connect(shop.address).await.unwrap();
     slow.write_all(b"POST /in/helpdesk HTTP/1.1\r\nHost: shop\r\nContent-Length: 100\r\n\r\n{").await.unwrap();
     let body = tickets(&[json!({"user_id": "ada"})]);
@@ -140,32 +142,32 @@ async fn what_is_wrong_with_a_request_is_said_and_others_are_served_meanwhile() 
     let mut status = [0; 12];
     slow.read_exact(&mut status).await.unwrap();
     assert_eq!(&status, b"HTTP/1.1 408");
-    assert!(shop.operator.does("source show helpdesk").await.contains("3 requests refused"));
+    assert!(shop.operator.run("source show helpdesk").await.contains("3 requests refused"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_source_whose_signatures_all_fail_is_reported_until_one_is_valid() {
-    let shop = Shop::with_helpdesk(1, "").await;
+    let shop = IngressFixture::with_helpdesk(1, "").await;
     let body = tickets(&[json!({"user_id": "ada"})]);
     assert_eq!(shop.deliver("helpdesk", &[], &body).await.status, 401);
-    shop.operator.does("cluster health").await;
+    shop.operator.run("cluster health").await;
     for _ in 0..5 {
         shop.deliver("helpdesk", &signature("zendesk", "rotated", &body, now()), &body).await;
     }
-    let health = shop.operator.tries("cluster health").await.unwrap_err();
+    let health = shop.operator.try_run("cluster health").await.unwrap_err();
     assert!(health.contains("source helpdesk: node 1: the last 6 requests all failed"), "{health}");
-    assert!(shop.operator.does("source list").await.contains("failing"));
+    assert!(shop.operator.run("source list").await.contains("failing"));
     let failing = r#"baton_source_failing{source="helpdesk"} 1"#;
     eventually("the metric is set", async || shop.metrics().await.contains(failing).then_some(())).await;
     assert_eq!(shop.deliver("helpdesk", &by_helpdesk(&body), &body).await.status, 200);
-    shop.operator.does("cluster health").await;
+    shop.operator.run("cluster health").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cloud_events_come_in_every_mode_with_a_key() {
-    let shop = Shop::start(1, "").await;
-    shop.operator.applies("{kind: Source, id: bus, webhook: {}, format: cloudevents}").await;
-    let handshake = shop.ask("/in/bus", &["-X", "OPTIONS", "-H", "webhook-request-origin: bus.example"], b"").await;
+    let shop = IngressFixture::start(1, "").await;
+    shop.operator.apply("{kind: Source, id: bus, webhook: {}, format: cloudevents}").await;
+    let handshake = shop.request("/in/bus", &["-X", "OPTIONS", "-H", "webhook-request-origin: bus.example"], b"").await;
     assert_eq!(handshake.header("webhook-allowed-origin"), Some("*"));
     let event =
         |id| json!({"specversion": "1.0", "type": "t", "source": "/s", "subject": "ada", "id": id, "data": {"id": id}});
@@ -184,15 +186,18 @@ async fn cloud_events_come_in_every_mode_with_a_key() {
     let last = event("d").to_string().into_bytes();
     assert_eq!(shop.deliver("bus", &[], &last).await.status, 401, "even in an unsecured cluster");
     assert_eq!(shop.deliver(&format!("bus?access_token={}", shop.key), &[], &last).await.status, 200);
-    assert_eq!(shop.each("ada", "properties").await, json!([{"id": "a"}, {"id": "b"}, {"id": "c"}, {"id": "d"}]));
+    assert_eq!(
+        shop.event_fields("ada", "properties").await,
+        json!([{"id": "a"}, {"id": "b"}, {"id": "c"}, {"id": "d"}])
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_source_that_cannot_take_a_request_has_it_sent_again() {
-    let shop = Shop::start(1, "").await;
+async fn unavailable_source_returns_a_retryable_error() {
+    let shop = IngressFixture::start(1, "").await;
     let documents = "{kind: Source, id: resting, webhook: {}, paused: true, format: cloudevents}\n---
 {kind: Source, id: lacking, webhook: {verify: shopify, secret: absent}, format: cloudevents}";
-    shop.operator.applies(documents).await;
+    shop.operator.apply(documents).await;
     for (source, words) in [("resting", "paused"), ("lacking", "sources.secrets.absent")] {
         let reply = shop.post(&format!("/in/{source}"), &json!([])).await;
         assert!(
@@ -200,27 +205,28 @@ async fn a_source_that_cannot_take_a_request_has_it_sent_again() {
             "{reply:?}"
         );
     }
-    assert!(shop.operator.tries("cluster health").await.unwrap_err().contains("source lacking: "));
+    assert!(shop.operator.try_run("cluster health").await.unwrap_err().contains("source lacking: "));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_source_is_published_while_a_node_cannot_read_it() {
-    let shop = Shop::start(1, "cluster.format_max = 5").await;
-    let refused = shop.operator.tries(&format!("apply -f {}/stripe.yaml", examples::FOLDER)).await.unwrap_err();
+    let shop = IngressFixture::start(1, "cluster.format_max = 5").await;
+    let refused =
+        shop.operator.try_run(&format!("apply -f {}/stripe.yaml", examples::EXAMPLES_DIRECTORY)).await.unwrap_err();
     assert!(refused.contains("which nodes of an earlier release cannot read"), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retry_counts_once_although_the_entries_were_reordered() {
-    let shop = Shop::start(1, "").await;
+    let shop = IngressFixture::start(1, "").await;
     let key = [format!("authorization: Bearer {}", shop.key)];
     for names in [&["Paid", "Shipped"][..], &["New", "Shipped", "Paid"], &["Shipped", "New"]] {
         let entries: Vec<_> =
             names.iter().map(|name| json!({"customer": "item.user", "id": "item.id", "event": name})).collect();
         shop.operator
-            .applies(&json!({"kind": "Source", "id": "shop", "webhook": {}, "events": entries}).to_string())
+            .apply(&json!({"kind": "Source", "id": "shop", "webhook": {}, "events": entries}).to_string())
             .await;
         assert_eq!(shop.deliver("shop", &key, br#"{"user": "ada", "id": "1"}"#).await.status, 200);
     }
-    assert_eq!(shop.each("ada", "name").await, json!(["Paid", "Shipped", "New"]));
+    assert_eq!(shop.event_fields("ada", "name").await, json!(["Paid", "Shipped", "New"]));
 }

@@ -1,11 +1,11 @@
-//! What a customer gets in their language, what a preview shows of it beforehand, and a test of it that reaches nobody else.
+//! Tests localised templates, their previews and test sends on one node.
 
 use baton_model::redaction::Pseudonym;
 use baton_providers::file::read;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
-use crate::harness::{Node, accepted, apply, eventually, files, identify, track};
+use crate::harness::{NodeProcess, accepted, apply, eventually, files, identify, track};
 
 const DOCUMENTS: &str = r#"
 kind: Channel
@@ -38,31 +38,31 @@ steps:
   - {id: hello, message: {channel: app, template: welcome, vars: {name: customer.traits.first_name}}}
 "#;
 
-/// The answer of a verb, and what it said on the way out.
-async fn baton(node: &Node, words: &[&str]) -> (Option<i32>, Value, String) {
-    let output = node.command(words).await;
+/// Runs a CLI command, and returns its exit code, JSON output and stderr.
+async fn baton(node: &NodeProcess, args: &[&str]) -> (Option<i32>, Value, String) {
+    let output = node.command(args).await;
     let value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     (output.status.code(), value, String::from_utf8(output.stderr).unwrap())
 }
 
-/// The mails that went out, in order.
-fn mails(node: &Node) -> Vec<Value> {
+/// Returns the delivered emails, in order.
+fn sent_emails(node: &NodeProcess) -> Vec<Value> {
     read(&node.sink()).unwrap().attempts.into_iter().map(|attempt| attempt.json["message"].clone()).collect()
 }
 
-async fn sign_up(node: &Node, customer: &str, traits: &Value) {
+async fn sign_up(node: &NodeProcess, customer: &str, traits: &Value) {
     let properties = json!({"plan": "pro", "case": 7});
     let events = vec![identify(customer, "m-1", traits), track(customer, "m-2", "Signed Up", &properties)];
     accepted(node.connection(), events).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_preview_is_the_mail_that_a_customer_gets_in_their_language() {
-    let node = Node::start().await;
+async fn preview_matches_the_email_in_the_customers_language() {
+    let node = NodeProcess::start().await;
     apply(&node, DOCUMENTS).await;
     let ada = json!({"email": "ada@example.com", "first_name": "Ada", "locale": "de_AT"});
     sign_up(&node, "ada", &ada).await;
-    let mail = eventually("the mail is there", async || mails(&node).pop()).await;
+    let mail = eventually("the mail is there", async || sent_emails(&node).pop()).await;
     let parts = |mail: &Value| ["from", "reply_to", "to", "subject", "text"].map(|part| mail[part].clone());
     let expected = [
         "Laden <hallo@shop.example>",
@@ -74,28 +74,28 @@ async fn a_preview_is_the_mail_that_a_customer_gets_in_their_language() {
     assert_eq!(parts(&mail), expected);
 
     // The journey is over: the step gives the variables, and her last such event the rest.
-    let (_, preview, said) = baton(&node, &["template", "preview", "welcome", "--customer", "ada"]).await;
-    assert_eq!(parts(&preview), expected, "{said}");
+    let (_, preview, output) = baton(&node, &["template", "preview", "welcome", "--customer", "ada"]).await;
+    assert_eq!(parts(&preview), expected, "{output}");
     assert_eq!((&preview["language"], &preview["event"]), (&json!("de"), &json!("Signed Up")));
     assert_eq!(preview["holes"], Value::Null);
-    let words = ["template", "preview", "welcome", "--customer", "ada", "--language", "fr", "--var", "name=Eve"];
-    let (_, preview, said) = baton(&node, &words).await;
+    let args = ["template", "preview", "welcome", "--customer", "ada", "--language", "fr", "--var", "name=Eve"];
+    let (_, preview, output) = baton(&node, &args).await;
     assert_eq!(
         (&preview["subject"], &preview["text"]),
         (&json!("Hello Eve"), &json!("Your plan is pro. Your shop")),
-        "{said}"
+        "{output}"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_preview_shows_all_that_is_missing_also_of_what_is_not_published() {
-    let node = Node::start().await;
+async fn preview_lists_missing_values_even_for_drafts() {
+    let node = NodeProcess::start().await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![identify("ben", "m-1", &json!({"email": "ben@example.com"}))]).await;
-    let folder = tempfile::tempdir().unwrap();
-    let page = folder.path().join("page.html");
-    let event = folder.path().join("event.json");
-    let template = folder.path().join("welcome.yaml");
+    let directory = tempfile::tempdir().unwrap();
+    let page = directory.path().join("page.html");
+    let event = directory.path().join("event.json");
+    let template = directory.path().join("welcome.yaml");
     let text = "{kind: Template, id: offer, subject: '{{ customer.a }}', text: '{{ event.properties.plan }}{{ context.b }}', html: <p>ü}";
     std::fs::write(&template, text).unwrap();
     std::fs::write(&event, r#"{"name": "Bought", "properties": {"plan": "pro"}}"#).unwrap();
@@ -105,17 +105,17 @@ async fn a_preview_shows_all_that_is_missing_also_of_what_is_not_published() {
         let holes = preview["holes"].as_array().cloned().unwrap_or_default();
         holes.iter().map(|hole| format!("{} {}", hole["part"], hole["variable"]).replace('"', "")).collect()
     };
-    let (_, preview, said) = baton(&node, &["template", "preview", "welcome", "--customer", "ben"]).await;
+    let (_, preview, output) = baton(&node, &["template", "preview", "welcome", "--customer", "ben"]).await;
     let expected = ["reply_to context.case", "subject vars.name", "text event.properties.plan"];
-    assert_eq!(holes(&preview), expected, "{said}");
+    assert_eq!(holes(&preview), expected, "{output}");
     assert_eq!(preview["text"], "Your plan is {{ event.properties.plan }}. Your shop");
 
-    let words = ["template", "preview", "offer", "--customer", "ben", "-f", template, "--event", event, "--html", page];
-    let (code, preview, said) = baton(&node, &words).await;
+    let args = ["template", "preview", "offer", "--customer", "ben", "-f", template, "--event", event, "--html", page];
+    let (code, preview, output) = baton(&node, &args).await;
     assert_eq!(
         (code, holes(&preview)),
         (Some(0), vec!["subject customer.a".to_owned(), "text context.b".to_owned()]),
-        "{said}"
+        "{output}"
     );
     assert_eq!(std::fs::read_to_string(page).unwrap(), "\u{feff}<p>ü");
 
@@ -125,35 +125,35 @@ async fn a_preview_shows_all_that_is_missing_also_of_what_is_not_published() {
         (&["welcome", "--customer", "ben", "--journey", "other"], "no matching step sends"),
         (&["welcome", "--customer", "ben", "--channel", "ap"], "channel `ap` does not exist; did you mean `app`?"),
     ];
-    for (words, expected) in rows {
-        let (code, _, said) = baton(&node, &[&["template", "preview"], words].concat()).await;
-        assert!(code != Some(0) && said.contains(expected), "{words:?}: {said}");
+    for (args, expected) in rows {
+        let (code, _, output) = baton(&node, &[&["template", "preview"], args].concat()).await;
+        assert!(code != Some(0) && output.contains(expected), "{args:?}: {output}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_test_goes_to_one_address_and_is_no_message_to_the_customer() {
-    let node = Node::start().await;
+async fn test_send_goes_to_one_address_and_is_not_recorded_for_the_customer() {
+    let node = NodeProcess::start().await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![identify("ben", "m-1", &json!({"email": "ben@example.com"}))]).await;
     let test = ["template", "send-test", "welcome", "--customer", "ben", "--by", "eve", "--to"];
     let given = ["--var", "name=Ben", "--context", "case=9"];
 
-    let (code, _, said) = baton(&node, &[&test[..], &["me@shop.example"]].concat()).await;
+    let (code, _, output) = baton(&node, &[&test[..], &["me@shop.example"]].concat()).await;
     assert_eq!(code, Some(3));
     assert!(
-        said.contains("cannot be sent: reply_to: `context.case` has no value") && said.contains("2 more"),
-        "{said}"
+        output.contains("cannot be sent: reply_to: `context.case` has no value") && output.contains("2 more"),
+        "{output}"
     );
-    let (code, _, said) =
+    let (code, _, output) =
         baton(&node, &[&test[..], &["me@shop.example, you@shop.example", "--allow-missing"]].concat()).await;
-    assert!(code == Some(3) && said.contains("to: invalid email address"), "{said}");
-    assert_eq!(mails(&node), [] as [Value; 0], "nothing went out");
+    assert!(code == Some(3) && output.contains("to: invalid email address"), "{output}");
+    assert_eq!(sent_emails(&node), [] as [Value; 0], "nothing went out");
 
-    let words = [&test[..], &["me@shop.example", "--allow-missing"], &given].concat();
-    let (code, answer, said) = baton(&node, &words).await;
-    assert_eq!((code, &answer["outcome"]), (Some(0), &json!("accepted")), "{said}");
-    let sent = mails(&node);
+    let args = [&test[..], &["me@shop.example", "--allow-missing"], &given].concat();
+    let (code, answer, output) = baton(&node, &args).await;
+    assert_eq!((code, &answer["outcome"]), (Some(0), &json!("accepted")), "{output}");
+    let sent = sent_emails(&node);
     let [mail] = &sent[..] else { panic!("one call, one mail: {sent:?}") };
     let expected = ["me@shop.example", "case-9@shop.example", "Hello Ben"];
     assert_eq!(["to", "reply_to", "subject"].map(|part| mail[part].clone()), expected);
@@ -169,8 +169,8 @@ async fn a_test_goes_to_one_address_and_is_no_message_to_the_customer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fault_in_a_language_is_told_with_its_place() {
-    let node = Node::start().await;
+async fn error_in_a_translation_has_its_position() {
+    let node = NodeProcess::start().await;
     let text = "kind: Template\nid: hello\nsubject: Hi\ntext: Hi\nlanguages:\n  de:\n    from: Laden\n    subject: Hallo\n    text: |\n      Hallo,\n      {{ custmer.name }}\n";
     let request = pb::ValidateRequest { files: files(text), ..Default::default() };
     let found = node.connection().definitions().validate(request).await.unwrap().into_inner().errors;
@@ -179,8 +179,8 @@ async fn a_fault_in_a_language_is_told_with_its_place() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mjml_and_a_held_template_are_checked_and_previewed() {
-    let node = Node::start().await;
+async fn mjml_and_provider_templates_are_checked_and_previewed() {
+    let node = NodeProcess::start().await;
     let text = r#"
 {kind: Channel, id: app, type: email}
 ---
@@ -205,12 +205,12 @@ mjml: |
     apply(&node, text).await;
     accepted(node.connection(), vec![identify("ben", "m-1", &json!({"name": "<Ben>\nB"}))]).await;
     let preview = ["template", "preview", "shipped", "--customer", "ben", "--channel"];
-    let (_, mail, said) = baton(&node, &[&preview[..], &["app"]].concat()).await;
-    assert!(mail["html"].as_str().is_some_and(|html| html.contains(">Hello &lt;Ben&gt;\nB</div>")), "{mail} {said}");
-    let (_, note, said) = baton(&node, &[&preview[..], &["chat"]].concat()).await;
+    let (_, mail, output) = baton(&node, &[&preview[..], &["app"]].concat()).await;
+    assert!(mail["html"].as_str().is_some_and(|html| html.contains(">Hello &lt;Ben&gt;\nB</div>")), "{mail} {output}");
+    let (_, note, output) = baton(&node, &[&preview[..], &["chat"]].concat()).await;
     assert_eq!(
         note["held"],
         json!({"name": "shipped", "language": "en_US", "parameters": ["A-7", "<Ben> B"]}),
-        "{said}"
+        "{output}"
     );
 }

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use serde_json::json;
 use tonic::Code;
 
-use crate::harness::{FILE_SINK, Node, Sinks, accepted, apply, eventually, life, result, track};
+use crate::harness::{FILE_SINK, NodeProcess, TestSinks, accepted, apply, eventually, read_timeline, result, track};
 
 /// A test clock, stepped by hand.
 const CLOCK: &str = "
@@ -46,7 +46,7 @@ steps:
   - {id: done, exit: completed}
 ";
 
-async fn advance(node: &Node, to: &str) -> Result<(), tonic::Status> {
+async fn advance(node: &NodeProcess, to: &str) -> Result<(), tonic::Status> {
     let to: Timestamp = to.parse().unwrap();
     let request = admin::AdvanceClockRequest { to: Some(instant::to_pb(to)), settle: false, by: "a test".to_owned() };
     node.connection().cluster().advance_clock(request).await.map(|_| ())
@@ -62,7 +62,7 @@ fn customers() -> impl Iterator<Item = String> {
 
 /// One run over 40 days: every decision of every customer, as comparable bytes and in words.
 async fn run() -> (BTreeMap<String, Vec<Vec<u8>>>, BTreeMap<String, Vec<String>>) {
-    let node = Node::start_with(&format!("{FILE_SINK}{CLOCK}")).await;
+    let node = NodeProcess::start_with(&format!("{FILE_SINK}{CLOCK}")).await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), customers().map(|customer| signed_up(&customer)).collect()).await;
     // A step that ends between deadlines, one that spans several, and one into the past, which changes nothing.
@@ -74,9 +74,9 @@ async fn run() -> (BTreeMap<String, Vec<Vec<u8>>>, BTreeMap<String, Vec<String>>
     let mut bytes = BTreeMap::new();
     let mut words = BTreeMap::new();
     for customer in customers() {
-        let life = life(node.connection(), &customer).await;
-        bytes.insert(customer.clone(), life.records().filter_map(comparable::bytes).collect());
-        let lines = life.records().filter(|record| record.fate != "permitted").map(|record| {
+        let timeline = read_timeline(node.connection(), &customer).await;
+        bytes.insert(customer.clone(), timeline.records().filter_map(comparable::bytes).collect());
+        let lines = timeline.records().filter(|record| record.fate != "permitted").map(|record| {
             let at = instant::from_pb(record.at.unwrap()).unwrap();
             format!("{at} {} {} {}", record.verdict, record.step, record.fate).trim_end().to_owned()
         });
@@ -89,15 +89,15 @@ async fn run() -> (BTreeMap<String, Vec<Vec<u8>>>, BTreeMap<String, Vec<String>>
 async fn days_pass_in_order_with_deliveries_and_the_same_way_on_every_run() {
     let ((bytes, words), (bytes_again, words_again)) = tokio::join!(run(), run());
     for (customer, lines) in &words {
-        assert_eq!(lines, &LIFE.map(str::to_owned), "{customer}");
+        assert_eq!(lines, &EXPECTED_TIMELINE.map(str::to_owned), "{customer}");
     }
     assert_eq!(words, words_again);
     assert!(bytes == bytes_again, "the same words and other bytes");
 }
 
-/// The life of each customer. A deadline is due one millisecond after its instant, and the next step counts from the instant
-/// at which its message was accepted.
-const LIFE: [&str; 14] = [
+/// Each customer's timeline. A deadline is due one millisecond after its instant, and the next step counts from when
+/// the message was accepted.
+const EXPECTED_TIMELINE: [&str; 14] = [
     "2024-01-01T09:00:00Z entered",
     "2024-01-02T09:00:00.001Z step_left a-day",
     "2024-01-02T09:00:00.001Z send first released",
@@ -116,12 +116,12 @@ const LIFE: [&str; 14] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn events_wait_while_the_clock_is_stepped() {
-    let sinks = Sinks::start().await;
-    let node = Node::start_with(&format!("{}{CLOCK}", sinks.sections("app"))).await;
+    let sinks = TestSinks::start().await;
+    let node = NodeProcess::start_with(&format!("{}{CLOCK}", sinks.sections("app"))).await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![signed_up("ana")]).await;
-    // The walk stands still at the delivery for as long as the receiver keeps silent.
-    sinks.hook.script([SinkAnswer::AcceptAndStall(Duration::from_secs(2))]);
+    // The clock stops advancing at the delivery until the receiver responds.
+    sinks.webhook.script([SinkAnswer::AcceptAndStall(Duration::from_secs(2))]);
     let seen = track("ana", "seen", "Seen", &json!({}));
     let (stepped, retry) = tokio::join!(
         advance(&node, "2024-01-03T00:00:00Z"),
@@ -135,14 +135,14 @@ async fn events_wait_while_the_clock_is_stepped() {
     assert_eq!(retry.reason, "clock_stepping");
     assert!(retry.after.is_some_and(|after| after.seconds > 0 || after.nanos > 0), "{retry:?}");
     accepted(node.connection(), vec![track("ana", "after", "Seen", &json!({}))]).await;
-    let life = life(node.connection(), "ana").await;
-    let at = instant::from_pb(life.entries.last().unwrap().time.unwrap()).unwrap();
+    let timeline = read_timeline(node.connection(), "ana").await;
+    let at = instant::from_pb(timeline.entries.last().unwrap().time.unwrap()).unwrap();
     assert_eq!(at.to_string(), "2024-01-03T00:00:00Z", "time stands where it was stepped to");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_step_past_the_end_of_a_kill_switch_sends_what_it_held() {
-    let node = Node::start_with(&format!("{FILE_SINK}{CLOCK}")).await;
+    let node = NodeProcess::start_with(&format!("{FILE_SINK}{CLOCK}")).await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![signed_up("ana")]).await;
     advance(&node, "2024-01-02T08:30:00Z").await.unwrap();
@@ -158,14 +158,14 @@ async fn a_step_past_the_end_of_a_kill_switch_sends_what_it_held() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn real_time_is_not_stepped() {
-    let node = Node::start().await;
+    let node = NodeProcess::start().await;
     let status = advance(&node, "2100-01-01T00:00:00Z").await.unwrap_err();
     assert_eq!(status.code(), Code::FailedPrecondition, "{status:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_segment_can_be_asked_about_as_of_any_time() {
-    let node = Node::start_with(&format!("{FILE_SINK}{CLOCK}")).await;
+async fn segment_can_be_queried_as_of_any_time() {
+    let node = NodeProcess::start_with(&format!("{FILE_SINK}{CLOCK}")).await;
     apply(&node, "{kind: Segment, id: new, rule: {did: {event: Signed Up, within: 30d}}}").await;
     accepted(node.connection(), vec![signed_up("ana")]).await;
     advance(&node, "2024-03-01T00:00:00Z").await.unwrap();

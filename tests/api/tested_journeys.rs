@@ -6,23 +6,23 @@ use tempfile::TempDir;
 use tests::page;
 use tokio::process::Command;
 
-use crate::harness::{Node, baton};
+use crate::harness::{NodeProcess, baton};
 
 struct Project {
-    folder: TempDir,
+    directory: TempDir,
     endpoint: String,
 }
 
 impl Project {
     /// An empty directory, and no node.
     fn new() -> Self {
-        Self { folder: tempfile::tempdir().unwrap(), endpoint: "unix:missing.sock".to_owned() }
+        Self { directory: tempfile::tempdir().unwrap(), endpoint: "unix:missing.sock".to_owned() }
     }
 
     async fn check(&self, commands: &str, code: i32, expected: &str) {
         let mut shell = Command::new("sh");
         shell.arg("-ec").arg(format!("exec 2>&1\nbaton() {{ '{}' \"$@\"; }}\n{commands}", baton().display()));
-        let output = shell.current_dir(&self.folder).env("BATON_ENDPOINT", &self.endpoint).output().await.unwrap();
+        let output = shell.current_dir(&self.directory).env("BATON_ENDPOINT", &self.endpoint).output().await.unwrap();
         let text = String::from_utf8_lossy(&output.stdout);
         let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(
@@ -41,7 +41,7 @@ impl Project {
     }
 
     fn write(&self, path: &str, text: &str) {
-        fs::write(self.folder.path().join(path), text).unwrap();
+        fs::write(self.directory.path().join(path), text).unwrap();
     }
 }
 
@@ -52,7 +52,7 @@ async fn the_guide_works_as_written() {
     for (_, test) in page::blocks(page::section(&page::read("docs/guides/testing.md"), "Write a test")) {
         project.check("cat journeys/*.txt", 0, test).await;
     }
-    let node = Node::start().await;
+    let node = NodeProcess::start().await;
     node.endpoint().clone_into(&mut project.endpoint);
     project.check("baton diff journeys", 0, "--- /dev/null +++ Journey/welcome").await;
     project.check("baton apply journeys\nbaton event send ada 'Signed Up'", 0, "accepted").await;
@@ -98,7 +98,7 @@ expect segment tea entered"#;
     project.check("baton test .", 0, "3 tests passed").await;
     let (documents, lines) = test.split_once("====").unwrap();
     let utf16: Vec<_> = format!("\u{feff}{documents}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    fs::write(project.folder.path().join("tea.yaml"), utf16).unwrap();
+    fs::write(project.directory.path().join("tea.yaml"), utf16).unwrap();
     project.write("journeys/other.test.txt", &format!("documents ../tea.yaml{lines}"));
     project.check("baton test", 0, "4 tests passed").await;
 }

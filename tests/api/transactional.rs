@@ -4,9 +4,9 @@ use baton_providers::file::read;
 use baton_wire::pb::v1::SendMessageRequest;
 use futures::future::join_all;
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
-use crate::harness::{FILE_SINK, Node, eventually};
+use crate::harness::{FILE_SINK, NodeProcess, eventually};
 
 const DOCUMENTS: &str = "
 {kind: Channel, id: app, type: webhook}
@@ -35,17 +35,17 @@ steps: [{id: send, message: {channel: sms, template: code}}]
 {kind: Journey, id: slow, category: transactional, entry: {api: true}, steps: [{id: wait, delay: {for: 1d}}]}
 ";
 
-async fn start() -> Node {
-    let node = Node::start_with(FILE_SINK).await;
-    caller(&node).applies(DOCUMENTS).await;
+async fn start() -> NodeProcess {
+    let node = NodeProcess::start_with(FILE_SINK).await;
+    caller(&node).apply(DOCUMENTS).await;
     node
 }
 
-fn caller(node: &Node) -> Caller {
-    Caller::to(node.endpoint().to_owned())
+fn caller(node: &NodeProcess) -> TestCaller {
+    TestCaller::new(node.endpoint().to_owned())
 }
 
-async fn receipt(node: &Node, customer: &str, order: u64) -> Value {
+async fn receipt(node: &NodeProcess, customer: &str, order: u64) -> Value {
     let key = order.to_string();
     let properties = json!({"order": order});
     let request =
@@ -56,7 +56,7 @@ async fn receipt(node: &Node, customer: &str, order: u64) -> Value {
 }
 
 /// Waits until the message is sent, and returns its id.
-async fn delivered(node: &Node, customer: &str, order: u64) -> Value {
+async fn delivered(node: &NodeProcess, customer: &str, order: u64) -> Value {
     let is_sent = async || Some(receipt(node, customer, order).await).filter(|it| it["state"] == "accepted");
     eventually("the receipt is sent", is_sent).await["message_id"].take()
 }
@@ -87,10 +87,10 @@ async fn a_key_stays_valid_under_both_ids_of_a_merged_customer() {
     let node = start().await;
     let old = delivered(&node, "ada-old", 1).await;
     let _ = delivered(&node, "ada", 2).await;
-    caller(&node).does("cluster settings --merge on").await;
-    caller(&node).does("customer merge ada-old ada --reason duplicate").await;
+    caller(&node).run("cluster settings --merge on").await;
+    caller(&node).run("customer merge ada-old ada --reason duplicate").await;
     for customer in ["ada-old", "ada"] {
-        let again = caller(&node).does(&format!("message send {customer} receipt --idempotency-key 1")).await;
+        let again = caller(&node).run(&format!("message send {customer} receipt --idempotency-key 1")).await;
         assert!(again.starts_with(&format!("duplicate: message {}", old.as_str().unwrap())), "{again}");
     }
 }
@@ -98,10 +98,10 @@ async fn a_key_stays_valid_under_both_ids_of_a_merged_customer() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_paused_customer_gets_the_message_later() {
     let node = start().await;
-    caller(&node).does("event send ada -t plan=pro").await;
-    caller(&node).does("customer pause ada --reason holiday").await;
+    caller(&node).run("event send ada -t plan=pro").await;
+    caller(&node).run("customer pause ada --reason holiday").await;
     assert_eq!(receipt(&node, "ada", 1).await["state"], "pending");
-    caller(&node).does("customer resume ada").await;
+    caller(&node).run("customer resume ada").await;
     delivered(&node, "ada", 1).await;
 }
 
@@ -116,8 +116,8 @@ async fn a_call_that_sends_nothing_says_why() {
         ("ada receipt -p journey=slow", "`journey` is reserved"),
     ];
     for (words, expected) in cases.repeat(2) {
-        let said = caller(&node).tries(&format!("message send {words} --idempotency-key 1")).await.unwrap_err();
-        assert!(said.contains(expected), "{words}: {said}");
+        let output = caller(&node).try_run(&format!("message send {words} --idempotency-key 1")).await.unwrap_err();
+        assert!(output.contains(expected), "{words}: {output}");
     }
 }
 
@@ -135,15 +135,15 @@ async fn a_refused_start_is_accepted_with_a_warning() {
     assert_eq!(warning(0), "null");
     assert!(warning(1).contains("not_started") && warning(1).contains("already_live"), "{reply}");
     assert!(warning(2).contains("historical"), "{reply}");
-    let health = caller(&node).tries("cluster health").await.unwrap_or_else(|said| said);
+    let health = caller(&node).try_run("cluster health").await.unwrap_or_else(|output| output);
     assert!(health.contains("did not enter `slow`"), "{health}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_preview_of_an_sms_shows_its_size() {
     let node = start().await;
-    caller(&node).does("event send ada -t plan=pro").await;
-    let preview = async |words: &str| caller(&node).does(&format!("template preview {words} --customer ada")).await;
+    caller(&node).run("event send ada -t plan=pro").await;
+    let preview = async |words: &str| caller(&node).run(&format!("template preview {words} --customer ada")).await;
     assert!(preview("code").await.contains("1 part in UCS-2, because of \"’\""));
     assert!(preview("offer --channel sms").await.contains("1 part in GSM-7"));
     assert!(!preview("receipt").await.contains("GSM-7"));
@@ -153,7 +153,7 @@ async fn the_preview_of_an_sms_shows_its_size() {
 async fn the_client_sends_through_another_node_if_one_is_frozen() {
     let node = start().await;
     let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let client = Caller::to(format!("{},{}", frozen.local_addr().unwrap(), node.endpoint())).client();
+    let client = TestCaller::new(format!("{},{}", frozen.local_addr().unwrap(), node.endpoint())).client();
     let request = SendMessageRequest {
         customer_id: "ada".to_owned(),
         template: "receipt".to_owned(),

@@ -1,16 +1,16 @@
-//! Links to unsubscribe: in the headers of mails and in their text, followed by mail programs, by people, and by programs that only look.
+//! Tests unsubscribe links in email headers and bodies, as used by email clients, recipients and link scanners.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use baton_local_cluster::{Answer, Config, LocalCluster, get};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig, ProbeResponse, get};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::curl::public_address;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::harness::{Node, Sinks, accepted, apply, baton, eventually, identify, life, track};
+use crate::harness::{NodeProcess, TestSinks, accepted, apply, baton, eventually, identify, read_timeline, track};
 
 const URL: &str = "https://news.shop.example/mail";
 
@@ -42,12 +42,12 @@ steps:
   - {id: offer, message: {channel: email, template: offer}}
 ";
 
-fn log(node: &Node) -> PathBuf {
+fn log(node: &NodeProcess) -> PathBuf {
     node.sink().with_file_name("node.log")
 }
 
 /// Where its pages are served.
-fn pages(node: &Node) -> SocketAddr {
+fn pages(node: &NodeProcess) -> SocketAddr {
     public_address(&log(node))
 }
 
@@ -56,7 +56,7 @@ fn path(link: &str) -> &str {
     link.strip_prefix(URL).unwrap_or_else(|| panic!("{link} is not below {URL}"))
 }
 
-async fn post(address: SocketAddr, path: &str, form: &str) -> Answer {
+async fn post(address: SocketAddr, path: &str, form: &str) -> ProbeResponse {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let kind = "Content-Type: application/x-www-form-urlencoded";
     let head = format!("POST {path} HTTP/1.1\r\nHost: shop\r\nConnection: close\r\n{kind}");
@@ -65,19 +65,19 @@ async fn post(address: SocketAddr, path: &str, form: &str) -> Answer {
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.unwrap();
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-    Answer { status: head.split(' ').nth(1).unwrap().parse().unwrap(), body: body.to_owned() }
+    ProbeResponse { status: head.split(' ').nth(1).unwrap().parse().unwrap(), body: body.to_owned() }
 }
 
 /// What the customer has stated about topics: `offers unsubscribed by …`.
-async fn stated(node: &Node) -> Vec<String> {
+async fn subscription_statements(node: &NodeProcess) -> Vec<String> {
     let request = pb::GetCustomerRequest { customer_id: "ada@shop.example".to_owned(), ..Default::default() };
     let customer = node.connection().customers().get(request).await.unwrap().into_inner();
     let statement = |one: pb::Statement| format!("{} {} by {}", one.subject, one.value, one.source);
     customer.subscriptions.into_iter().map(statement).collect()
 }
 
-/// The only message of the customer that has ended since `known` did.
-async fn next_message(node: &Node, known: &[String]) -> pb::Message {
+/// Waits for the customer's only finished message that is not in `known`.
+async fn next_message(node: &NodeProcess, known: &[String]) -> pb::Message {
     eventually("the message has ended", async || {
         let request = pb::ListMessagesRequest { customer_id: "ada@shop.example".to_owned(), ..Default::default() };
         let listed = node.connection().messages().list(request).await.unwrap().into_inner().messages;
@@ -87,29 +87,28 @@ async fn next_message(node: &Node, known: &[String]) -> pb::Message {
     .await
 }
 
-/// Has a mail sent; gives its id, and the link that both its headers and its text have.
-async fn mail(node: &Node, sinks: &Sinks) -> (String, String) {
+/// Sends an email, and returns its id and the link that both its headers and its body contain.
+async fn send_email(node: &NodeProcess, sinks: &TestSinks) -> (String, String) {
     let traits = json!({"email": "ada@shop.example"});
     let events =
         vec![identify("ada@shop.example", "who", &traits), track("ada@shop.example", "one", "Asked", &json!({}))];
     accepted(node.connection(), events).await;
     let message = next_message(node, &[]).await;
     assert_eq!(message.state, "accepted", "{message:?}");
-    let receipt = sinks.mail.receipts().get(message.id.parse().unwrap()).unwrap();
+    let receipt = sinks.email.receipts().get(message.id.parse().unwrap()).unwrap();
     let mail = String::from_utf8(receipt.body.unwrap().to_vec()).unwrap();
     let header = |name: &str| mail.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default().trim();
     assert_eq!(header("List-Unsubscribe-Post: "), ONE_CLICK, "{mail}");
     let link = header("List-Unsubscribe: ").strip_prefix('<').and_then(|link| link.strip_suffix('>'));
     let link = link.unwrap_or_else(|| panic!("the link is on one line in\n{mail}")).to_owned();
-    // Long lines of a text are wrapped on their way, and put together again by who reads it.
+    // Undo quoted-printable line wrapping.
     let text = mail.replace("=\r\n", "");
     assert!(text.contains(&format!("No more of it: {link}")), "{mail}");
     assert!(!link.contains("shop.example/mail/unsubscribe/ada"), "{link}");
     (message.id, link)
 }
 
-/// Links that are nearly the right one lead nowhere.
-async fn guess(at: SocketAddr, link: &str) {
+async fn assert_altered_links_fail(at: SocketAddr, link: &str) {
     let forged = format!("{}{}", &link[..link.len() - 1], if link.ends_with('A') { 'Q' } else { 'A' });
     for wrong in [&link[..link.len() - 4], &forged, "/unsubscribe/ada@shop.example"] {
         let answers = (get(at, wrong).await.unwrap().status, post(at, wrong, ONE_CLICK).await.status);
@@ -118,12 +117,12 @@ async fn guess(at: SocketAddr, link: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_click_unsubscribes_and_looking_or_guessing_does_not() {
-    let sinks = Sinks::start().await;
+async fn one_click_unsubscribes_but_a_get_or_altered_link_does_not() {
+    let sinks = TestSinks::start().await;
     let sections = format!("{PUBLIC}{}", sinks.sections("app"));
-    let mut node = Node::start_with(&sections).await;
+    let mut node = NodeProcess::start_with(&sections).await;
     apply(&node, DOCUMENTS).await;
-    let (sent, link) = mail(&node, &sinks).await;
+    let (sent, link) = send_email(&node, &sinks).await;
     let at = pages(&node);
     let link = path(&link);
 
@@ -132,16 +131,16 @@ async fn one_click_unsubscribes_and_looking_or_guessing_does_not() {
     for shown in ["Unsubscribe from “Tea &amp; offers”", "Each Friday", "News", "value=\"offers\" checked"] {
         assert!(page.body.contains(shown), "{shown} is missing in\n{}", page.body);
     }
-    guess(at, link).await;
-    assert_eq!(stated(&node).await, [""; 0], "nobody has asked for anything");
+    assert_altered_links_fail(at, link).await;
+    assert_eq!(subscription_statements(&node).await, [""; 0], "nobody has asked for anything");
 
     for _ in 0..2 {
         let done = post(at, link, ONE_CLICK).await;
         assert_eq!((done.status, done.body.as_str()), (200, "Unsubscribed from Tea & offers.\n"));
     }
     let unsubscribed = ["offers unsubscribed by unsubscribe link"];
-    assert_eq!(stated(&node).await, unsubscribed);
-    let events = life(node.connection(), "ada@shop.example").await;
+    assert_eq!(subscription_statements(&node).await, unsubscribed);
+    let events = read_timeline(node.connection(), "ada@shop.example").await;
     let statements = events.message_ids().filter(|id| id.starts_with("unsubscribed offers"));
     assert_eq!(statements.count(), 1, "the second time changed nothing");
     accepted(node.connection(), vec![track("ada@shop.example", "two", "Asked", &json!({}))]).await;
@@ -156,19 +155,19 @@ async fn one_click_unsubscribes_and_looking_or_guessing_does_not() {
         let page = post(at, link, "shown=offers&shown=news&topic=offers&topic=news&wish=ticked").await;
         assert!(page.status == 200 && page.body.contains("Your preferences have been saved"), "{}", page.body);
         let subscribed = ["news", "offers"].map(|topic| format!("{topic} subscribed by preference page"));
-        assert!(stated(&node).await.ends_with(&subscribed));
+        assert!(subscription_statements(&node).await.ends_with(&subscribed));
         assert_eq!(post(at, link, "wish=all").await.status, 200);
         assert_eq!(
-            stated(&node).await,
+            subscription_statements(&node).await,
             ["*", "news", "offers"].map(|topic| format!("{topic} unsubscribed by preference page"))
         );
     }
 
-    // And the cluster, if that was backed up.
-    let folder = tempfile::tempdir().unwrap();
-    let backup = folder.path().join("backup").display().to_string();
+    // The link also survives a backup and restore.
+    let directory = tempfile::tempdir().unwrap();
+    let backup = directory.path().join("backup").display().to_string();
     assert!(node.command(&["cluster", "backup", &backup]).await.status.success());
-    let restored = Node::start_with(&sections).await;
+    let restored = NodeProcess::start_with(&sections).await;
     assert_eq!(
         get(public_address(&log(&restored)), link).await.unwrap().status,
         404,
@@ -184,9 +183,9 @@ async fn one_click_unsubscribes_and_looking_or_guessing_does_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_an_address_for_customers_no_message_has_a_link_and_the_publish_says_so() {
-    let sinks = Sinks::start().await;
-    let node = Node::start_with(&sinks.sections("app")).await;
+async fn without_a_public_url_messages_have_no_link_and_publish_warns() {
+    let sinks = TestSinks::start().await;
+    let node = NodeProcess::start_with(&sinks.sections("app")).await;
     let files = crate::harness::files(DOCUMENTS);
     let request = pb::ApplyRequest { files, ..Default::default() };
     let applied = node.connection().definitions().apply(request).await.unwrap().into_inner();
@@ -207,8 +206,8 @@ async fn without_an_address_for_customers_no_message_has_a_link_and_the_publish_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_serves_the_links_of_all() {
-    let sinks = Sinks::start().await;
-    let mut config = Config::new(baton(), 2);
+    let sinks = TestSinks::start().await;
+    let mut config = LocalClusterConfig::new(baton(), 2);
     config.shard_count = 4;
     config.every_node.settings =
         format!("telemetry = {{json = true}}\n{PUBLIC}{}", sinks.sections("app")).parse().unwrap();
@@ -224,7 +223,7 @@ async fn every_node_serves_the_links_of_all() {
             .await;
     }
     let mails = eventually("all mails are there", async || {
-        let receipts = sinks.mail.receipts();
+        let receipts = sinks.email.receipts();
         let mails = receipts.send_ids().into_iter().map(|send| receipts.get(send).unwrap().body.unwrap());
         Some(mails.collect::<Vec<_>>()).filter(|mails| mails.len() == 8)
     })

@@ -3,9 +3,9 @@
 use baton_providers::file::read;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
-use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, track};
+use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, eventually, track};
 
 mod deleting;
 
@@ -25,21 +25,21 @@ entry: {event: Enrolled}
 steps: [{id: wait, delay: {for: 1d}}, {id: tell, message: {channel: app, template: note}}]
 ";
 
-async fn start() -> Node {
-    Node::start_with(&format!("{FILE_SINK}[clock]\ntest_start = '{START}'")).await
+async fn start() -> NodeProcess {
+    NodeProcess::start_with(&format!("{FILE_SINK}[clock]\ntest_start = '{START}'")).await
 }
 
-fn operator(node: &Node) -> Caller {
-    Caller::to(node.endpoint().to_owned())
+fn operator(node: &NodeProcess) -> TestCaller {
+    TestCaller::new(node.endpoint().to_owned())
 }
 
-async fn enrol(node: &Node, customer: &str) {
+async fn enrol(node: &NodeProcess, customer: &str) {
     accepted(node.connection(), vec![track(customer, "enrolled", "Enrolled", &json!({}))]).await;
 }
 
 /// Moves the clock, and returns every line of the sink once it has `count`.
-async fn sent_by(node: &Node, instant: &str, count: usize) -> Vec<String> {
-    operator(node).does(&format!("cluster advance-clock {instant}")).await;
+async fn sent_by(node: &NodeProcess, instant: &str, count: usize) -> Vec<String> {
+    operator(node).run(&format!("cluster advance-clock {instant}")).await;
     let lines = async || {
         let attempts = read(&node.sink()).ok()?.attempts;
         (attempts.len() >= count).then(|| attempts.iter().map(|attempt| attempt.json.to_string()).collect())
@@ -47,7 +47,7 @@ async fn sent_by(node: &Node, instant: &str, count: usize) -> Vec<String> {
     eventually("the messages are sent", lines).await
 }
 
-async fn outline(node: &Node, journey: &str) -> pb::Journey {
+async fn outline(node: &NodeProcess, journey: &str) -> pb::Journey {
     let request = pb::ListJourneysRequest { journey: journey.to_owned(), ..Default::default() };
     node.connection().journeys().list(request).await.unwrap().into_inner().journeys.remove(0)
 }
@@ -80,8 +80,8 @@ async fn after_a_restart_each_enrolment_finishes_on_its_own_version() {
     let stats = node.connection().journeys().get_stats(pb::GetStatsRequest::default()).await.unwrap().into_inner();
     let counted: Vec<_> = stats.versions.iter().map(|one| (one.version, one.entered, one.sent)).collect();
     assert_eq!(counted, [(1, 3, 3), (4, 1, 1)]);
-    assert!(operator(&node).does("get template footer --version 1").await.contains("first footer"));
-    assert!(operator(&node).does("journey simulate ada").await.contains("course"));
+    assert!(operator(&node).run("get template footer --version 1").await.contains("first footer"));
+    assert!(operator(&node).run("journey simulate ada").await.contains("course"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -107,8 +107,8 @@ async fn a_journey_that_no_customer_can_enter_any_more_has_ended() {
         ("2026-01-05T10:00:00Z", ["running", "ended", "running", "running", "running"]),
         ("2026-01-06T00:00:00Z", ["ended", "ended", "ended", "running", "ended"]),
     ] {
-        operator(&node).does(&format!("cluster advance-clock {instant}")).await;
-        let listed = operator(&node).does("list journeys").await;
+        operator(&node).run(&format!("cluster advance-clock {instant}")).await;
+        let listed = operator(&node).run("list journeys").await;
         let states: Vec<_> = listed.lines().skip(1).filter_map(|line| line.split(' ').next_back()).collect();
         assert_eq!(states, expected, "{instant}");
     }

@@ -1,11 +1,11 @@
-//! What is to wake an enrolment gets lost on the disk: nobody need ask for it to be noticed.
+//! Tests that a node detects by itself an enrolment whose timer row was lost from the disk.
 
 use baton_ports::record_store::KeyRange;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::engine::StorageEngine;
 use serde_json::{Value, json};
 
-use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, get, track};
+use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, eventually, get, track};
 
 /// A day of customer time is two seconds.
 const CLOCK: &str = "
@@ -26,7 +26,7 @@ steps:
 const TIMERS: u8 = 0x20;
 
 /// Deletes every timer row from the disk of a node that has stopped.
-fn lose_timers(node: &Node) {
+fn lose_timers(node: &NodeProcess) {
     let store = StorageEngine::Fjall.open(&node.sink().with_file_name("data/customers"), 8 << 20).unwrap();
     let mut lost = 0;
     for name in store.names().unwrap() {
@@ -42,7 +42,7 @@ fn lose_timers(node: &Node) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_enrolment_that_nothing_wakes_is_found_within_a_day() {
-    let mut node = Node::start_with(&format!("{FILE_SINK}{CLOCK}")).await;
+    let mut node = NodeProcess::start_with(&format!("{FILE_SINK}{CLOCK}")).await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![track("ana", "m-1", "Signed Up", &json!({}))]).await;
     node.stop().await;

@@ -1,4 +1,5 @@
-//! A backup is taken under load and restored into another cluster: every row comes back as it was, and what waited continues.
+//! A backup is taken under load and restored into another cluster: every row comes back as it was, and what waited
+//! continues.
 
 mod disaster;
 
@@ -7,18 +8,18 @@ use std::path::Path;
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{Config, Elections, LocalCluster};
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
 use baton_providers::sink::HttpSink;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
-use tests::enrolments::{documents, judge};
+use tests::enrolments::{documents, verify};
 use tests::events::track;
 
-use crate::arena::{Arena, CHANNEL, SHARDS, add_channel, settings, sink, turn};
-use crate::operators_day::say;
-use crate::verdict::settled;
+use crate::checker::settled;
+use crate::fixture::{CHANNEL, ClusterFixture, SHARDS, add_channel, lock_cluster_tests, settings, sink};
+use crate::operator_session::run_cli;
 use tests::binary::baton;
 
 /// Customers who are in the middle of something when the backup is taken, and the events of each.
@@ -26,28 +27,28 @@ const CUSTOMERS: usize = 24;
 const EVENTS: usize = 5;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restored_cluster_knows_what_the_first_one_knew_and_goes_on() {
-    let folder = tempfile::tempdir().unwrap();
-    let backup = folder.path().join("first");
+async fn restored_cluster_has_the_same_data_and_continues() {
+    let directory = tempfile::tempdir().unwrap();
+    let backup = directory.path().join("first");
     back_up(&backup).await;
 
-    let _turn = turn().await;
+    let _turn = lock_cluster_tests().await;
     let kept = sink().await;
     let (mut cluster, client) = new_cluster(3, &kept).await;
     let endpoint = cluster.endpoints()[0].clone();
 
     // Without its documents no shard decides, so that each can be compared as it was restored.
     restore_parts(&client, &backup, false).await;
-    let copy = folder.path().join("second");
-    say(&format!("baton cluster backup {}", copy.display()), &endpoint).await;
-    assert_eq!(sums(&copy), sums(&backup));
+    let copy = directory.path().join("second");
+    run_cli(&format!("baton cluster backup {}", copy.display()), &endpoint).await;
+    assert_eq!(shard_checksums(&copy), shard_checksums(&backup));
     let as_it_was = manifest(&copy);
     let refused = async |change: fn(&mut Value), reason: &str| {
         let mut other = as_it_was.clone();
         change(&mut other);
         std::fs::write(copy.join("manifest.json"), other.to_string()).unwrap();
-        let said = say(&format!("baton cluster restore {}", copy.display()), &endpoint).await;
-        assert!(said.starts_with(reason), "{said}");
+        let output = run_cli(&format!("baton cluster restore {}", copy.display()), &endpoint).await;
+        assert!(output.starts_with(reason), "{output}");
     };
     let reason = "error: the backup was taken with history_retention_ms 86400000, but the cluster has 34560000000";
     refused(|other| other["settings"]["history_retention_ms"] = json!(86_400_000), reason).await;
@@ -55,74 +56,74 @@ async fn a_restored_cluster_knows_what_the_first_one_knew_and_goes_on() {
     refused(|other| other["rows_format"] = json!(99), reason).await;
 
     let restore = format!("baton cluster restore {}", backup.display());
-    let said = say(&restore, &endpoint).await;
-    assert!(said.contains(&format!("restored {SHARDS} shards and the documents (")), "{said}");
-    assert!(said.contains("; all shards have a leader\n"), "{said}");
+    let output = run_cli(&restore, &endpoint).await;
+    assert!(output.contains(&format!("restored {SHARDS} shards and the documents (")), "{output}");
+    assert!(output.contains("; all shards have a leader\n"), "{output}");
     for customer in (0..CUSTOMERS).map(customer) {
-        judge(&customer, &settled(&client, &customer).await, EVENTS);
+        verify(&customer, &settled(&client, &customer).await, EVENTS);
     }
     let repeated = client.ingest(events()).await;
     assert!(repeated.iter().all(|answer| matches!(answer, Answer::Duplicate)), "{repeated:?}");
-    let said = say("baton cluster check", &endpoint).await;
-    assert!(said.ends_with("no problems found\n"), "{said}");
-    let said = say(&restore, &endpoint).await;
-    assert!(said.starts_with("error: the cluster already has documents (version "), "{said}");
-    // As somebody does who did not hear the answer.
+    let output = run_cli("baton cluster check", &endpoint).await;
+    assert!(output.ends_with("no problems found\n"), "{output}");
+    let output = run_cli(&restore, &endpoint).await;
+    assert!(output.starts_with("error: the cluster already has documents (version "), "{output}");
+    // Repeat the call, as a client would after a lost response.
     restore_parts(&client, &backup, true).await;
     cluster.stop().await.unwrap();
 }
 
 /// Two of three nodes will never come back: what the third one has is restored elsewhere.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_lost_quorum_left_becomes_another_cluster() {
-    let folder = tempfile::tempdir().unwrap();
-    let backup = folder.path().join("survivors");
+async fn survivor_of_a_lost_quorum_is_restored_into_a_new_cluster() {
+    let directory = tempfile::tempdir().unwrap();
+    let backup = directory.path().join("survivors");
     let kept = sink().await;
-    let mut arena = Arena::start_with(|config| add_channel(config, "kept", &kept)).await;
-    arena.publish("kept.yaml", documents("kept", "webhook", "Kept")).await;
-    arena.client.ingest(events()).await;
+    let mut fixture = ClusterFixture::start_with(|config| add_channel(config, "kept", &kept)).await;
+    fixture.publish("kept.yaml", documents("kept", "webhook", "Kept")).await;
+    fixture.client.ingest(events()).await;
     for customer in (0..CUSTOMERS).map(customer) {
-        settled(&arena.client, &customer).await;
+        settled(&fixture.client, &customer).await;
     }
     // The controller survives, because it keeps leading without a majority.
     let get = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
-    let status = arena.client.ask(admin::GetClusterRequest {}, get).await.unwrap();
+    let status = fixture.client.ask(admin::GetClusterRequest {}, get).await.unwrap();
     let controller = status.nodes.iter().find(|node| node.id == status.controller).unwrap();
     let endpoint = format!("http://{}", controller.address);
-    say(&format!("baton cluster kill-switch --channel {CHANNEL} --reason price"), &endpoint).await;
-    // Followers hear with the next heartbeats what is committed.
-    tokio::time::sleep(Duration::from_millis(4 * Elections::CALM.heartbeat_ms)).await;
-    for node in arena.cluster.nodes_mut().iter_mut().filter(|node| node.endpoint() != endpoint) {
+    run_cli(&format!("baton cluster kill-switch --channel {CHANNEL} --reason price"), &endpoint).await;
+    // Followers learn the commit index from the next heartbeats.
+    tokio::time::sleep(Duration::from_millis(4 * ElectionTimeouts::RELAXED.heartbeat_ms)).await;
+    for node in fixture.cluster.nodes_mut().iter_mut().filter(|node| node.endpoint() != endpoint) {
         node.kill().await.unwrap();
     }
     let back_up = |id: &str| format!("baton cluster backup {} --survivors-of {id}", backup.display());
-    let said = say(&back_up("another"), &endpoint).await;
+    let output = run_cli(&back_up("another"), &endpoint).await;
     let reason = "error: --survivors-of does not match the id of this cluster; no backup was taken";
-    assert!(said.starts_with(reason), "{said}");
-    let said = say(&back_up(arena.cluster.cluster_id().unwrap()), &endpoint).await;
-    assert!(said.starts_with(&format!("backed up {SHARDS} shards and the documents (")), "{said}");
-    // Not of those whose leader is left and had heard of the others a moment before.
-    assert!(said.contains(" may lack the most recently acknowledged writes"), "{said}");
-    drop(arena);
+    assert!(output.starts_with(reason), "{output}");
+    let output = run_cli(&back_up(fixture.cluster.cluster_id().unwrap()), &endpoint).await;
+    assert!(output.starts_with(&format!("backed up {SHARDS} shards and the documents (")), "{output}");
+    // The warning omits shards whose leader survived and had just been in contact with its followers.
+    assert!(output.contains(" may lack the most recently acknowledged writes"), "{output}");
+    drop(fixture);
 
-    let _turn = turn().await;
+    let _turn = lock_cluster_tests().await;
     let (mut cluster, client) = new_cluster(1, &kept).await;
     let endpoint = cluster.endpoints()[0].clone();
-    let said = say(&format!("baton cluster restore {}", backup.display()), &endpoint).await;
-    assert!(said.contains(&format!("restored {SHARDS} shards and the documents (")), "{said}");
-    assert!(said.contains("; all shards have a leader\n"), "{said}");
-    let said = say("baton cluster kill-switch", &endpoint).await;
-    assert!(said.contains(&format!("channel {CHANNEL}")), "what was held is held: {said}");
+    let output = run_cli(&format!("baton cluster restore {}", backup.display()), &endpoint).await;
+    assert!(output.contains(&format!("restored {SHARDS} shards and the documents (")), "{output}");
+    assert!(output.contains("; all shards have a leader\n"), "{output}");
+    let output = run_cli("baton cluster kill-switch", &endpoint).await;
+    assert!(output.contains(&format!("channel {CHANNEL}")), "what was held is held: {output}");
     let repeated = client.ingest(events()).await;
     assert!(repeated.iter().all(|answer| matches!(answer, Answer::Duplicate)), "{repeated:?}");
     cluster.stop().await.unwrap();
 }
 
-/// Nodes that belong to no others.
+/// Starts an empty, independent cluster.
 async fn new_cluster(nodes: usize, kept: &HttpSink) -> (LocalCluster, Client) {
-    let mut config = Config::new(baton(), nodes);
+    let mut config = LocalClusterConfig::new(baton(), nodes);
     config.shard_count = SHARDS;
-    config.elections = Some(Elections::CALM);
+    config.elections = Some(ElectionTimeouts::RELAXED);
     config.every_node.settings = settings(kept).parse().unwrap();
     add_channel(&mut config, "kept", kept);
     let cluster = LocalCluster::start(config).await.unwrap();
@@ -131,22 +132,23 @@ async fn new_cluster(nodes: usize, kept: &HttpSink) -> (LocalCluster, Client) {
 }
 
 /// Takes a backup of three nodes under load, with events that were taken a moment ago.
-async fn back_up(folder: &Path) {
+async fn back_up(directory: &Path) {
     let kept = sink().await;
-    let mut arena = Arena::start_with(|config| add_channel(config, "kept", &kept)).await;
-    arena.publish("kept.yaml", documents("kept", "webhook", "Kept")).await;
-    let taken = arena.phase("a backup is taken", async |arena| {
-        let answers = arena.client.ingest(events()).await;
+    let mut fixture = ClusterFixture::start_with(|config| add_channel(config, "kept", &kept)).await;
+    fixture.publish("kept.yaml", documents("kept", "webhook", "Kept")).await;
+    let taken = fixture.phase("a backup is taken", async |fixture| {
+        let answers = fixture.client.ingest(events()).await;
         assert!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_))), "{answers:?}");
-        let said = say(&format!("baton cluster backup {}", folder.display()), &arena.cluster.endpoints()[0]).await;
-        assert!(said.starts_with(&format!("backed up {SHARDS} shards and the documents (")), "{said}");
+        let output =
+            run_cli(&format!("baton cluster backup {}", directory.display()), &fixture.cluster.endpoints()[0]).await;
+        assert!(output.starts_with(&format!("backed up {SHARDS} shards and the documents (")), "{output}");
     });
     let taken = taken.await;
     assert!(taken.failures.is_empty(), "calls failed: {:?}", taken.failures);
-    arena.finish().await;
+    fixture.finish().await;
 }
 
-/// Restores the documents, or all but them.
+/// Restores only the documents if `documents` is set, and everything else otherwise.
 async fn restore_parts(client: &Client, backup: &Path, documents: bool) {
     let manifest = manifest(backup);
     for part in manifest["parts"].as_array().unwrap().iter().filter(|part| part["shard"].is_null() == documents) {
@@ -176,7 +178,7 @@ async fn restore_parts(client: &Client, backup: &Path, documents: bool) {
 }
 
 /// What the manifest says of the rows of each shard.
-fn sums(backup: &Path) -> BTreeMap<u64, String> {
+fn shard_checksums(backup: &Path) -> BTreeMap<u64, String> {
     let manifest = manifest(backup);
     let parts = manifest["parts"].as_array().unwrap().iter();
     let sums: BTreeMap<u64, String> =

@@ -1,19 +1,19 @@
-//! `baton bench soak`: nodes are killed under a load by the clock, and nothing is lost or happens twice.
+//! Tests `baton bench`. In its soak test, nodes are killed under a fixed-rate load, and nothing is lost or duplicated.
 
 use serde_json::Value;
 use tests::binary::baton;
 use tokio::process::Command;
 
-use crate::arena::turn;
+use crate::fixture::lock_cluster_tests;
 
 /// Customers who are there at a time.
 const CUSTOMERS: u64 = 300;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn long_sweep_a_soak_proves_that_kills_lose_nothing_while_customers_come_and_go() {
-    let _turn = turn().await;
-    let folder = tempfile::tempdir().unwrap();
-    let plot = folder.path().join("soak.svg");
+    let _turn = lock_cluster_tests().await;
+    let directory = tempfile::tempdir().unwrap();
+    let plot = directory.path().join("soak.svg");
     let mut command = Command::new(baton());
     command.args(["bench", "soak", "--nodes", "3", "--rate", "300", "--minutes", "1", "--kill-every", "15"]);
     command.args(["--customers", &CUSTOMERS.to_string(), "--events-per-customer", "20"]);

@@ -1,4 +1,4 @@
-//! `baton dev --nodes 3`: a cluster to try things out, which goes without a trace.
+//! Tests `baton dev --nodes 3`, a temporary cluster that deletes its data on exit.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -10,18 +10,18 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::arena::turn;
+use crate::fixture::lock_cluster_tests;
 use tests::binary::baton;
 
 /// How long it may take to start, and to end.
 const WAIT_MAX: Duration = Duration::from_mins(1);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_nodes_to_try_things_out_take_events_and_leave_nothing() {
-    let _turn = turn().await;
-    let folder = tempfile::tempdir().unwrap();
+async fn dev_cluster_accepts_events_and_cleans_up() {
+    let _turn = lock_cluster_tests().await;
+    let directory = tempfile::tempdir().unwrap();
     let mut command = Command::new(baton());
-    command.args(["dev", "--nodes", "3"]).env("TMPDIR", folder.path()).stdout(Stdio::piped()).kill_on_drop(true);
+    command.args(["dev", "--nodes", "3"]).env("TMPDIR", directory.path()).stdout(Stdio::piped()).kill_on_drop(true);
     let mut dev = command.spawn().unwrap();
     let mut lines = BufReader::new(dev.stdout.take().unwrap()).lines();
     let first = timeout(WAIT_MAX, lines.next_line()).await.unwrap().unwrap().unwrap();
@@ -35,7 +35,7 @@ async fn three_nodes_to_try_things_out_take_events_and_leave_nothing() {
     assert!(asked.success());
     let status = timeout(WAIT_MAX, dev.wait()).await.unwrap().unwrap();
     assert!(status.success(), "it ended with {status}");
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "its folder is gone");
+    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0, "its folder is gone");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,15 +1,16 @@
-//! An erasure that was acknowledged holds on every node, whichever one leads, and a scrub removes its bytes from all of them.
+//! An erasure that was acknowledged holds on every node, whichever one leads, and a scrub removes its bytes from all of
+//! them.
 
 use baton_client::{Answer, Client};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
 use tests::forensics::files_with;
 use tests::waiting::eventually;
 use tonic::Code;
 
-use crate::arena::{Arena, READY_MAX, shard_of};
+use crate::fixture::{ClusterFixture, READY_MAX, shard_of};
 
 /// Gives each customer a timer and a segment membership, and sends nothing.
 const DOCUMENTS: &str = "
@@ -26,75 +27,78 @@ steps:
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_customer_who_was_erased_through_a_follower_stays_erased_after_the_leader_is_killed() {
-    let mut arena = Arena::start().await;
-    arena.publish("patient.yaml", DOCUMENTS.to_owned()).await;
-    let (leader, shards) = arena.everybody_agrees().await.busiest();
-    let erased = arena.customer_of(shards[0]);
-    let other = arena.customer_of(shards[0]);
+    let mut fixture = ClusterFixture::start().await;
+    fixture.publish("patient.yaml", DOCUMENTS.to_owned()).await;
+    let (leader, shards) = fixture.wait_for_agreed_leaders().await.busiest();
+    let erased = fixture.new_customer_on(shards[0]);
+    let other = fixture.new_customer_on(shards[0]);
     for customer in [&erased, &other] {
         let traits = json!({"email": format!("{customer}@example.org")});
         let events = vec![identify(customer, "traits", &traits), track(customer, "joined", "Joined", &json!({}))];
-        let answers = arena.client.ingest(events).await;
+        let answers = fixture.client.ingest(events).await;
         assert!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_) | Answer::Duplicate)), "{answers:?}");
     }
 
-    let follower = Caller::to(arena.cluster.node(leader % 3 + 1).endpoint()).client();
+    let follower = TestCaller::new(fixture.cluster.node(leader % 3 + 1).endpoint()).client();
     let by = "dpo".to_owned();
     let reason = "ticket 7".to_owned();
     let request = pb::EraseCustomerRequest { customer_id: erased.clone(), by, reason, ..Default::default() };
     let response = follower.ask(request, async |node, request| node.customers().erase(request).await).await;
     assert!(response.unwrap().erasure.is_some());
 
-    arena.cluster.node_mut(leader).kill().await.unwrap();
-    arena.every_shard_takes_writes(READY_MAX).await;
-    check(&arena.client, &erased, &other).await;
+    fixture.cluster.node_mut(leader).kill().await.unwrap();
+    fixture.assert_all_shards_writable(READY_MAX).await;
+    check(&fixture.client, &erased, &other).await;
 
-    arena.cluster.node_mut(leader).start().unwrap();
-    arena.cluster.wait_until_ready(READY_MAX).await.unwrap();
-    arena.leadership_is_even().await;
-    arena.every_shard_takes_writes(READY_MAX).await;
-    check(&arena.client, &erased, &other).await;
+    fixture.cluster.node_mut(leader).start().unwrap();
+    fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
+    fixture.wait_for_even_leadership().await;
+    fixture.assert_all_shards_writable(READY_MAX).await;
+    check(&fixture.client, &erased, &other).await;
     // This also finds timers without a customer, and statistics that still count the erased one.
-    arena.finish().await;
+    fixture.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_scrub_under_load_waits_for_an_absent_node_and_covers_a_replica_that_has_moved() {
     const MARKERS: [&str; 2] = ["Kq7Zx2Vw9Jm4Rb", "fy3hn8tc5ld1gp"];
     let [customer, address] = MARKERS;
-    let mut arena = Arena::start_with(|config| config.nodes = 4).await;
-    arena.publish("patient.yaml", DOCUMENTS.to_owned()).await;
+    let mut fixture = ClusterFixture::start_with(|config| config.nodes = 4).await;
+    fixture.publish("patient.yaml", DOCUMENTS.to_owned()).await;
     let traits = json!({"email": format!("{address}@example.org")});
-    arena.client.ingest(vec![identify(customer, "traits", &traits), track(customer, "j", "Joined", &json!({}))]).await;
+    fixture
+        .client
+        .ingest(vec![identify(customer, "traits", &traits), track(customer, "j", "Joined", &json!({}))])
+        .await;
 
     // The node that gives its replica away still has the customer in its log and its journal.
-    let operator = Caller::to(arena.cluster.node(1).endpoint());
-    let view: serde_json::Value = operator.does("cluster status -o json").await.parse().unwrap();
+    let operator = TestCaller::new(fixture.cluster.node(1).endpoint());
+    let view: serde_json::Value = operator.run("cluster status -o json").await.parse().unwrap();
     let shard = shard_of(customer);
     let replicas = view["shards"][shard as usize]["replicas"].to_string();
     let (holders, others): (Vec<u64>, _) = (1..=4).partition(|node| replicas.contains(&node.to_string()));
-    operator.does(&format!("cluster move {shard} --from {} --to {} --wait", holders[0], others[0])).await;
-    operator.does(&format!("customer erase {customer} --reason ticket-7")).await;
-    let disks: Vec<_> = arena.cluster.nodes().iter().map(|node| node.home().join("data")).collect();
+    operator.run(&format!("cluster move {shard} --from {} --to {} --wait", holders[0], others[0])).await;
+    operator.run(&format!("customer erase {customer} --reason ticket-7")).await;
+    let disks: Vec<_> = fixture.cluster.nodes().iter().map(|node| node.home().join("data")).collect();
     assert!(disks.iter().all(|disk| !files_with(disk, &MARKERS).is_empty()));
 
-    let receipt = async || operator.does(&format!("erasure show {customer} -o json")).await.contains("removal_time");
-    let scrub = async |arena: &mut Arena| {
-        arena.cluster.node_mut(4).kill().await.unwrap();
-        arena.every_shard_takes_writes(READY_MAX).await;
-        operator.does("cluster scrub").await;
-        let is_named = async || operator.does("cluster scrub --status").await.contains("is unreachable").then_some(());
+    let receipt = async || operator.run(&format!("erasure show {customer} -o json")).await.contains("removal_time");
+    let scrub = async |fixture: &mut ClusterFixture| {
+        fixture.cluster.node_mut(4).kill().await.unwrap();
+        fixture.assert_all_shards_writable(READY_MAX).await;
+        operator.run("cluster scrub").await;
+        let is_named = async || operator.run("cluster scrub --status").await.contains("is unreachable").then_some(());
         eventually("the absent node is named", is_named).await;
         assert!(!receipt().await);
-        arena.cluster.node_mut(4).start().unwrap();
-        operator.does("cluster scrub --status --wait=2m").await;
+        fixture.cluster.node_mut(4).start().unwrap();
+        operator.run("cluster scrub --status --wait=2m").await;
     };
-    arena.phase("scrub", scrub).await;
+    fixture.phase("scrub", scrub).await;
     assert!(receipt().await);
     for disk in &disks {
         assert_eq!(files_with(disk, &MARKERS), Vec::<std::path::PathBuf>::new(), "{}", disk.display());
     }
-    let replicas = arena.finish().await;
+    let replicas = fixture.finish().await;
     let installed: u64 = replicas.snapshots.values().sum();
     assert!(installed <= 1, "only the replica that moved may need a snapshot: {replicas}");
 }

@@ -1,5 +1,5 @@
-//! Fifty journeys want to write to each of a thousand customers, of whom nobody may hear more than three times in seven days,
-//! while the node that leads the most dies.
+//! Tests that a frequency cap of three messages in seven days is exact while the busiest leader is killed. Fifty
+//! journeys compete for each of a thousand customers.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -13,11 +13,11 @@ use futures::stream::iter;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 use tests::events::track;
-use tests::life::Life;
+use tests::timeline::FullTimeline;
 use tests::waiting::eventually;
 
-use crate::arena::{Arena, READY_MAX, SERVING_MAX, add_channel, is_whole, sink};
-use crate::verdict::life;
+use crate::checker::read_timeline;
+use crate::fixture::{ClusterFixture, READY_MAX, SERVING_MAX, add_channel, is_full_run, sink};
 
 /// Journeys; the number of each is its priority.
 const JOURNEYS: u32 = 50;
@@ -26,11 +26,11 @@ const JOURNEYS: u32 = 50;
 const CAP: usize = 3;
 const WINDOW: SignedDuration = SignedDuration::from_hours(7 * 24);
 
-/// Customers whom all journeys want at once, and customers whom they want one after the other.
+/// The numbers of customers who enter all journeys at once, and who enter them one by one.
 const AT_ONCE: usize = 1_000;
 const IN_TURN: usize = 60;
 
-/// A sample has one in so many of them.
+/// A run that is not full divides those numbers by this.
 const SAMPLED: usize = 4;
 
 /// Calls in flight at once.
@@ -58,7 +58,7 @@ checks:
   - frequency_cap: {scope: global, limit: 3, window: rolling 7d}
 ";
 
-/// A journey that everybody enters by one event, and again by an event of its own.
+/// A pair of journeys: one starts on an event that all pairs share, and the other on its own event.
 const JOURNEY: &str = "
 ---
 kind: Journey
@@ -85,19 +85,20 @@ steps:
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cap_is_exact_while_a_leader_dies() {
     let heard = sink().await;
-    let mut arena = Arena::start_with(|config| add_channel(config, CHANNEL, &heard)).await;
+    let mut fixture = ClusterFixture::start_with(|config| add_channel(config, CHANNEL, &heard)).await;
     let journeys = (1..=JOURNEYS).map(|number| JOURNEY.replace("NUMBER", &number.to_string()));
     let documents = std::iter::once(CAPPED.to_owned()).chain(journeys).collect::<String>();
-    arena.publish("capped.yaml", documents).await;
+    fixture.publish("capped.yaml", documents).await;
 
-    let [at_once_count, in_turn_count] = [AT_ONCE, IN_TURN].map(|all| if is_whole() { all } else { all / SAMPLED });
+    let [at_once_count, in_turn_count] = [AT_ONCE, IN_TURN].map(|all| if is_full_run() { all } else { all / SAMPLED });
     let events = (0..at_once_count).map(|number| vec![event(&at_once(number), "Everything Reduced")]).collect();
-    send_while_a_leader_dies(&mut arena, events).await;
-    let mut sends = each(0..at_once_count, async |number| {
-        let life = contented(&arena.client, &at_once(number)).await;
-        let winners: BTreeSet<&str> = life.fates("accepted").iter().map(|record| record.journey.as_str()).collect();
+    send_while_a_leader_dies(&mut fixture, events).await;
+    let mut sends = map_concurrently(0..at_once_count, async |number| {
+        let timeline = wait_until_capped(&fixture.client, &at_once(number)).await;
+        let winners: BTreeSet<&str> =
+            timeline.send_outcomes("accepted").iter().map(|record| record.journey.as_str()).collect();
         assert_eq!(winners, BTreeSet::from(["at-once-50", "at-once-49", "at-once-48"]), "{}", at_once(number));
-        judge(&life)
+        check_cap(&timeline)
     })
     .await;
 
@@ -107,11 +108,16 @@ async fn a_cap_is_exact_while_a_leader_dies() {
         let mut draw = || left.swap_remove(chance.below(left.len()));
         (0..JOURNEYS).map(|_| event(&in_turn(number), &format!("Reduced {}", draw()))).collect()
     });
-    send_while_a_leader_dies(&mut arena, events.collect()).await;
-    sends.extend(each(0..in_turn_count, async |number| judge(&contented(&arena.client, &in_turn(number)).await)).await);
+    send_while_a_leader_dies(&mut fixture, events.collect()).await;
+    sends.extend(
+        map_concurrently(0..in_turn_count, async |number| {
+            check_cap(&wait_until_capped(&fixture.client, &in_turn(number)).await)
+        })
+        .await,
+    );
     let sends: BTreeSet<String> = sends.into_iter().flatten().collect();
     assert_eq!(heard.receipts().send_ids().iter().map(ToString::to_string).collect::<BTreeSet<_>>(), sends);
-    arena.finish().await;
+    fixture.finish().await;
 }
 
 fn at_once(number: usize) -> String {
@@ -126,59 +132,60 @@ fn event(customer: &str, name: &str) -> pb::Event {
     track(customer, &format!("{customer} {name}"), name, &json!({}))
 }
 
-/// Sends what happens to each customer, in order. Half-way the node that leads most is killed; it comes back at the end.
-async fn send_while_a_leader_dies(arena: &mut Arena, customers: Vec<Vec<pb::Event>>) {
+/// Sends what happens to each customer, in order. Half-way the node that leads most is killed; it comes back at the
+/// end.
+async fn send_while_a_leader_dies(fixture: &mut ClusterFixture, customers: Vec<Vec<pb::Event>>) {
     let consents = customers.iter().map(|events| {
         let customer = &events[0].customer_id;
         let consent = json!({"purpose": "offers", "status": "granted", "source": "a form"});
         track(customer, &format!("{customer} agrees"), "Consent Changed", &consent)
     });
-    accepted(&arena.client, consents.collect()).await;
-    let (leader, _) = arena.everybody_agrees().await.busiest();
+    accepted(&fixture.client, consents.collect()).await;
+    let (leader, _) = fixture.wait_for_agreed_leaders().await.busiest();
     let (first, second) = customers.split_at(customers.len() / 2);
     let send_all = async |client: &Client, customers: &[Vec<pb::Event>]| {
-        each(0..customers.len(), async |number| accepted(client, customers[number].clone()).await).await;
+        map_concurrently(0..customers.len(), async |number| accepted(client, customers[number].clone()).await).await;
     };
-    let client = arena.client.clone();
+    let client = fixture.client.clone();
     send_all(&client, first).await;
-    let (killed, ()) = tokio::join!(arena.cluster.node_mut(leader).kill(), send_all(&client, second));
+    let (killed, ()) = tokio::join!(fixture.cluster.node_mut(leader).kill(), send_all(&client, second));
     killed.unwrap();
-    arena.cluster.node_mut(leader).restart().await.unwrap();
-    arena.every_shard_takes_writes(SERVING_MAX).await;
-    arena.cluster.wait_until_ready(READY_MAX).await.unwrap();
+    fixture.cluster.node_mut(leader).restart().await.unwrap();
+    fixture.assert_all_shards_writable(SERVING_MAX).await;
+    fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
 }
 
 async fn accepted(client: &Client, events: Vec<pb::Event>) {
     for (answer, event) in client.ingest(events.clone()).await.iter().zip(&events) {
-        // One that was taken by the node that died may come again.
+        // An event that the killed node had accepted may be retried.
         assert!(matches!(answer, Answer::Accepted(_) | Answer::Duplicate), "{}: {answer:?}", event.message_id);
     }
 }
 
 /// Does something for each number, some at once.
-async fn each<T>(numbers: Range<usize>, act: impl AsyncFn(usize) -> T) -> Vec<T> {
+async fn map_concurrently<T>(numbers: Range<usize>, act: impl AsyncFn(usize) -> T) -> Vec<T> {
     iter(numbers).map(|number| act(number)).buffer_unordered(CALLS).collect().await
 }
 
-/// The life of a customer who has heard as much as they may.
-async fn contented(client: &Client, customer: &str) -> Life {
+/// Waits until the customer has received as many messages as the cap allows, and returns their timeline.
+async fn wait_until_capped(client: &Client, customer: &str) -> FullTimeline {
     eventually(&format!("{customer} hears {CAP} times"), async || {
-        let life = life(client, customer).await;
-        (life.fates("accepted").len() >= CAP).then_some(life)
+        let timeline = read_timeline(client, customer).await;
+        (timeline.send_outcomes("accepted").len() >= CAP).then_some(timeline)
     })
     .await
 }
 
-/// Every journey was entered, no window has more messages than the cap, and whoever had to wait knows for whom. Gives the
-/// sends that were accepted.
-fn judge(life: &Life) -> BTreeSet<String> {
-    assert_eq!(life.verdicts("entered").len(), JOURNEYS as usize);
-    let accepted = life.fates("accepted");
+/// Asserts that every journey was entered, no window exceeds the cap, and each deferral names what blocked it. Returns
+/// the accepted sends.
+fn check_cap(timeline: &FullTimeline) -> BTreeSet<String> {
+    assert_eq!(timeline.verdicts("entered").len(), JOURNEYS as usize);
+    let accepted = timeline.send_outcomes("accepted");
     let times: Vec<Timestamp> = accepted.iter().map(|record| instant::from_pb(record.at.unwrap()).unwrap()).collect();
     let crowded = times.windows(CAP + 1).find(|few| few[CAP].duration_since(few[0]) < WINDOW);
     assert_eq!(crowded, None, "more than {CAP} messages in a week");
     let sent: BTreeSet<&str> = accepted.iter().map(|record| record.send.as_str()).collect();
-    let losers = life.records().filter(|record| !record.send.is_empty() && !sent.contains(record.send.as_str()));
+    let losers = timeline.records().filter(|record| !record.send.is_empty() && !sent.contains(record.send.as_str()));
     let mut waiting = BTreeSet::new();
     for record in losers.filter(|record| ["frequency_cap", "outranked"].contains(&record.reason.as_str())) {
         let cap = record.checks.iter().find(|check| check.name == "frequency_cap three-a-week").unwrap();

@@ -1,14 +1,14 @@
-//! Who may join a cluster, and what the others are told.
+//! Tests which nodes may join a cluster, and the errors that rejected nodes get.
 
 use std::time::Duration;
 
-use baton_local_cluster::{Config, LocalCluster, NodeError, StartError};
-use tests::caller::Caller;
+use baton_local_cluster::{ClusterStartError, LocalCluster, LocalClusterConfig, LocalNodeError};
+use tests::caller::TestCaller;
 use tokio::process::Command;
 use toml::Table;
 
-use crate::arena::{SHARDS, turn};
-use crate::operators_day::say;
+use crate::fixture::{SHARDS, lock_cluster_tests};
+use crate::operator_session::run_cli;
 use tests::binary::baton;
 use tests::waiting::eventually;
 
@@ -16,30 +16,30 @@ use tests::waiting::eventually;
 const WAIT: Duration = Duration::from_secs(15);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_configured_for_other_shards_is_told_when_it_joins() {
-    let _turn = turn().await;
-    let mut config = Config::new(baton(), 2);
+async fn shard_count_mismatch_is_reported_on_join() {
+    let _turn = lock_cluster_tests().await;
+    let mut config = LocalClusterConfig::new(baton(), 2);
     config.shard_count = SHARDS;
     let other: Table = "cluster.shard_count = 64".parse().unwrap();
-    config.one_node.entry(2).or_default().settings = other;
+    config.per_node.entry(2).or_default().settings = other;
     config.start_max = WAIT;
     // The first node waits for the second in vain.
     let error = LocalCluster::start(config).await.expect_err("it joined");
-    let StartError::Node(NodeError::Waited { log, .. }) = &error else { panic!("{error}") };
-    let folder = log.parent().unwrap();
-    let told = std::fs::read_to_string(folder.join("node-2.log")).unwrap();
-    let said = format!(
+    let ClusterStartError::Node(LocalNodeError::TimedOut { log, .. }) = &error else { panic!("{error}") };
+    let directory = log.parent().unwrap();
+    let told = std::fs::read_to_string(directory.join("node-2.log")).unwrap();
+    let output = format!(
         "cluster.shard_count is 64, but the cluster was initialised with {SHARDS}: set it to {SHARDS}, or remove it"
     );
-    assert!(told.contains(&said), "{told}");
-    std::fs::remove_dir_all(folder).unwrap();
+    assert!(told.contains(&output), "{told}");
+    std::fs::remove_dir_all(directory).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_token_is_named_with_what_to_write() {
-    let _turn = turn().await;
-    let cluster = LocalCluster::start(Config::new(baton(), 2)).await.unwrap();
-    let folder = tempfile::tempdir().unwrap();
+async fn wrong_token_is_reported_with_a_remedy() {
+    let _turn = lock_cluster_tests().await;
+    let cluster = LocalCluster::start(LocalClusterConfig::new(baton(), 2)).await.unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let mut command = Command::new(baton());
     let settings = [
         ("CLUSTER__ID", cluster.cluster_id().unwrap().to_owned()),
@@ -49,31 +49,32 @@ async fn a_wrong_token_is_named_with_what_to_write() {
         ("NODE__PEER", "127.0.0.1:0".to_owned()),
         ("NODE__HTTP", "127.0.0.1:0".to_owned()),
     ];
-    command.arg("serve").current_dir(&folder).envs(settings.map(|(key, value)| (format!("BATON__{key}"), value)));
-    let said = String::from_utf8(command.output().await.unwrap().stderr).unwrap();
-    assert!(said.contains("cluster.join_token does not match this cluster: set it to the token that"), "{said}");
-    assert!(said.ends_with("try: fix the problem and start the node again\n"), "{said}");
+    command.arg("serve").current_dir(&directory).envs(settings.map(|(key, value)| (format!("BATON__{key}"), value)));
+    let output = String::from_utf8(command.output().await.unwrap().stderr).unwrap();
+    assert!(output.contains("cluster.join_token does not match this cluster: set it to the token that"), "{output}");
+    assert!(output.ends_with("try: fix the problem and start the node again\n"), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_that_was_renewed_lets_nobody_join_any_more() {
-    let _turn = turn().await;
-    let mut config = Config::new(baton(), 2);
+async fn old_token_is_rejected_after_renewal() {
+    let _turn = lock_cluster_tests().await;
+    let mut config = LocalClusterConfig::new(baton(), 2);
     config.shard_count = SHARDS;
-    config.later = 1;
+    config.late_nodes = 1;
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let endpoint = cluster.endpoints()[0].clone();
     let token = async |flags: &str| {
-        let said = say(&format!("baton cluster token --output json {flags}"), &endpoint).await;
-        let said: serde_json::Value = serde_json::from_str(&said).unwrap_or_else(|error| panic!("{error}: {said}"));
-        said["join_token"].as_str().unwrap().to_owned()
+        let output = run_cli(&format!("baton cluster token --output json {flags}"), &endpoint).await;
+        let output: serde_json::Value =
+            serde_json::from_str(&output).unwrap_or_else(|error| panic!("{error}: {output}"));
+        output["join_token"].as_str().unwrap().to_owned()
     };
     let first = cluster.join_token().unwrap().to_owned();
     assert_eq!(token("").await, first, "it is shown as it was when the cluster was founded");
     let second = token("--renew").await;
     assert_ne!(second, first);
     assert_eq!(token("").await, second);
-    let audit = say("baton cluster audit", &endpoint).await;
+    let audit = run_cli("baton cluster audit", &endpoint).await;
     assert!(audit.contains("token --renew") && !audit.contains(&second), "{audit}");
 
     cluster.node_mut(2).start().unwrap();
@@ -83,7 +84,7 @@ async fn a_token_that_was_renewed_lets_nobody_join_any_more() {
     })
     .await;
     assert!(log.contains("cluster.join_token does not match this cluster"), "{log}");
-    let file = cluster.folder().join("node-2.toml");
+    let file = cluster.directory().join("node-2.toml");
     let settings = std::fs::read_to_string(&file).unwrap();
     assert!(settings.contains(&first), "{settings}");
     std::fs::write(file, settings.replace(&first, &second)).unwrap();
@@ -94,23 +95,23 @@ async fn a_token_that_was_renewed_lets_nobody_join_any_more() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_is_not_removed_before_its_successor_has_the_suppression_list() {
-    let _turn = turn().await;
-    let mut config = Config::new(baton(), 2);
+    let _turn = lock_cluster_tests().await;
+    let mut config = LocalClusterConfig::new(baton(), 2);
     config.shard_count = 2;
-    config.later = 1;
+    config.late_nodes = 1;
     let mut cluster = LocalCluster::start(config).await.unwrap();
-    let [first, second] = [1, 2].map(|number| Caller::to(cluster.node(number).endpoint()));
+    let [first, second] = [1, 2].map(|number| TestCaller::new(cluster.node(number).endpoint()));
     let list = tempfile::Builder::new().suffix(".csv").tempfile().unwrap();
     let rows = (0..20_000).map(|number| format!("reader{number}@example.org"));
     std::fs::write(&list, std::iter::once("email".to_owned()).chain(rows).collect::<Vec<_>>().join("\n")).unwrap();
-    first.does(&format!("suppression import {}", list.path().display())).await;
-    first.does("cluster throttle --snapshot-mib-per-second 1").await;
+    first.run(&format!("suppression import {}", list.path().display())).await;
+    first.run("cluster throttle --snapshot-mib-per-second 1").await;
     cluster.node_mut(2).start().unwrap();
     for step in ["decommission 1 --wait=60s", "remove 1"] {
-        eventually(step, async || first.tries(&format!("cluster {step}")).await.ok()).await;
+        eventually(step, async || first.try_run(&format!("cluster {step}")).await.ok()).await;
     }
     cluster.node_mut(1).stop().await.unwrap();
     let listed =
-        eventually("the list answers", async || second.tries("suppression list reader19999@example.org").await.ok());
+        eventually("the list answers", async || second.try_run("suppression list reader19999@example.org").await.ok());
     assert!(listed.await.contains("manual"));
 }

@@ -1,4 +1,4 @@
-//! A journey is published anew for all enrolled customers, and the node that leads the most dies while they look at it.
+//! Publishes a new version of a journey, and kills the busiest leader while the enrolled customers adopt it.
 
 use baton_client::Answer;
 use baton_wire::pb::v1 as pb;
@@ -6,14 +6,14 @@ use serde_json::json;
 use tests::events::track;
 use tests::waiting::eventually;
 
-use crate::arena::{Arena, READY_MAX, SERVING_MAX, add_channel, sink};
+use crate::fixture::{ClusterFixture, READY_MAX, SERVING_MAX, add_channel, sink};
 
-/// More than a shard asks at once, in each of them.
+/// Gives each shard more customers than it visits in one batch.
 const CUSTOMERS: usize = 4_000;
 
 const CHANNEL: &str = "trials";
 
-/// Everybody waits for a month, …
+/// The first version, in which customers wait for a month.
 const BEFORE: &str = "
 kind: Channel
 id: trials
@@ -28,7 +28,7 @@ steps:
   - {id: tell, message: {channel: trials, template: note, vars: {note: \"'over'\"}}}
 ";
 
-/// … and then nobody any more. Who has begun a trial is in a new segment.
+/// The second version removes the wait, and adds a segment of the customers who began a trial.
 const AFTER: &str = "
 kind: Journey
 id: trial
@@ -44,40 +44,40 @@ rule: {did: {event: Trial Started}}
 ";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everybody_follows_an_edit_once_while_a_leader_dies() {
-    let heard = sink().await;
-    let mut arena = Arena::start_with(|config| add_channel(config, CHANNEL, &heard)).await;
-    arena.publish("trial.yaml", BEFORE.to_owned()).await;
+async fn each_customer_follows_an_edit_once_while_a_leader_dies() {
+    let receiver = sink().await;
+    let mut fixture = ClusterFixture::start_with(|config| add_channel(config, CHANNEL, &receiver)).await;
+    fixture.publish("trial.yaml", BEFORE.to_owned()).await;
     let customer = |number| format!("trial-{number}");
     let begun = (0..CUSTOMERS).map(|number| track(&customer(number), "began", "Trial Started", &json!({})));
-    let answers = arena.client.ingest(begun.collect()).await;
+    let answers = fixture.client.ingest(begun.collect()).await;
     assert!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_))), "{answers:?}");
 
-    let (leader, _) = arena.everybody_agrees().await.busiest();
-    arena.publish("trial.yaml", AFTER.to_owned()).await;
-    eventually("somebody is told", async || (!heard.receipts().send_ids().is_empty()).then_some(())).await;
-    arena.cluster.node_mut(leader).kill().await.unwrap();
-    let told = heard.receipts().send_ids().len();
+    let (leader, _) = fixture.wait_for_agreed_leaders().await.busiest();
+    fixture.publish("trial.yaml", AFTER.to_owned()).await;
+    eventually("somebody is told", async || (!receiver.receipts().send_ids().is_empty()).then_some(())).await;
+    fixture.cluster.node_mut(leader).kill().await.unwrap();
+    let told = receiver.receipts().send_ids().len();
     assert!(told < CUSTOMERS, "everybody was told before the leader died");
-    arena.cluster.node_mut(leader).restart().await.unwrap();
-    arena.every_shard_takes_writes(SERVING_MAX).await;
-    arena.cluster.wait_until_ready(READY_MAX).await.unwrap();
+    fixture.cluster.node_mut(leader).restart().await.unwrap();
+    fixture.assert_all_shards_writable(SERVING_MAX).await;
+    fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
 
     // The deadline is for progress: how long all of them take depends on the machine.
     for count in (0..=CUSTOMERS).step_by(CUSTOMERS / 10) {
-        eventually("more customers are told", async || (heard.receipts().sends() >= count).then_some(())).await;
+        eventually("more customers are told", async || (receiver.receipts().sends() >= count).then_some(())).await;
     }
     eventually("the segment has everybody", async || {
         let request = pb::ListSegmentsRequest::default();
         let call = async |node: baton_client::Node, request| node.customers().list_segments(request).await;
-        let segments = arena.client.ask(request, call).await.unwrap().segments;
+        let segments = fixture.client.ask(request, call).await.unwrap().segments;
         segments
             .iter()
             .any(|segment| segment.id == "on-trial" && segment.members == CUSTOMERS as u64 && !segment.building)
             .then_some(())
     })
     .await;
-    assert_eq!(heard.receipts().send_ids().len(), CUSTOMERS, "nobody was told twice");
+    assert_eq!(receiver.receipts().send_ids().len(), CUSTOMERS, "nobody was told twice");
     println!("{told} of {CUSTOMERS} had been told when the leader died");
-    arena.finish().await;
+    fixture.finish().await;
 }

@@ -1,4 +1,5 @@
-//! What happens while things break: clients that send events, and registers that are written and read.
+//! The load that runs during faults: clients that send events, a reader, and registers, which are traits whose reads
+//! and writes must be linearizable.
 
 mod client;
 mod progress;
@@ -14,37 +15,37 @@ use tests::waiting::eventually;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::verdict::now;
-pub(crate) use client::{Client, Manner, event};
-use progress::Progress;
-use reader::Reader;
-pub(crate) use registers::Register;
+use crate::checker::now;
+pub(crate) use client::{LoadClient, RetryStyle, event};
+use progress::AckCounter;
+use reader::LoadReader;
+pub(crate) use registers::TraitRegister;
 
 /// Clients at a time.
-const CLIENTS: [Manner; 3] = [Manner::Patient, Manner::Patient, Manner::Impatient];
+const CLIENTS: [RetryStyle; 3] = [RetryStyle::Patient, RetryStyle::Patient, RetryStyle::Impatient];
 
 /// Customers whose reads and writes are checked.
 const REGISTERS: usize = 2;
 
 /// A running load. Its customers carry its name, so that no two loads share one.
-pub(crate) struct Load {
+pub(crate) struct BackgroundLoad {
     began: Timestamp,
     stop: watch::Sender<bool>,
-    progress: Vec<Arc<Progress>>,
-    clients: Vec<JoinHandle<Client>>,
-    registers: Vec<JoinHandle<Register>>,
-    reader: JoinHandle<Reader>,
+    progress: Vec<Arc<AckCounter>>,
+    clients: Vec<JoinHandle<LoadClient>>,
+    registers: Vec<JoinHandle<TraitRegister>>,
+    reader: JoinHandle<LoadReader>,
 }
 
 /// A load that has ended.
-pub(crate) struct Loaded {
+pub(crate) struct FinishedLoad {
     pub(crate) began: Timestamp,
-    pub(crate) clients: Vec<Client>,
-    pub(crate) registers: Vec<Register>,
-    pub(crate) reader: Reader,
+    pub(crate) clients: Vec<LoadClient>,
+    pub(crate) registers: Vec<TraitRegister>,
+    pub(crate) reader: LoadReader,
 }
 
-impl Load {
+impl BackgroundLoad {
     pub(crate) fn start(name: &str, endpoints: &[String]) -> Self {
         let began = now();
         let name = name.replace(' ', "-");
@@ -53,23 +54,23 @@ impl Load {
         let mut clients = Vec::new();
         let mut registers = Vec::new();
         for (number, manner) in CLIENTS.into_iter().enumerate() {
-            let client = Client::new(&name, number, manner);
+            let client = LoadClient::new(&name, number, manner);
             progress.push(client.progress());
             clients.push(tokio::spawn(client.run(endpoints.to_vec(), stopped.clone())));
         }
         for number in 0..REGISTERS {
-            let register = Register::new(&name, number);
+            let register = TraitRegister::new(&name, number);
             progress.push(register.progress());
             registers.push(tokio::spawn(register.run(endpoints.to_vec(), stopped.clone())));
         }
-        let reader = Reader::new(format!("{name}-register-0"));
+        let reader = LoadReader::new(format!("{name}-register-0"));
         progress.push(reader.progress());
         let reader = tokio::spawn(reader.run(endpoints.to_vec(), stopped));
         Self { began, stop, progress, clients, registers, reader }
     }
 
     /// Waits until each client and register had something acknowledged since this was called.
-    pub(crate) async fn everyone_is_served(&self) {
+    pub(crate) async fn wait_for_progress(&self) {
         let before: Vec<usize> = self.progress.iter().map(|progress| progress.acknowledged()).collect();
         eventually("every client is served", async || {
             let now = self.progress.iter().map(|progress| progress.acknowledged());
@@ -78,8 +79,9 @@ impl Load {
         .await;
     }
 
-    /// Ends it, on a cluster to which nothing happens any more: what patient clients have left is sent until it is taken.
-    pub(crate) async fn stop(self, cluster: &Cluster) -> Loaded {
+    /// Stops the load after the faults have ended. Patient clients resend their remaining events until these are
+    /// accepted.
+    pub(crate) async fn stop(self, cluster: &Cluster) -> FinishedLoad {
         self.stop.send(true).unwrap();
         let mut clients = Vec::new();
         let mut registers = Vec::new();
@@ -91,7 +93,7 @@ impl Load {
         for register in self.registers {
             registers.push(register.await.unwrap());
         }
-        Loaded { began: self.began, clients, registers, reader: self.reader.await.unwrap() }
+        FinishedLoad { began: self.began, clients, registers, reader: self.reader.await.unwrap() }
     }
 }
 

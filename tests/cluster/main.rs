@@ -1,41 +1,40 @@
-//! Three real nodes under a running load, and what may go wrong with machines, networks and disks.
+//! Injects process, network and disk faults into three real nodes under load. The nodes are linked through relays, and
+//! deliver to a webhook sink.
 //!
-//! ```text
-//!  Load: clients (events) + registers (writes and reads) ──▶ node 1  node 2  node 3 ──▶ webhook sink
-//!                                                               ╰ relays ╯ ╰ relays ╯
-//!  Phase: load starts ─▶ fault ─▶ heal ─▶ every shard takes writes ─▶ load ends ─▶ Verdict
-//! ```
+//! A test runs phases on a [`ClusterFixture`](fixture::ClusterFixture). Each phase starts the load, injects and heals a
+//! fault, waits until every shard accepts writes, and stops the load. The clients, the nodes and the sink must then
+//! agree. At the end of a test, all replicas must have the same rows. A phase fails if its fault had no effect.
 //!
-//! A test is an [`Arena`](arena::Arena) and some phases. After each phase the clients, the nodes and the sink must agree; at
-//! the end of a test the replicas on all three disks must hold the same rows. A phase whose fault did not happen fails.
-//! A test that fails keeps the folder of its cluster and says where. `cargo test` runs them one at a time; `.config/nextest.toml`
-//! says which ones nextest runs in parallel.
+//! A failing test keeps its cluster's directory and prints the path. `cargo test` runs these tests one at a time, and
+//! `.config/nextest.toml` specifies which ones nextest runs in parallel.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 #![expect(clippy::print_stdout, reason = "a run tells what happened in it")]
 
-mod absence;
-mod arena;
+mod at_most_once;
 mod backup;
 mod bench;
 mod catching_up;
+mod checker;
 mod clock;
-mod closed;
 mod control_plane;
 mod deaths;
 mod dev;
 mod erasure;
 mod exactness;
+mod file_limit;
+mod fixture;
 mod full_disk;
+mod interrupted_moves;
 mod joining;
 mod live_edits;
 mod load;
 mod merge;
+mod monitoring;
 mod moves;
 mod observer;
 mod old_disks;
-mod once;
-mod operators_day;
+mod operator_session;
 mod partitions;
 mod quorum;
 mod random;
@@ -45,8 +44,6 @@ mod replacement;
 mod replicas;
 mod restarts;
 mod runbooks;
-mod sickness;
+mod secured;
 mod stalls;
-mod steps;
-mod verdict;
-mod watching;
+mod unreachable_node;

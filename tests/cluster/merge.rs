@@ -5,11 +5,11 @@ use std::time::Duration;
 use baton_client::{Answer, Client};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
 use tests::waiting::eventually;
 
-use crate::arena::{Arena, READY_MAX};
+use crate::fixture::{ClusterFixture, READY_MAX};
 
 const DOCUMENTS: &str = "
 kind: Journey
@@ -26,10 +26,10 @@ const PEOPLE: usize = 60;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_event_or_enrolment_is_lost_or_doubled_when_nodes_are_killed_during_merges() {
-    let mut arena = Arena::start().await;
-    Caller::to(arena.cluster.node(1).endpoint()).does("cluster settings --merge on").await;
-    arena.publish("patient.yaml", DOCUMENTS.to_owned()).await;
-    let client = arena.client.clone();
+    let mut fixture = ClusterFixture::start().await;
+    TestCaller::new(fixture.cluster.node(1).endpoint()).run("cluster settings --merge on").await;
+    fixture.publish("patient.yaml", DOCUMENTS.to_owned()).await;
+    let client = fixture.client.clone();
     for node in 1..=3 {
         let people: Vec<String> = (0..PEOPLE).map(|number| format!("person-{node}-{number}")).collect();
         let visitor = |id: &str, name: &str| track(&format!("anonymous:of-{id}"), name, name, &json!({}));
@@ -43,16 +43,16 @@ async fn no_event_or_enrolment_is_lost_or_doubled_when_nodes_are_killed_during_m
         };
         let kill = async {
             tokio::time::sleep(Duration::from_millis(150)).await;
-            arena.cluster.node_mut(node).kill().await.unwrap();
+            fixture.cluster.node_mut(node).kill().await.unwrap();
         };
         tokio::join!(futures::future::join_all((0..).zip(&people).map(sign_in)), kill);
-        arena.cluster.node_mut(node).start().unwrap();
-        arena.cluster.wait_until_ready(READY_MAX).await.unwrap();
+        fixture.cluster.node_mut(node).start().unwrap();
+        fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
         for id in &people {
             assert_merged(&client, id).await;
         }
     }
-    arena.finish().await;
+    fixture.finish().await;
 }
 
 async fn send(client: &Client, events: Vec<pb::Event>) {

@@ -1,7 +1,8 @@
 //! A campaign under faults, judged from outside: only by what the providers received and what the API answered.
 //! Meanwhile, recipients opt out, are erased, [sign in](merges), and join and leave an [ad audience](sync).
 //!
-//! A feature that adds a way to opt out adds a [`Route`](opt_outs::Route). One that adds a promise adds a check to [`verdict`].
+//! A feature that adds a way to opt out adds a [`OptOutRoute`](opt_outs::OptOutRoute). One that adds a promise adds a
+//! check to [`verdict`].
 
 mod campaign;
 mod feed;
@@ -15,18 +16,18 @@ mod verdict;
 
 use std::time::Duration;
 
-use baton_local_cluster::Config;
+use baton_local_cluster::LocalClusterConfig;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::track;
 use tests::waiting::eventually;
 use tokio::time::{Instant, sleep};
 
-use self::campaign::{BUDGETED, Campaign, Medium};
-use self::providers::Providers;
-use self::verdict::Faults;
-use crate::arena::{Arena, READY_MAX};
+use self::campaign::{BUDGETED, CampaignChannel, TestCampaign};
+use self::providers::CampaignProviders;
+use self::verdict::FaultPeriods;
+use crate::fixture::{ClusterFixture, READY_MAX};
 
 /// Long enough for the other nodes to elect new leaders and to send.
 const FAULT: Duration = Duration::from_secs(5);
@@ -37,19 +38,22 @@ async fn no_message_is_lost_or_doubled_and_every_opt_out_holds() {
 }
 
 /// Runs and judges the campaign.
-async fn observe(configure: impl FnOnce(&mut Config), disturb: impl AsyncFnOnce(&mut Arena) -> Faults) -> Arena {
-    let providers = Providers::start().await;
-    let mut arena = Arena::start_with(|config| {
+async fn observe(
+    configure: impl FnOnce(&mut LocalClusterConfig),
+    disturb: impl AsyncFnOnce(&mut ClusterFixture) -> FaultPeriods,
+) -> ClusterFixture {
+    let providers = CampaignProviders::start().await;
+    let mut fixture = ClusterFixture::start_with(|config| {
         providers.configure(config);
         configure(config);
     })
     .await;
-    let campaign = Campaign::prepare(&arena, &providers).await;
+    let campaign = TestCampaign::prepare(&fixture, &providers).await;
     sync::prepare(&campaign, &providers.ads).await;
-    let consumer = feed::Consumer::start(&campaign).await;
+    let consumer = feed::TestFeedConsumer::start(&campaign).await;
     let launch_and_disturb = async {
         campaign.launch().await;
-        disturb(&mut arena).await
+        disturb(&mut fixture).await
     };
     let (opt_outs, merges, (), faults) = tokio::join!(
         opt_outs::run(&campaign, &providers),
@@ -61,23 +65,24 @@ async fn observe(configure: impl FnOnce(&mut Config), disturb: impl AsyncFnOnce(
     violations.extend(faults.undisturbed("merges", merges.iter().map(|merge| &merge.lasted)));
     let erasures = opt_outs.iter().filter(|opt_out| opt_out.route.erases());
     violations.extend(faults.undisturbed("erasures", erasures.map(|erasure| &erasure.lasted)));
-    for medium in Medium::ALL {
-        let account = campaign.account(medium).await;
-        violations.extend(verdict::judge(medium, &providers.arrivals(medium), &account, &opt_outs, &faults));
+    for medium in CampaignChannel::ALL {
+        let account = campaign.report(medium).await;
+        violations.extend(verdict::find_violations(medium, &providers.arrivals(medium), &account, &opt_outs, &faults));
     }
-    violations.extend(merges::judge(&merges, &campaign, &providers).await);
+    violations.extend(merges::find_violations(&merges, &campaign, &providers).await);
     violations.extend(opt_outs::revived(&opt_outs, &campaign).await);
-    violations.extend(judge_budget(&campaign, &providers).await);
-    violations.extend(sync::judge(&campaign, &providers.ads).await);
-    violations.extend(consumer.judge(&campaign).await);
+    violations.extend(check_budget(&campaign, &providers).await);
+    violations.extend(sync::find_violation(&campaign, &providers.ads).await);
+    violations.extend(consumer.violations(&campaign).await);
     assert!(violations.is_empty(), "{violations:#?}");
-    arena
+    fixture
 }
 
 /// The provider gets no more than the budget pays for, and the faults leave little of it unspent.
-async fn judge_budget(campaign: &Campaign, providers: &Providers) -> Option<String> {
+async fn check_budget(campaign: &TestCampaign, providers: &CampaignProviders) -> Option<String> {
     let has_ended = async || {
-        let stats: Value = campaign.operator.tries("journey stats paid --by step -o json").await.ok()?.parse().unwrap();
+        let stats: Value =
+            campaign.operator.try_run("journey stats paid --by step -o json").await.ok()?.parse().unwrap();
         let rows = stats["rows"].as_array()?;
         rows.iter().all(|row| row["underway"] == 0 && (row["step"] != "spread" || row["waiting"] == 0)).then_some(())
     };
@@ -89,76 +94,76 @@ async fn judge_budget(campaign: &Campaign, providers: &Providers) -> Option<Stri
 }
 
 /// Kills, pauses, partitions and restarts the node that leads the most shards.
-async fn disturb(arena: &mut Arena) -> Faults {
-    let busiest = async |arena: &mut Arena| {
-        arena.cluster.wait_until_ready(READY_MAX).await.unwrap();
+async fn disturb(fixture: &mut ClusterFixture) -> FaultPeriods {
+    let busiest = async |fixture: &mut ClusterFixture| {
+        fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
         sleep(FAULT / 2).await;
-        arena.everybody_agrees().await.busiest().0
+        fixture.wait_for_agreed_leaders().await.busiest().0
     };
     let last = async || {
         let began = Instant::now();
         sleep(FAULT).await;
         began..Instant::now()
     };
-    let node = busiest(arena).await;
-    arena.cluster.node_mut(node).kill().await.unwrap();
+    let node = busiest(fixture).await;
+    fixture.cluster.node_mut(node).kill().await.unwrap();
     let kill = last().await;
-    arena.cluster.node_mut(node).start().unwrap();
+    fixture.cluster.node_mut(node).start().unwrap();
 
-    let node = busiest(arena).await;
-    arena.cluster.node_mut(node).pause().await.unwrap();
+    let node = busiest(fixture).await;
+    fixture.cluster.node_mut(node).pause().await.unwrap();
     let paused_at = Instant::now();
     sleep(FAULT).await;
-    arena.cluster.node_mut(node).resume().unwrap();
+    fixture.cluster.node_mut(node).resume().unwrap();
     let pause = paused_at..Instant::now();
 
-    let node = busiest(arena).await;
-    arena.cluster.links().isolate(node).await;
+    let node = busiest(fixture).await;
+    fixture.cluster.links().isolate(node).await;
     let partition = last().await;
-    arena.cluster.links().heal().unwrap();
+    fixture.cluster.links().heal().unwrap();
 
-    let node = busiest(arena).await;
-    arena.cluster.node_mut(node).restart().await.unwrap();
-    arena.cluster.wait_until_ready(READY_MAX).await.unwrap();
-    // An orderly restart is not a crash: it may leave nothing unknown.
-    Faults { crashes: vec![kill, pause.clone(), partition], pause }
+    let node = busiest(fixture).await;
+    fixture.cluster.node_mut(node).restart().await.unwrap();
+    fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
+    // A graceful restart is not a crash, so it must leave no outcome unknown.
+    FaultPeriods { crashes: vec![kill, pause.clone(), partition], pause }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_stays_in_flight_while_its_shard_changes_leader() {
     // Longer than a new leader waits for a node that is silent.
-    let providers = Providers::answering_after(Duration::from_secs(20)).await;
-    let mut arena = Arena::start_with(|config| providers.configure(config)).await;
-    let campaign = Campaign::prepare_for(&arena, 1).await;
+    let providers = CampaignProviders::with_latency(Duration::from_secs(20)).await;
+    let mut fixture = ClusterFixture::start_with(|config| providers.configure(config)).await;
+    let campaign = TestCampaign::prepare_for(&fixture, 1).await;
     let customer = campaign::customer(0);
-    arena.client.ingest(vec![track(&customer, "sale", "Sale", &json!({}))]).await;
-    eventually("the request has arrived", async || providers.arrivals(Medium::Sms).pop()).await;
+    fixture.client.ingest(vec![track(&customer, "sale", "Sale", &json!({}))]).await;
+    eventually("the request has arrived", async || providers.arrivals(CampaignChannel::Sms).pop()).await;
 
-    let shard = crate::arena::shard_of(&customer);
-    let before = arena.everybody_agrees().await;
+    let shard = crate::fixture::shard_of(&customer);
+    let before = fixture.wait_for_agreed_leaders().await;
     let operator = &campaign.operator;
-    let status: Value = serde_json::from_str(&operator.does("cluster status -o json").await).unwrap();
+    let status: Value = serde_json::from_str(&operator.run("cluster status -o json").await).unwrap();
     let leader = &status["shards"][shard as usize]["leader"];
     let other = status["nodes"].as_array().unwrap().iter().map(|node| &node["id"]).find(|id| *id != leader).unwrap();
-    operator.does(&format!("cluster transfer {shard} --to {other} --wait=60s")).await;
-    assert!(arena.everybody_agrees().await.epoch(shard) > before.epoch(shard));
+    operator.run(&format!("cluster transfer {shard} --to {other} --wait=60s")).await;
+    assert!(fixture.wait_for_agreed_leaders().await.epoch(shard) > before.epoch(shard));
 
     let request = pb::ListMessagesRequest { customer_id: customer, channel: "sms".to_owned(), ..Default::default() };
     let state = eventually("the message has ended", async || {
-        let listed = arena.client.ask(request.clone(), async |node, request| node.messages().list(request).await);
+        let listed = fixture.client.ask(request.clone(), async |node, request| node.messages().list(request).await);
         Some(listed.await.ok()?.messages.pop()?.state).filter(|state| state != "attempting")
     });
-    assert_eq!((state.await.as_str(), providers.arrivals(Medium::Sms).len()), ("accepted", 1));
+    assert_eq!((state.await.as_str(), providers.arrivals(CampaignChannel::Sms).len()), ("accepted", 1));
 }
 
 const CODE: &str = "{kind: Journey, id: code, category: transactional, entry: {event: code}, \
     steps: [{id: send, message: {channel: sms, template: sale}}]}";
 
 /// Starts a journey, and returns the state of its message once it has ended or has waited for [`FAULT`].
-async fn state_after(node: &Caller, customer: &str, event: &str, journey: &str) -> String {
+async fn state_after(node: &TestCaller, customer: &str, event: &str, journey: &str) -> String {
     let client = node.client();
     let end = Instant::now() + FAULT;
-    assert!(client.ingest(vec![track(customer, event, event, &json!({}))]).await.iter().all(campaign::is_taken));
+    assert!(client.ingest(vec![track(customer, event, event, &json!({}))]).await.iter().all(campaign::is_acknowledged));
     let customer_id = customer.to_owned();
     let journey = journey.to_owned();
     let request = pb::ListMessagesRequest { customer_id, journey, ..Default::default() };
@@ -171,53 +176,54 @@ async fn state_after(node: &Caller, customer: &str, event: &str, journey: &str) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_returns_sends_nothing_to_who_opted_out_meanwhile() {
+async fn returning_node_respects_opt_outs_from_its_downtime() {
     const RECIPIENTS: usize = 12;
-    let providers = Providers::start().await;
-    let mut arena = Arena::start_with(|config| providers.configure(config)).await;
-    let campaign = Campaign::prepare_for(&arena, RECIPIENTS).await;
-    arena.cluster.node_mut(3).kill().await.unwrap();
+    let providers = CampaignProviders::start().await;
+    let mut fixture = ClusterFixture::start_with(|config| providers.configure(config)).await;
+    let campaign = TestCampaign::prepare_for(&fixture, RECIPIENTS).await;
+    fixture.cluster.node_mut(3).kill().await.unwrap();
     for recipient in 0..RECIPIENTS {
-        let stop = format!("message opt-out {} --stop", Medium::Sms.address(recipient));
-        eventually("it is acknowledged", async || campaign.operator.tries(&stop).await.ok()).await;
+        let stop = format!("message opt-out {} --stop", CampaignChannel::Sms.address(recipient));
+        eventually("it is acknowledged", async || campaign.operator.try_run(&stop).await.ok()).await;
     }
-    arena.cluster.node_mut(3).start().unwrap();
-    arena.leadership_is_even().await;
-    arena.publish("code.yaml", CODE.to_owned()).await;
+    fixture.cluster.node_mut(3).start().unwrap();
+    fixture.wait_for_even_leadership().await;
+    fixture.publish("code.yaml", CODE.to_owned()).await;
     for recipient in 0..RECIPIENTS {
         assert_eq!(state_after(&campaign.operator, &campaign::customer(recipient), "code", "code").await, "failed");
     }
-    assert!(providers.arrivals(Medium::Sms).is_empty());
+    assert!(providers.arrivals(CampaignChannel::Sms).is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_transactional_messages_go_out_while_the_list_has_no_quorum() {
-    let providers = Providers::start().await;
-    let mut arena = Arena::start_with(|config| {
+    let providers = CampaignProviders::start().await;
+    let mut fixture = ClusterFixture::start_with(|config| {
         config.nodes = 5;
         config.shard_count = 1;
         providers.configure(config);
     })
     .await;
-    let campaign = Campaign::prepare_for(&arena, 2).await;
-    arena.publish("code.yaml", CODE.to_owned()).await;
-    campaign.operator.does(&format!("suppression add {}", Medium::Sms.address(1))).await;
-    // All five come to vote. Two of the shard's three replicas are a quorum for it, and none for the list.
+    let campaign = TestCampaign::prepare_for(&fixture, 2).await;
+    fixture.publish("code.yaml", CODE.to_owned()).await;
+    campaign.operator.run(&format!("suppression add {}", CampaignChannel::Sms.address(1))).await;
+    // Wait until all five nodes vote on the suppression list. Two nodes are then a quorum for the shard, but not for
+    // the list.
     sleep(FAULT).await;
-    let status: Value = serde_json::from_str(&campaign.operator.does("cluster status -o json").await).unwrap();
+    let status: Value = serde_json::from_str(&campaign.operator.run("cluster status -o json").await).unwrap();
     let kept = &status["shards"][0]["replicas"].as_array().unwrap()[..2];
     let kept = status["nodes"].as_array().unwrap().iter().filter(|node| kept.contains(&node["id"]));
     let kept: Vec<_> = kept.map(|node| format!("http://{}", node["address"].as_str().unwrap())).collect();
-    for node in arena.cluster.nodes_mut().iter_mut().filter(|node| !kept.contains(&node.endpoint())) {
+    for node in fixture.cluster.nodes_mut().iter_mut().filter(|node| !kept.contains(&node.endpoint())) {
         node.kill().await.unwrap();
     }
-    let operator = Caller::to(kept.join(","));
+    let operator = TestCaller::new(kept.join(","));
     let says_why =
-        async || operator.tries("cluster health").await.err().filter(|said| said.contains("only transactional"));
+        async || operator.try_run("cluster health").await.err().filter(|output| output.contains("only transactional"));
     eventually("health says why", says_why).await;
     let [reached, suppressed] = [0, 1].map(campaign::customer);
     assert_eq!(state_after(&operator, &reached, "code", "code").await, "accepted");
     assert_eq!(state_after(&operator, &suppressed, "code", "code").await, "failed");
     assert_eq!(state_after(&operator, &reached, "Sale", "sms").await, "released");
-    assert_eq!(providers.arrivals(Medium::Sms).len(), 1);
+    assert_eq!(providers.arrivals(CampaignChannel::Sms).len(), 1);
 }

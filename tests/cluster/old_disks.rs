@@ -1,12 +1,12 @@
-//! Disks that are older than they were: put back from a copy, or copied from a node that runs. What the others remember decides whether it is
-//! noticed in time; if nobody was there who could, it is told afterwards, and replicas never differ in silence.
+//! Tests disks that are rolled back to a copy, or cloned from a running node. Peers that have seen a newer state detect
+//! this at start-up. If none of them is running, it is reported later, so replicas never diverge silently.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{LocalCluster, Node, NodeError, get};
+use baton_local_cluster::{LocalCluster, LocalNode, LocalNodeError, get};
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::engine::StorageEngine;
 use baton_wire::pb::admin::v1 as admin;
@@ -16,73 +16,74 @@ use serde_json::json;
 use tests::binary::baton;
 use tests::events::identify;
 
-use crate::arena::{Arena, FREE_MIN, READY_MAX, SERVING_MAX, SHARDS, shard_of};
+use crate::fixture::{ClusterFixture, FREE_MIN, READY_MAX, SERVING_MAX, SHARDS, shard_of};
 use crate::stalls::pause;
 
-/// No row that is known begins with this byte.
+/// A first key byte that no record kind uses.
 const UNKNOWN_KIND: u8 = 0x7e;
 
 /// Among so many customers each shard has one.
 const CUSTOMERS_MAX: usize = 1_000;
 
-/// The others have heard of a node that started by then.
-const HEARD_WITHIN: Duration = Duration::from_secs(4);
+/// The time within which peers learn that a node has started.
+const START_NOTICED_WITHIN: Duration = Duration::from_secs(4);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_disk_that_is_put_back_or_copied_takes_no_part() {
-    let mut arena = Arena::start().await;
-    arena.phase("old disk", an_old_disk_is_put_back).await;
-    arena.phase("copied disk", a_running_disk_is_copied).await;
-    arena.finish().await;
+async fn rolled_back_or_cloned_disk_is_refused() {
+    let mut fixture = ClusterFixture::start().await;
+    fixture.phase("old disk", roll_back_disk).await;
+    fixture.phase("copied disk", clone_running_disk).await;
+    fixture.finish().await;
 }
 
-/// It does not start, and the others go on without it. If an operator wants it all the same, it gets from them what it has forgotten.
-pub(crate) async fn an_old_disk_is_put_back(arena: &mut Arena) {
-    let (number, _) = arena.everybody_agrees().await.busiest();
-    let node = arena.cluster.node_mut(number);
+/// The node refuses to start, and the others continue. If an operator forces the start, it recovers the missing data
+/// from them.
+pub(crate) async fn roll_back_disk(fixture: &mut ClusterFixture) {
+    let (number, _) = fixture.wait_for_agreed_leaders().await.busiest();
+    let node = fixture.cluster.node_mut(number);
     node.kill().await.unwrap();
     let data = node.home().join("data");
-    let old = copied(node, "old");
+    let old = copy_data(node, "old");
     node.start().unwrap();
     node.wait_until_ready(READY_MAX).await.unwrap();
-    tokio::time::sleep(HEARD_WITHIN).await;
+    tokio::time::sleep(START_NOTICED_WITHIN).await;
 
     node.kill().await.unwrap();
     std::fs::remove_dir_all(&data).unwrap();
     std::fs::rename(&old, &data).unwrap();
     node.start().unwrap();
     let refused = node.wait_until_ready(READY_MAX).await;
-    let Err(NodeError::Ended { status, tail, .. }) = refused else { panic!("{refused:?}") };
+    let Err(LocalNodeError::Exited { status, tail, .. }) = refused else { panic!("{refused:?}") };
     assert_eq!(status.code(), Some(1));
     assert!(tail.contains("is out of date") && tail.contains("`A node starts from an old disk`"), "{tail}");
-    arena.every_shard_takes_writes(SERVING_MAX).await;
+    fixture.assert_all_shards_writable(SERVING_MAX).await;
 
-    let file = arena.cluster.folder().join(format!("node-{number}.toml"));
+    let file = fixture.cluster.directory().join(format!("node-{number}.toml"));
     let settings = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, settings.replace(FREE_MIN, &format!("{FREE_MIN}\naccept_old_disk = true"))).unwrap();
-    let node = arena.cluster.node_mut(number);
+    let node = fixture.cluster.node_mut(number);
     node.start().unwrap();
     node.wait_until_ready(READY_MAX).await.unwrap();
     std::fs::write(&file, settings).unwrap();
     node.restart().await.unwrap();
 }
 
-/// The copy does not start, on other ports, while the node runs on.
-pub(crate) async fn a_running_disk_is_copied(arena: &mut Arena) {
-    let (number, _) = arena.everybody_agrees().await.busiest();
-    let settings = arena.cluster.folder().join(format!("node-{number}.toml"));
-    // A snapshot is of one instant. Files that are copied one by one while they change are damaged, and refused as that.
-    pause(arena, number).await;
-    let node = arena.cluster.node_mut(number);
+/// The clone, on other ports, must refuse to start while the original keeps running.
+pub(crate) async fn clone_running_disk(fixture: &mut ClusterFixture) {
+    let (number, _) = fixture.wait_for_agreed_leaders().await.busiest();
+    let settings = fixture.cluster.directory().join(format!("node-{number}.toml"));
+    // Pause the node for a consistent copy. Files copied while they change would be refused as corrupt instead.
+    pause(fixture, number).await;
+    let node = fixture.cluster.node_mut(number);
     let process = node.process_id();
-    let copy = copied(node, "copy");
+    let copy = copy_data(node, "copy");
     node.resume().unwrap();
     let ended = tokio::task::spawn_blocking(move || serve(&settings, &copy)).await.unwrap();
     let told = String::from_utf8_lossy(&ended.stderr);
     assert_eq!(ended.status.code(), Some(1), "{told}");
     assert!(told.contains("copy is out of date"), "{told}");
-    assert_eq!(arena.cluster.node_mut(number).process_id(), process, "the node itself runs on");
-    std::fs::remove_dir_all(arena.cluster.node(number).home().join("copy")).unwrap();
+    assert_eq!(fixture.cluster.node_mut(number).process_id(), process, "the node itself runs on");
+    std::fs::remove_dir_all(fixture.cluster.node(number).home().join("copy")).unwrap();
 }
 
 fn serve(settings: &Path, data: &Path) -> Output {
@@ -94,20 +95,20 @@ fn serve(settings: &Path, data: &Path) -> Output {
     command.output().unwrap()
 }
 
-/// One node is away, another one acknowledges and forgets it, the third is away when that starts on its old disk.
+/// While one node is down, a second acknowledges writes and is then rolled back. It restarts while the third is down.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_an_old_disk_has_lost_is_told_and_replicas_are_compared() {
-    let mut arena = Arena::start().await;
-    let cluster = &mut arena.cluster;
+async fn writes_lost_by_a_rollback_are_reported_and_replicas_are_compared() {
+    let mut fixture = ClusterFixture::start().await;
+    let cluster = &mut fixture.cluster;
     let knowing = 1;
     let old = 2;
     let behind = 3;
     cluster.node_mut(behind).kill().await.unwrap();
     cluster.node_mut(old).kill().await.unwrap();
-    let copy = copied(cluster.node(old), "old");
+    let copy = copy_data(cluster.node(old), "old");
     cluster.node_mut(old).start().unwrap();
     write(cluster, &[knowing, old], "lost").await;
-    tokio::time::sleep(HEARD_WITHIN).await;
+    tokio::time::sleep(START_NOTICED_WITHIN).await;
 
     for number in [knowing, old] {
         cluster.node_mut(number).kill().await.unwrap();
@@ -123,7 +124,7 @@ async fn what_an_old_disk_has_lost_is_told_and_replicas_are_compared() {
     let refused = cluster.node_mut(knowing);
     refused.start().unwrap();
     let refused = refused.wait_until_ready(READY_MAX).await;
-    let Err(NodeError::Ended { tail, .. }) = refused else { panic!("{refused:?}") };
+    let Err(LocalNodeError::Exited { tail, .. }) = refused else { panic!("{refused:?}") };
     assert!(tail.contains("contains data that the cluster has lost") && tail.contains("Keep this directory"), "{tail}");
     let metrics = get(cluster.node(old).http(), "/metrics").await.unwrap().body;
     assert!(metrics.contains("baton_disks_put_back_total 1"), "{metrics}");
@@ -134,7 +135,7 @@ async fn what_an_old_disk_has_lost_is_told_and_replicas_are_compared() {
     let compared = (check.equal_replicas, check.uncompared_replicas);
     assert_eq!((compared, check.violations.len()), ((SHARDS.into(), SHARDS.into()), 0), "those that went on agree");
     cluster.node_mut(behind).stop().await.unwrap();
-    spoil(cluster.node(behind));
+    add_divergent_row(cluster.node(behind));
     cluster.node_mut(behind).start().unwrap();
     write(cluster, &[old, behind], "after").await;
     let check = self::check(cluster, &[old, behind]).await;
@@ -149,7 +150,7 @@ async fn check(cluster: &LocalCluster, nodes: &[usize]) -> admin::CheckResponse 
 }
 
 /// Gives every replica of a node that was stopped a row that no other one has.
-fn spoil(node: &Node) {
+fn add_divergent_row(node: &LocalNode) {
     let store = StorageEngine::Fjall.open(&node.home().join("data/customers"), 1 << 20).unwrap();
     for name in store.names().unwrap().iter().filter(|name| name.as_str().contains(".generation-")) {
         let row = RowWrite { key: Bytes::from_static(&[UNKNOWN_KIND]), value: Some(Bytes::from_static(b"stray")) };
@@ -171,9 +172,9 @@ async fn write(cluster: &LocalCluster, nodes: &[usize], name: &str) {
 }
 
 /// A copy of what a node has on its disk, beside it.
-fn copied(node: &Node, name: &str) -> PathBuf {
+fn copy_data(node: &LocalNode, name: &str) -> PathBuf {
     let copy = node.home().join(name);
-    // Of a node that runs files may go meanwhile.
+    // A running node may delete files during the copy.
     Command::new("cp").arg("-a").arg(node.home().join("data")).arg(&copy).status().unwrap();
     assert!(copy.join("incarnations.json").exists());
     copy

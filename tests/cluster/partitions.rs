@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{LocalCluster, Mode, get};
+use baton_local_cluster::{LocalCluster, RelayMode, get};
 use baton_wire::pb::google::Kind;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
@@ -11,14 +11,14 @@ use tests::events::identify;
 use tests::waiting::eventually;
 use tokio::time::Instant;
 
-use crate::arena::{Arena, SERVING_MAX, SHARDS};
 use crate::control_plane;
+use crate::fixture::{ClusterFixture, SERVING_MAX, SHARDS};
 use crate::replacement::{number_of, view};
 
 /// Longer than the election timeout.
 const FAULT: Duration = Duration::from_secs(3);
 
-/// One way; a heartbeat and its answer need two.
+/// The one-way delay of a slow link.
 const SLOW: Duration = Duration::from_millis(120);
 
 /// What is written on both sides of a partition.
@@ -29,31 +29,31 @@ const READ_MAX: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broken_network_loses_nothing_and_repeats_nothing() {
-    let mut arena = Arena::start().await;
-    arena.phase("symmetric partition", two_lose_each_other).await;
-    arena.phase("leader cut off", a_leader_is_cut_off).await;
-    arena.phase("one-way cut", a_leader_is_not_heard).await;
-    arena.phase("slow link", a_link_is_slow).await;
-    arena.finish().await;
+    let mut fixture = ClusterFixture::start().await;
+    fixture.phase("symmetric partition", separate_two_nodes).await;
+    fixture.phase("leader cut off", a_leader_is_cut_off).await;
+    fixture.phase("one-way cut", silence_leader).await;
+    fixture.phase("slow link", a_link_is_slow).await;
+    fixture.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_others_cannot_connect_to_gives_up_its_shards() {
-    let mut arena = Arena::start().await;
-    arena.phase("all packets dropped", async |arena| the_controller_is_unreachable(arena, 2).await).await;
-    arena.leadership_is_even().await;
-    arena.phase("those of one node", async |arena| the_controller_is_unreachable(arena, 1).await).await;
-    arena.finish().await;
+    let mut fixture = ClusterFixture::start().await;
+    fixture.phase("all packets dropped", async |fixture| the_controller_is_unreachable(fixture, 2).await).await;
+    fixture.wait_for_even_leadership().await;
+    fixture.phase("those of one node", async |fixture| the_controller_is_unreachable(fixture, 1).await).await;
+    fixture.finish().await;
 }
 
 /// So many nodes cannot open connections to the leader of the system group, while its own connections work.
-async fn the_controller_is_unreachable(arena: &mut Arena, callers: usize) {
-    let leaders = arena.everybody_agrees().await;
-    let cluster = &arena.cluster;
+async fn the_controller_is_unreachable(fixture: &mut ClusterFixture, callers: usize) {
+    let leaders = fixture.wait_for_agreed_leaders().await;
+    let cluster = &fixture.cluster;
     let seen = view(cluster, 1).await;
     let node = number_of(cluster, &seen, seen.controller);
-    assert!(leaders.of(node) > 0, "node {node} leads no shard");
-    cluster.links().towards(node).take(callers).for_each(|relay| relay.set_both(Mode::Drop));
+    assert!(leaders.count_for(node) > 0, "node {node} leads no shard");
+    cluster.links().towards(node).take(callers).for_each(|relay| relay.set_both(RelayMode::Drop));
     let began = Instant::now();
     eventually("the others lead all shards", async || {
         let mut led = 0;
@@ -80,72 +80,72 @@ async fn the_controller_is_unreachable(arena: &mut Arena, callers: usize) {
 }
 
 /// The leader and another node no longer reach each other; the third reaches both.
-async fn two_lose_each_other(arena: &mut Arena) {
-    let (leader, _) = arena.everybody_agrees().await.busiest();
+async fn separate_two_nodes(fixture: &mut ClusterFixture) {
+    let (leader, _) = fixture.wait_for_agreed_leaders().await.busiest();
     let other = others(leader)[0];
-    arena.cluster.links().separate(leader, other).await;
-    arena.every_shard_takes_writes(SERVING_MAX).await;
+    fixture.cluster.links().separate(leader, other).await;
+    fixture.assert_all_shards_writable(SERVING_MAX).await;
     tokio::time::sleep(FAULT).await;
-    arena.every_shard_takes_writes(SERVING_MAX).await;
-    let links = arena.cluster.links();
+    fixture.assert_all_shards_writable(SERVING_MAX).await;
+    let links = fixture.cluster.links();
     let cut = links.relay(leader, other).counts().cut + links.relay(other, leader).counts().cut;
     assert!(cut > 0, "no connection was cut");
     links.heal().unwrap();
 }
 
-async fn a_leader_is_cut_off(arena: &mut Arena) {
-    let before = arena.everybody_agrees().await;
+async fn a_leader_is_cut_off(fixture: &mut ClusterFixture) {
+    let before = fixture.wait_for_agreed_leaders().await;
     let (leader, shards) = before.busiest();
-    let cuts = |arena: &Arena| -> u64 {
-        others(leader).iter().map(|other| arena.cluster.links().relay(leader, *other).counts().cut).sum()
+    let cuts = |fixture: &ClusterFixture| -> u64 {
+        others(leader).iter().map(|other| fixture.cluster.links().relay(leader, *other).counts().cut).sum()
     };
-    let cuts_before = cuts(arena);
-    let customers: Vec<String> = shards.iter().map(|shard| arena.customer_of(*shard)).collect();
-    write(&arena.cluster, &[leader], &customers, "before").await;
-    arena.cluster.links().isolate(leader).await;
-    arena.every_shard_takes_writes(SERVING_MAX).await;
-    write(&arena.cluster, &others(leader), &customers, "after").await;
+    let cuts_before = cuts(fixture);
+    let customers: Vec<String> = shards.iter().map(|shard| fixture.new_customer_on(*shard)).collect();
+    write(&fixture.cluster, &[leader], &customers, "before").await;
+    fixture.cluster.links().isolate(leader).await;
+    fixture.assert_all_shards_writable(SERVING_MAX).await;
+    write(&fixture.cluster, &others(leader), &customers, "after").await;
     for customer in &customers {
-        let seen = read(&arena.cluster, leader, customer).await;
+        let seen = read(&fixture.cluster, leader, customer).await;
         assert_ne!(seen.as_deref(), Some("before"), "node {leader} knows nothing newer and says so of {customer}");
     }
     tokio::time::sleep(FAULT).await;
-    assert!(cuts(arena) > cuts_before, "no connection was cut");
-    arena.cluster.links().heal().unwrap();
-    let after = arena.everybody_agrees().await;
+    assert!(cuts(fixture) > cuts_before, "no connection was cut");
+    fixture.cluster.links().heal().unwrap();
+    let after = fixture.wait_for_agreed_leaders().await;
     for shard in shards {
         assert!(after.epoch(shard) > before.epoch(shard), "shard {shard} went to the majority");
     }
 }
 
-/// What the leader says reaches nobody, while it hears everybody.
-async fn a_leader_is_not_heard(arena: &mut Arena) {
-    let (leader, _) = arena.everybody_agrees().await.busiest();
+/// Drops the leader's outgoing traffic, but not its incoming traffic.
+async fn silence_leader(fixture: &mut ClusterFixture) {
+    let (leader, _) = fixture.wait_for_agreed_leaders().await.busiest();
     for other in others(leader) {
-        arena.cluster.links().silence(leader, other);
+        fixture.cluster.links().silence(leader, other);
     }
-    arena.every_shard_takes_writes(SERVING_MAX).await;
+    fixture.assert_all_shards_writable(SERVING_MAX).await;
     tokio::time::sleep(FAULT).await;
-    arena.every_shard_takes_writes(SERVING_MAX).await;
+    fixture.assert_all_shards_writable(SERVING_MAX).await;
     for other in others(leader) {
-        let flow = arena.cluster.links().one_way_flow(leader, other);
+        let flow = fixture.cluster.links().one_way_flow(leader, other);
         assert!(flow.dropped > 0, "nothing from {leader} to {other} was lost: {flow:?}");
     }
-    arena.cluster.links().heal().unwrap();
+    fixture.cluster.links().heal().unwrap();
 }
 
-/// Late messages are no lost ones.
-async fn a_link_is_slow(arena: &mut Arena) {
-    let before = arena.everybody_agrees().await;
+/// Delayed messages must not be treated as lost.
+async fn a_link_is_slow(fixture: &mut ClusterFixture) {
+    let before = fixture.wait_for_agreed_leaders().await;
     let (leader, _) = before.busiest();
     let other = others(leader)[0];
-    let links = arena.cluster.links();
-    links.one_way(leader, other, Mode::Delay(SLOW));
-    links.one_way(other, leader, Mode::Delay(SLOW));
-    arena.every_shard_takes_writes(SERVING_MAX).await;
+    let links = fixture.cluster.links();
+    links.one_way(leader, other, RelayMode::Delay(SLOW));
+    links.one_way(other, leader, RelayMode::Delay(SLOW));
+    fixture.assert_all_shards_writable(SERVING_MAX).await;
     tokio::time::sleep(FAULT).await;
-    assert!(arena.cluster.links().one_way_flow(leader, other).slowed > 0, "nothing was slow");
-    arena.cluster.links().heal().unwrap();
+    assert!(fixture.cluster.links().one_way_flow(leader, other).slowed > 0, "nothing was slow");
+    fixture.cluster.links().heal().unwrap();
 }
 
 /// Sets a trait of each customer, through these nodes.
@@ -158,7 +158,7 @@ async fn write(cluster: &LocalCluster, nodes: &[usize], customers: &[String], va
     }
 }
 
-/// Reads it at this node; nothing if it does not answer.
+/// Reads the trait through this node, or returns `None` if the read fails.
 async fn read(cluster: &LocalCluster, node: usize, customer: &str) -> Option<String> {
     let endpoints = [cluster.node(node).endpoint()];
     let config = ClientConfig { give_up_after: READ_MAX, ..ClientConfig::to(endpoints) };

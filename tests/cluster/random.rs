@@ -1,33 +1,34 @@
-//! Kills, pauses, cuts, full and replaced disks, unreachable nodes, nodes without files and heals in random order, several at a time, also
-//! so many that nobody can serve. Two nodes that are whole again take writes within seconds and let an operator act, whatever the third is.
-//! Between the minutes of a long run a disk is put back or cloned, or all disks are full at once.
+//! Injects overlapping faults in random order, at times enough to lose the quorum: kills, pauses, partitions, full and
+//! replaced disks, unreachable nodes and exhausted file descriptors. Two healthy nodes must accept writes and operator
+//! commands within seconds, whatever the state of the third. Between the minutes of a long run, a disk is rolled back
+//! or cloned, or all disks fill up.
 //!
-//! The order follows from a seed that is told. `BATON_CLUSTER_SEED` repeats a run, `BATON_CLUSTER_SECONDS` makes it longer.
+//! The seed is printed. `BATON_CLUSTER_SEED` repeats a run, and `BATON_CLUSTER_SECONDS` sets its duration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use baton_local_cluster::{Links, Mode};
+use baton_local_cluster::{ClusterLinks, RelayMode};
 use baton_testkit::seeded::SimRng;
 use tokio::time::Instant;
 
-use crate::arena::{Arena, SERVING_MAX};
+use crate::fixture::{ClusterFixture, SERVING_MAX};
 use crate::stalls::pause;
-use crate::{control_plane, full_disk, old_disks, replacement, sickness};
+use crate::{control_plane, file_limit, full_disk, old_disks, replacement};
 
-/// The seed of a run that names none.
+/// The default seed.
 const SEED: u64 = 20_240_229;
 
-/// How long a run takes that says nothing else.
+/// The default duration of a run.
 const SECONDS: u64 = 60;
 
-/// The longest pause between two steps: some faults end before anybody notices, some are met by the next.
+/// The longest pause between steps. Some faults end undetected, and others overlap with the next.
 const STEP_MS_MAX: usize = 2_500;
 
-/// A node that cannot go on has ended by then.
+/// The time within which a node exits after a fatal error.
 const ENDS_WITHIN: Duration = Duration::from_secs(4);
 
-/// The fewest faults of a run; one with fewer shows nothing.
+/// The minimum number of faults for a run to be meaningful.
 const FAULTS_MIN: usize = 6;
 
 /// The kinds of steps. Each comes once before any comes again.
@@ -40,50 +41,51 @@ async fn long_sweep_faults_in_any_order_lose_nothing_and_repeat_nothing() {
     println!(
         "again: BATON_CLUSTER_SEED={seed} BATON_CLUSTER_SECONDS={seconds} cargo test -p tests --test cluster in_any_order"
     );
-    let mut arena = Arena::start().await;
+    let mut fixture = ClusterFixture::start().await;
     let mut left = Duration::from_secs(seconds);
-    let mut faults = Faults {
-        choices: SimRng::new(seed),
+    let mut faults = FaultInjector {
+        rng: SimRng::new(seed),
         kinds: Vec::new(),
-        ailing: BTreeMap::new(),
+        node_faults: BTreeMap::new(),
         replaced: None,
         were_starved: BTreeSet::new(),
         links: Vec::new(),
         done: 0,
     };
-    // A verdict now and then, so that a long run knows early and keeps little in mind.
+    // Check every minute, so that a long run fails early and uses little memory.
     for part in 1.. {
-        let length = left.min(Duration::from_mins(1));
-        arena.phase(&format!("random part {part}"), async |arena| faults.run(arena, length).await).await;
-        left -= length;
+        let duration = left.min(Duration::from_mins(1));
+        fixture.phase(&format!("random part {part}"), async |fixture| faults.run(fixture, duration).await).await;
+        left -= duration;
         if left.is_zero() {
             break;
         }
-        match faults.choices.below(8) {
-            0 => arena.phase(&format!("old disk {part}"), old_disks::an_old_disk_is_put_back).await,
-            1 => arena.phase(&format!("copied disk {part}"), old_disks::a_running_disk_is_copied).await,
-            2 => arena.phase(&format!("full disks {part}"), full_disk::all_writes_fail).await,
+        match faults.rng.below(8) {
+            0 => fixture.phase(&format!("old disk {part}"), old_disks::roll_back_disk).await,
+            1 => fixture.phase(&format!("copied disk {part}"), old_disks::clone_running_disk).await,
+            2 => fixture.phase(&format!("full disks {part}"), full_disk::all_writes_fail).await,
             _ => continue,
         };
     }
     assert!(faults.done >= FAULTS_MIN, "only {} faults happened", faults.done);
     println!("{} faults happened", faults.done);
-    arena.finish().await;
+    fixture.finish().await;
 }
 
-/// What is broken.
-struct Faults {
-    choices: SimRng,
+/// Chooses faults, and tracks those that are active.
+struct FaultInjector {
+    rng: SimRng,
     /// The kinds of steps that are left of this round.
     kinds: Vec<usize>,
-    ailing: BTreeMap<usize, NodeFault>,
+    node_faults: BTreeMap<usize, NodeFault>,
     /// The node with a new disk, until it is known to have its replicas. It does not count for a quorum before.
     replaced: Option<usize>,
-    /// Those whose process was without files. Each further time it would stay out for twice as long, beyond the end of a phase.
+    /// Nodes whose process has run out of file descriptors. Each repeat would double the node's back-off, beyond the
+    /// end of a phase.
     were_starved: BTreeSet<usize>,
     /// Broken links, and what their relays had counted before.
     links: Vec<(LinkFault, u64)>,
-    /// Faults that did something: a link that nobody used was not broken.
+    /// The number of faults that had an effect. Breaking an unused link does not count.
     done: usize,
 }
 
@@ -93,8 +95,8 @@ enum NodeFault {
     Dead,
     Paused,
     DiskFull,
-    /// It can open no more files. So many were allowed before.
-    Starved(usize),
+    /// The node can open no more files. Contains its previous limit.
+    OutOfFiles(usize),
     /// The others cannot connect to it, while it connects to them.
     Unreachable,
 }
@@ -108,16 +110,16 @@ enum LinkFault {
 }
 
 impl LinkFault {
-    async fn begin(self, links: &Links) {
+    async fn begin(self, links: &ClusterLinks) {
         match self {
             Self::Separated(one, other) => links.separate(one, other).await,
             Self::Silenced(from, to) => links.silence(from, to),
-            Self::Held(from, to) => links.one_way(from, to, Mode::Hold),
+            Self::Held(from, to) => links.one_way(from, to, RelayMode::Hold),
         }
     }
 
     /// What it has done to connections or bytes since the cluster was started.
-    fn count(self, links: &Links) -> u64 {
+    fn count(self, links: &ClusterLinks) -> u64 {
         match self {
             Self::Separated(one, other) => links.relay(one, other).counts().cut + links.relay(other, one).counts().cut,
             Self::Silenced(from, to) => links.one_way_flow(from, to).dropped,
@@ -126,38 +128,38 @@ impl LinkFault {
     }
 }
 
-impl Faults {
-    /// Breaks and mends for a while and to the end of a round, then mends everything.
-    async fn run(&mut self, arena: &mut Arena, length: Duration) {
-        let end = Instant::now() + length;
+impl FaultInjector {
+    /// Injects and repairs faults for the given time and to the end of the round, and then repairs everything.
+    async fn run(&mut self, fixture: &mut ClusterFixture, duration: Duration) {
+        let end = Instant::now() + duration;
         while Instant::now() < end || !self.kinds.is_empty() {
-            self.step(arena).await;
-            let pause = u64::try_from(self.choices.below(STEP_MS_MAX)).unwrap();
+            self.step(fixture).await;
+            let pause = u64::try_from(self.rng.below(STEP_MS_MAX)).unwrap();
             tokio::time::sleep(Duration::from_millis(pause)).await;
         }
-        self.mend_all_but(None, arena).await;
+        self.repair_all_but(None, fixture).await;
     }
 
-    /// One step. It is told, so that the log of a node can be read beside it.
-    async fn step(&mut self, arena: &mut Arena) {
-        let node = 1 + self.choices.below(3);
-        let other = 1 + (node + self.choices.below(2)) % 3;
-        let links = arena.cluster.links();
+    /// Runs one step, and prints it for comparison with the nodes' logs.
+    async fn step(&mut self, fixture: &mut ClusterFixture) {
+        let node = 1 + self.rng.below(3);
+        let other = 1 + (node + self.rng.below(2)) % 3;
+        let links = fixture.cluster.links();
         if self.kinds.is_empty() {
             self.kinds.extend(0..KINDS);
         }
-        let what = match self.kinds.swap_remove(self.choices.below(self.kinds.len())) {
-            0..=3 | 7 | 8 if self.ailing.contains_key(&node) => {
-                self.mend(node, arena).await;
+        let what = match self.kinds.swap_remove(self.rng.below(self.kinds.len())) {
+            0..=3 | 7 | 8 if self.node_faults.contains_key(&node) => {
+                self.repair(node, fixture).await;
                 format!("{node} is mended")
             }
             0 | 1 => {
-                arena.cluster.node_mut(node).kill().await.unwrap();
-                self.ails(node, NodeFault::Dead)
+                fixture.cluster.node_mut(node).kill().await.unwrap();
+                self.record_fault(node, NodeFault::Dead)
             }
             2 | 3 => {
-                pause(arena, node).await;
-                self.ails(node, NodeFault::Paused)
+                pause(fixture, node).await;
+                self.record_fault(node, NodeFault::Paused)
             }
             4 => {
                 self.break_link(LinkFault::Separated(node, other), links).await;
@@ -172,16 +174,16 @@ impl Faults {
                 format!("{other} hears {node} late")
             }
             7 => {
-                full_disk::fill(arena.cluster.node_mut(node));
-                self.ails(node, NodeFault::DiskFull)
+                full_disk::forbid_file_growth(fixture.cluster.node_mut(node));
+                self.record_fault(node, NodeFault::DiskFull)
             }
             8 if self.were_starved.insert(node) => {
-                let allowed = sickness::starve(arena.cluster.node_mut(node).process_id().unwrap());
-                self.ails(node, NodeFault::Starved(allowed))
+                let allowed = file_limit::exhaust_files(fixture.cluster.node_mut(node).process_id().unwrap());
+                self.record_fault(node, NodeFault::OutOfFiles(allowed))
             }
-            9 => self.a_majority_is_enough(node, arena).await,
-            10 => self.make_unreachable(node, arena).await,
-            11 => self.replace_disk(node, arena).await,
+            9 => self.a_majority_is_enough(node, fixture).await,
+            10 => self.make_unreachable(node, fixture).await,
+            11 => self.replace_disk(node, fixture).await,
             _ => {
                 self.heal(links);
                 "the network heals".to_owned()
@@ -190,90 +192,90 @@ impl Faults {
         println!("  {what}");
     }
 
-    /// Mends all nodes but one. Those two take writes, and an operator can use them.
-    async fn a_majority_is_enough(&mut self, left: usize, arena: &mut Arena) -> String {
+    /// Repairs all nodes but `left`, and asserts that they accept writes and operator commands.
+    async fn a_majority_is_enough(&mut self, left: usize, fixture: &mut ClusterFixture) -> String {
         let left = self.replaced.unwrap_or(left);
-        self.mend_all_but(Some(left), arena).await;
+        self.repair_all_but(Some(left), fixture).await;
         let mended = Instant::now();
-        arena.every_shard_takes_writes(SERVING_MAX).await;
+        fixture.assert_all_shards_writable(SERVING_MAX).await;
         let serving = mended.elapsed().as_millis();
-        control_plane::works_at(arena.cluster.node(left % 3 + 1)).await;
+        control_plane::works_at(fixture.cluster.node(left % 3 + 1)).await;
         format!("all but {left} are mended, and serve after {serving} ms")
     }
 
-    /// It stays so when the network heals.
-    async fn make_unreachable(&mut self, node: usize, arena: &mut Arena) -> String {
+    /// Blocks connections to the node. Healing the links does not undo this.
+    async fn make_unreachable(&mut self, node: usize, fixture: &mut ClusterFixture) -> String {
         let node = self.replaced.unwrap_or(node);
-        self.mend(node, arena).await;
-        for relay in arena.cluster.links().towards(node) {
+        self.repair(node, fixture).await;
+        for relay in fixture.cluster.links().towards(node) {
             relay.cut().await;
         }
-        let fault = self.ails(node, NodeFault::Unreachable);
-        format!("{fault}; {}", self.a_majority_is_enough(node, arena).await)
+        let fault = self.record_fault(node, NodeFault::Unreachable);
+        format!("{fault}; {}", self.a_majority_is_enough(node, fixture).await)
     }
 
     /// A second node does not lose its disk before the first has its replicas: no cluster survives that.
-    async fn replace_disk(&mut self, node: usize, arena: &mut Arena) -> String {
+    async fn replace_disk(&mut self, node: usize, fixture: &mut ClusterFixture) -> String {
         if self.replaced.is_some_and(|other| other != node) {
-            self.mend_all_but(None, arena).await;
+            self.repair_all_but(None, fixture).await;
         }
-        self.mend(node, arena).await;
-        arena.cluster.replace_disk(node).await.unwrap();
+        self.repair(node, fixture).await;
+        fixture.cluster.replace_disk(node).await.unwrap();
         self.were_starved.remove(&node);
         (self.replaced, self.done) = (Some(node), self.done + 1);
         format!("{node} has a new disk")
     }
 
-    async fn break_link(&mut self, fault: LinkFault, links: &Links) {
+    async fn break_link(&mut self, fault: LinkFault, links: &ClusterLinks) {
         self.links.push((fault, fault.count(links)));
         fault.begin(links).await;
     }
 
-    /// Mends all links, and counts the faults that the relays have seen.
-    fn heal(&mut self, links: &Links) {
+    /// Repairs all links, and counts the faults that affected traffic.
+    fn heal(&mut self, links: &ClusterLinks) {
         self.done += self.links.drain(..).filter(|(fault, before)| fault.count(links) > *before).count();
         for (_, to, relay) in links.relays() {
-            if self.ailing.get(&to) != Some(&NodeFault::Unreachable) {
+            if self.node_faults.get(&to) != Some(&NodeFault::Unreachable) {
                 relay.heal().unwrap();
             }
         }
     }
 
-    fn ails(&mut self, node: usize, fault: NodeFault) -> String {
+    fn record_fault(&mut self, node: usize, fault: NodeFault) -> String {
         self.done += 1;
-        self.ailing.insert(node, fault);
+        self.node_faults.insert(node, fault);
         format!("{node}: {fault:?}")
     }
 
-    async fn mend_all_but(&mut self, left: Option<usize>, arena: &mut Arena) {
-        self.heal(arena.cluster.links());
+    async fn repair_all_but(&mut self, left: Option<usize>, fixture: &mut ClusterFixture) {
+        self.heal(fixture.cluster.links());
         let mended = (1..=3).filter(|number| Some(*number) != left);
         for number in mended.clone() {
-            self.mend(number, arena).await;
+            self.repair(number, fixture).await;
         }
         for number in mended {
-            arena.is_back(number).await;
+            fixture.wait_until_rejoined(number).await;
         }
         if let Some(number) = self.replaced.take_if(|_| left.is_none()) {
-            replacement::is_replaced(&mut arena.cluster, number).await;
+            replacement::wait_until_replaced(&mut fixture.cluster, number).await;
         }
     }
 
     /// Takes the fault of a node away, and starts it again if it has ended, as systemd would.
-    async fn mend(&mut self, number: usize, arena: &mut Arena) {
-        let Some(fault) = self.ailing.remove(&number) else { return };
+    async fn repair(&mut self, number: usize, fixture: &mut ClusterFixture) {
+        let Some(fault) = self.node_faults.remove(&number) else { return };
         if fault == NodeFault::Unreachable {
-            return arena.cluster.links().towards(number).for_each(|relay| relay.heal().unwrap());
+            return fixture.cluster.links().towards(number).for_each(|relay| relay.heal().unwrap());
         }
-        let node = arena.cluster.node_mut(number);
+        let node = fixture.cluster.node_mut(number);
         match (fault, node.process_id()) {
             (NodeFault::Paused, _) => return node.resume().unwrap(),
-            (NodeFault::Starved(allowed), Some(process)) => {
-                // It may be ending, over a file that it could not open.
-                sickness::limit(process, allowed);
+            (NodeFault::OutOfFiles(allowed), Some(process)) => {
+                // The node may be exiting because it could not open a file.
+                file_limit::set_file_limit(process, allowed);
                 tokio::time::sleep(ENDS_WITHIN).await;
             }
-            // The limit goes with the process, which may end by itself just now.
+            // A restart removes the limit. The kill can fail, because the process may be exiting by itself.
             _ => drop(node.kill().await),
         }
         if !node.is_running() {

@@ -1,87 +1,87 @@
-//! What Baton calls safe is safe: restarts that follow `/readyz`, and the targets of moves.
+//! Tests that restarts which wait for `/readyz` keep every quorum, and that replicas do not move to full disks.
 
 use baton_client::Answer;
-use baton_local_cluster::{Config, get};
+use baton_local_cluster::{LocalClusterConfig, get};
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::track;
 use tests::waiting::eventually;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::arena::{Arena, CHECKPOINT, FREE_MIN, READY_MAX, SERVING_MAX};
+use crate::fixture::{CHECKPOINT_INTERVAL, ClusterFixture, FREE_MIN, READY_MAX, SERVING_MAX};
 
 /// The size of shard 0, whose snapshot is sent at 1 MiB/s. It takes longer than [`SERVING_MAX`].
 const BALLAST_MIB: usize = 14;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolling_restart_by_readiness_keeps_every_quorum() {
-    let mut arena = Arena::start_with(need_slow_snapshots).await;
-    add_ballast(&mut arena).await;
-    arena
-        .phase("rolling restart", async |arena| {
+    let mut fixture = ClusterFixture::start_with(need_slow_snapshots).await;
+    add_ballast(&mut fixture).await;
+    fixture
+        .phase("rolling restart", async |fixture| {
             for number in 1..=3 {
-                arena.cluster.node_mut(number).stop().await.unwrap();
-                arena.every_shard_takes_writes(SERVING_MAX).await;
-                tokio::time::sleep(3 * CHECKPOINT).await;
-                arena.cluster.node_mut(number).start().unwrap();
+                fixture.cluster.node_mut(number).stop().await.unwrap();
+                fixture.assert_all_shards_writable(SERVING_MAX).await;
+                tokio::time::sleep(3 * CHECKPOINT_INTERVAL).await;
+                fixture.cluster.node_mut(number).start().unwrap();
                 if number == 1 {
-                    maintenance_is_refused(arena).await;
+                    maintenance_is_refused(fixture).await;
                 }
-                arena.cluster.node_mut(number).wait_until_ready(2 * READY_MAX).await.unwrap();
+                fixture.cluster.node_mut(number).wait_until_ready(2 * READY_MAX).await.unwrap();
             }
         })
         .await;
-    assert!(arena.finish().await.snapshots.values().all(|installed| *installed > 0));
+    assert!(fixture.finish().await.snapshots.values().all(|installed| *installed > 0));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_replica_moves_to_a_disk_that_has_filled_since_the_plan() {
-    let mut arena = Arena::start_with(|config| {
+    let mut fixture = ClusterFixture::start_with(|config| {
         config.nodes = 4;
-        config.later = 1;
+        config.late_nodes = 1;
     })
     .await;
-    let operator = Caller::to(arena.cluster.node(1).endpoint());
-    let plan = async || operator.does("cluster plan -o json").await.parse::<Value>().unwrap();
+    let operator = TestCaller::new(fixture.cluster.node(1).endpoint());
+    let plan = async || operator.run("cluster plan -o json").await.parse::<Value>().unwrap();
     let has_moves = |plan: &Value| plan["moves"].as_array().is_some_and(|moves| !moves.is_empty());
-    arena.cluster.node_mut(4).start().unwrap();
+    fixture.cluster.node_mut(4).start().unwrap();
     let shown = eventually("replicas would move to the new node", async || Some(plan().await).filter(has_moves)).await;
-    arena.cluster.wait_until_ready(READY_MAX).await.unwrap();
+    fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
 
-    let file = arena.cluster.folder().join("node-4.toml");
+    let file = fixture.cluster.directory().join("node-4.toml");
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(FREE_MIN, "free_min_mib = 1000000000"))
         .unwrap();
-    arena.cluster.node_mut(4).restart().await.unwrap();
+    fixture.cluster.node_mut(4).restart().await.unwrap();
     eventually("the disk is full", async || {
-        get(arena.cluster.node(4).http(), "/readyz").await.ok().filter(|it| it.body.contains("disk_full"))
+        get(fixture.cluster.node(4).http(), "/readyz").await.ok().filter(|it| it.body.contains("disk_full"))
     })
     .await;
     eventually("nothing would move", async || (!has_moves(&plan().await)).then_some(())).await;
-    let refusal = operator.tries(&format!("cluster apply-plan --version {}", shown["version"])).await.unwrap_err();
+    let refusal = operator.try_run(&format!("cluster apply-plan --version {}", shown["version"])).await.unwrap_err();
     assert!(refusal.contains("CLUSTER_STATE"), "{refusal}");
     eventually("a move is refused", async || {
-        operator.tries("cluster move 0 --from 1 --to 4").await.unwrap_err().find("too little disk space")
+        operator.try_run("cluster move 0 --from 1 --to 4").await.unwrap_err().find("too little disk space")
     })
     .await;
 }
 
-fn need_slow_snapshots(config: &mut Config) {
+fn need_slow_snapshots(config: &mut LocalClusterConfig) {
     let settings = &mut config.every_node.settings;
     settings["storage"].as_table_mut().unwrap().insert("log_for_absent_mib".to_owned(), 0.into());
     settings.extend("raft.snapshot_mib_per_second = 1".parse::<toml::Table>().unwrap());
 }
 
-async fn add_ballast(arena: &mut Arena) {
+async fn add_ballast(fixture: &mut ClusterFixture) {
     for _ in 0..BALLAST_MIB {
         let event = |_| {
-            let customer = arena.customer_of(0);
+            let customer = fixture.new_customer_on(0);
             let words: Vec<_> =
                 (0..512).map(|word| format!("{:032x}", xxh3_128(format!("{customer} {word}").as_bytes()))).collect();
             track(&customer, "ballast", "Noted", &json!({"text": words.concat()}))
         };
         let events = (0..64).map(event).collect();
         assert!(
-            arena
+            fixture
                 .client
                 .ingest(events)
                 .await
@@ -91,12 +91,12 @@ async fn add_ballast(arena: &mut Arena) {
     }
 }
 
-async fn maintenance_is_refused(arena: &Arena) {
-    let probe = async || get(arena.cluster.node(1).http(), "/readyz").await.ok();
+async fn maintenance_is_refused(fixture: &ClusterFixture) {
+    let probe = async || get(fixture.cluster.node(1).http(), "/readyz").await.ok();
     eventually("the node catches up", async || probe().await.filter(|answer| answer.body.contains("catching_up")))
         .await;
-    let operator = Caller::to(arena.cluster.node(2).endpoint());
-    let refusal = operator.tries("cluster maintenance 2 --reason restart").await.unwrap_err();
+    let operator = TestCaller::new(fixture.cluster.node(2).endpoint());
+    let refusal = operator.try_run("cluster maintenance 2 --reason restart").await.unwrap_err();
     assert!(refusal.contains("quorum"), "{refusal}");
-    operator.tries("cluster health").await.unwrap_err();
+    operator.try_run("cluster health").await.unwrap_err();
 }

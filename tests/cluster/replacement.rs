@@ -1,18 +1,18 @@
-//! Nodes that come in the place of others: with an empty disk at the old address, or beside a dead one.
+//! Tests node replacement: with an empty disk at the old address, or by a new node next to a dead one.
 
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{Config, Elections, LocalCluster};
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
 use baton_wire::pb::admin::v1 as admin;
 use serde_json::json;
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::identify;
 use tests::waiting::eventually;
 
-use crate::arena::{Arena, READY_MAX, SERVING_MAX, turn};
 use crate::control_plane;
+use crate::fixture::{ClusterFixture, READY_MAX, SERVING_MAX, lock_cluster_tests};
 
 /// How long the replicas of all shards may take to reach a new disk, under load on a busy machine.
 const REPLACED_MAX: Duration = Duration::from_mins(3);
@@ -25,38 +25,38 @@ const NOTICED_AS_ABSENT: Duration = Duration::from_secs(8);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_with_an_empty_disk_replaces_its_predecessor() {
-    let mut arena = Arena::start().await;
-    arena.phase("disk replaced twice", the_controller_loses_its_disk_twice).await;
-    let audit = Caller::to(arena.cluster.node(1).endpoint()).does("cluster audit").await;
+    let mut fixture = ClusterFixture::start().await;
+    fixture.phase("disk replaced twice", the_controller_loses_its_disk_twice).await;
+    let audit = TestCaller::new(fixture.cluster.node(1).endpoint()).run("cluster audit").await;
     assert!(audit.contains("replace node 4 with node 5") && !audit.contains("refused"), "{audit}");
-    arena.finish().await;
+    fixture.finish().await;
 }
 
-/// The second time while replicas are on their way. Afterwards the cluster survives the loss of another node.
-async fn the_controller_loses_its_disk_twice(arena: &mut Arena) {
-    let before = view(&arena.cluster, 1).await;
-    let number = number_of(&arena.cluster, &before, before.controller);
+/// The second loss happens while replicas are being copied. Afterwards the cluster must survive losing another node.
+async fn the_controller_loses_its_disk_twice(fixture: &mut ClusterFixture) {
+    let before = view(&fixture.cluster, 1).await;
+    let number = number_of(&fixture.cluster, &before, before.controller);
     let other = number % 3 + 1;
     let third = (number + 1) % 3 + 1;
-    let operator = Caller::to(arena.cluster.node(other).endpoint());
-    arena.cluster.replace_disk(number).await.unwrap();
+    let operator = TestCaller::new(fixture.cluster.node(other).endpoint());
+    fixture.cluster.replace_disk(number).await.unwrap();
     let is_moving =
-        async || operator.tries("cluster operations").await.ok().filter(|said| said.contains("replacement"));
+        async || operator.try_run("cluster operations").await.ok().filter(|output| output.contains("replacement"));
     eventually("replicas move", is_moving).await;
-    arena.cluster.replace_disk(number).await.unwrap();
-    arena.cluster.node_mut(number).wait_until_ready(REPLACED_MAX).await.unwrap();
+    fixture.cluster.replace_disk(number).await.unwrap();
+    fixture.cluster.node_mut(number).wait_until_ready(REPLACED_MAX).await.unwrap();
 
-    let after = view(&arena.cluster, number).await;
+    let after = view(&fixture.cluster, number).await;
     assert!(after.shards.iter().all(|shard| shard.replicas.contains(&5)), "it is ready without replicas: {after:?}");
-    is_replaced(&mut arena.cluster, number).await;
-    arena.cluster.node_mut(third).kill().await.unwrap();
-    arena.every_shard_takes_writes(SERVING_MAX).await;
-    control_plane::works_at(arena.cluster.node(other)).await;
-    arena.cluster.node_mut(third).start().unwrap();
+    wait_until_replaced(&mut fixture.cluster, number).await;
+    fixture.cluster.node_mut(third).kill().await.unwrap();
+    fixture.assert_all_shards_writable(SERVING_MAX).await;
+    control_plane::works_at(fixture.cluster.node(other)).await;
+    fixture.cluster.node_mut(third).start().unwrap();
 }
 
 /// Waits until a node with a new disk is ready, and its predecessors are removed.
-pub(crate) async fn is_replaced(cluster: &mut LocalCluster, number: usize) {
+pub(crate) async fn wait_until_replaced(cluster: &mut LocalCluster, number: usize) {
     cluster.node_mut(number).wait_until_ready(REPLACED_MAX).await.unwrap();
     let is_alone = async || (view(cluster, number).await.nodes.len() == cluster.nodes().len()).then_some(());
     eventually("the old node is removed", is_alone).await;
@@ -64,9 +64,9 @@ pub(crate) async fn is_replaced(cluster: &mut LocalCluster, number: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_only_claims_the_address_of_another_does_not_join() {
-    let _turn = turn().await;
+    let _turn = lock_cluster_tests().await;
     let mut cluster = start(4, 1).await;
-    let file = cluster.folder().join("node-4.toml");
+    let file = cluster.directory().join("node-4.toml");
     let [taken, own] = [2, 4].map(|number| format!("advertise_peer = \"{}\"", cluster.node(number).peer()));
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(&own, &taken)).unwrap();
     cluster.node_mut(4).start().unwrap();
@@ -84,17 +84,17 @@ async fn a_node_that_only_claims_the_address_of_another_does_not_join() {
 /// A host boots once without its volume, and then with it again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_gets_its_disk_back_replaces_its_replacement() {
-    let _turn = turn().await;
+    let _turn = lock_cluster_tests().await;
     let mut cluster = start(3, 0).await;
     let old = id_of(&cluster, 3).await;
-    let operator = Caller::to(cluster.node(1).endpoint());
+    let operator = TestCaller::new(cluster.node(1).endpoint());
     // Keeps the old node from being removed.
-    operator.does("cluster pause-balancer --reason test --for 1h").await;
+    operator.run("cluster pause-balancer --reason test --for 1h").await;
     cluster.node_mut(3).stop().await.unwrap();
     let [data, volume] = ["data", "volume"].map(|name| cluster.node(3).home().join(name));
     std::fs::rename(&data, &volume).unwrap();
     cluster.node_mut(3).start().unwrap();
-    let says = async |text: &str| operator.tries("cluster status").await.ok().filter(|said| said.contains(text));
+    let says = async |text: &str| operator.try_run("cluster status").await.ok().filter(|output| output.contains(text));
     eventually("the new node has joined", async || says("replaced by node 4, which now has").await).await;
 
     cluster.node_mut(3).kill().await.unwrap();
@@ -103,28 +103,28 @@ async fn a_node_that_gets_its_disk_back_replaces_its_replacement() {
     cluster.node_mut(3).start().unwrap();
     let is_named = async || says(&format!("replaced by node {old}, which now has")).await;
     eventually("the old node counts again", is_named).await;
-    operator.does("cluster resume-balancer").await;
-    is_replaced(&mut cluster, 3).await;
+    operator.run("cluster resume-balancer").await;
+    wait_until_replaced(&mut cluster, 3).await;
     assert_eq!(id_of(&cluster, 3).await, old);
-    operator.does("cluster maintenance 4 --off").await;
+    operator.run("cluster maintenance 4 --off").await;
     cluster.node_mut(2).kill().await.unwrap();
     control_plane::works_at(cluster.node(3)).await;
-    assert!(operator.does("cluster token --renew --env").await.contains("\n# The old token no longer works"));
+    assert!(operator.run("cluster token --renew --env").await.contains("\n# The old token no longer works"));
 }
 
 /// Node 3 is restarted, and meanwhile nodes 1 and 4 fail.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_node_keeps_a_vote_that_its_zone_or_its_maintenance_needs() {
-    let _turn = turn().await;
+    let _turn = lock_cluster_tests().await;
     for (zone, is_in_maintenance) in [("zone-1", false), ("zone-3", true)] {
         let mut cluster = start(4, 1).await;
-        let file = cluster.folder().join("node-4.toml");
+        let file = cluster.directory().join("node-4.toml");
         std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("zone-4", zone)).unwrap();
         cluster.node_mut(4).start().unwrap();
         cluster.node_mut(4).wait_until_ready(READY_MAX).await.unwrap();
         if is_in_maintenance {
             let command = format!("cluster maintenance {}", id_of(&cluster, 3).await);
-            Caller::to(cluster.node(1).endpoint()).does(&command).await;
+            TestCaller::new(cluster.node(1).endpoint()).run(&command).await;
         }
         cluster.node_mut(3).stop().await.unwrap();
         tokio::time::sleep(NOTICED_AS_ABSENT).await;
@@ -138,37 +138,39 @@ async fn a_restarted_node_keeps_a_vote_that_its_zone_or_its_maintenance_needs() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_node_that_dies_beside_a_dead_one_costs_no_quorum() {
-    let _turn = turn().await;
+    let _turn = lock_cluster_tests().await;
     let mut cluster = start(4, 1).await;
     let dead = view(&cluster, 1).await.nodes.iter().find(|node| node.zone == "zone-3").unwrap().id;
     cluster.node_mut(3).kill().await.unwrap();
     cluster.node_mut(4).start().unwrap();
     cluster.node_mut(4).wait_until_ready(READY_MAX).await.unwrap();
-    let operator = Caller::to(cluster.node(1).endpoint());
+    let operator = TestCaller::new(cluster.node(1).endpoint());
     // The dead node's data is not waited for.
-    operator.does(&format!("cluster decommission {dead} --wait=30s")).await;
+    operator.run(&format!("cluster decommission {dead} --wait=30s")).await;
     cluster.node_mut(4).kill().await.unwrap();
     control_plane::works_at(cluster.node(1)).await;
 }
 
-/// The replica that leads is moved while neither follower can take over, so the move waits with a target that has caught up.
+/// The replica that leads is moved while neither follower can take over, so the move waits with a target that has
+/// caught up.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_that_died_after_catching_up_gets_no_vote() {
-    let _turn = turn().await;
+    let _turn = lock_cluster_tests().await;
     let mut cluster = start(5, 0).await;
     let seen = view(&cluster, 1).await;
     let [leader, resting, dead] = seen.shards[0].replicas[..] else { panic!("{seen:?}") };
     let target = seen.nodes.iter().map(|node| node.id).find(|id| !seen.shards[0].replicas.contains(id)).unwrap();
     let [at_leader, at_dead, at_target] = [leader, dead, target].map(|id| number_of(&cluster, &seen, id));
-    let operator = Caller::to(cluster.node(at_leader).endpoint());
-    operator.does(&format!("cluster transfer 0 --to {leader} --wait=60s")).await;
-    operator.does(&format!("cluster maintenance {resting}")).await;
+    let operator = TestCaller::new(cluster.node(at_leader).endpoint());
+    operator.run(&format!("cluster transfer 0 --to {leader} --wait=60s")).await;
+    operator.run(&format!("cluster maintenance {resting}")).await;
     cluster.node_mut(at_dead).kill().await.unwrap();
     let is_silent = async || view(&cluster, at_leader).await.nodes.iter().find_map(|node| node.away_since_time);
     eventually("the leader misses the dead node", is_silent).await;
     let begin = format!("cluster move 0 --from {leader} --to {target}");
-    eventually("the move begins", async || operator.tries(&begin).await.ok()).await;
-    let waits = async || operator.tries("cluster operations").await.ok().filter(|said| said.contains("transferring"));
+    eventually("the move begins", async || operator.try_run(&begin).await.ok()).await;
+    let waits =
+        async || operator.try_run("cluster operations").await.ok().filter(|output| output.contains("transferring"));
     eventually("the target has caught up", waits).await;
 
     cluster.node_mut(at_target).kill().await.unwrap();
@@ -180,16 +182,16 @@ async fn a_replica_that_died_after_catching_up_gets_no_vote() {
 
 /// A cluster with one shard and no load, of which the last nodes are not started yet.
 async fn start(nodes: usize, later: usize) -> LocalCluster {
-    let mut config = Config::new(baton(), nodes);
+    let mut config = LocalClusterConfig::new(baton(), nodes);
     config.shard_count = 1;
-    config.later = later;
-    config.elections = Some(Elections::CALM);
+    config.late_nodes = later;
+    config.elections = Some(ElectionTimeouts::RELAXED);
     LocalCluster::start(config).await.unwrap()
 }
 
 /// The cluster as a node sees it.
 pub(crate) async fn view(cluster: &LocalCluster, number: usize) -> admin::Cluster {
-    let client = Caller::to(cluster.node(number).endpoint()).client();
+    let client = TestCaller::new(cluster.node(number).endpoint()).client();
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     client.ask(admin::GetClusterRequest {}, call).await.unwrap()
 }

@@ -1,15 +1,15 @@
-//! The records on the disks of nodes that were stopped: every replica of a shard holds the same rows.
+//! Reads the disks of stopped nodes, and checks that all replicas of a shard have the same rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use baton_local_cluster::Node;
+use baton_local_cluster::LocalNode;
 use baton_ports::record_store::{KeyRange, KeyspaceName};
 use baton_storage::engine::StorageEngine;
 use bytes::Bytes;
 
-/// Rows of customers, timers and sends have kinds from here on (`storage/src/records.rs`). Those below say how far a replica
-/// has come, which differs by who led last.
+/// The lowest record kind of customers, timers and sends (`storage/src/records.rs`). Lower kinds track a replica's
+/// progress, which depends on which node led last.
 const KIND_MIN: u8 = 0x10;
 
 /// The counts of event names. A leader may store them while other nodes have already stopped, so only the cluster's own
@@ -19,7 +19,7 @@ const EVENT_NAMES: u8 = 0x60;
 /// Plenty for what a test writes.
 const CACHE_BYTES: u64 = 8 << 20;
 
-/// Replicas of each shard. One more would be data that nobody deleted.
+/// Replicas per shard. An extra one would be data that was not cleaned up.
 const REPLICAS: usize = 3;
 
 /// Differing rows that are shown.
@@ -27,19 +27,19 @@ const SHOWN_MAX: usize = 5;
 
 type Rows = BTreeMap<Bytes, Bytes>;
 
-/// What the disks of all nodes hold.
+/// The summary of a successful comparison.
 #[derive(Debug)]
-pub(crate) struct Replicas {
-    /// On each of them.
+pub(crate) struct ReplicaComparison {
+    /// The number of rows, counting one replica of each group.
     rows: usize,
     /// How many snapshots each node installed, by its number.
     pub(crate) snapshots: BTreeMap<usize, u64>,
 }
 
-impl Replicas {
+impl ReplicaComparison {
     /// Compares all replicas of all shards.
-    pub(crate) fn compare(nodes: &[Node], shards: u32) -> Self {
-        let disks: Vec<Disk> = nodes.iter().map(Disk::read).collect();
+    pub(crate) fn compare(nodes: &[LocalNode], shards: u32) -> Self {
+        let disks: Vec<DiskContents> = nodes.iter().map(DiskContents::read).collect();
         let groups: BTreeSet<&String> = disks.iter().flat_map(|disk| disk.groups.keys()).collect();
         assert_eq!(groups.len(), shards as usize + 1, "the shards and the suppression list: {groups:?}");
         let mut rows = 0;
@@ -50,7 +50,10 @@ impl Replicas {
             let (first, others) = holders.split_first().unwrap();
             let nodes: Vec<_> = holders.iter().map(|(node, _)| node).collect();
             // The list is on every node, and stays on the disk of one that was removed.
-            assert!(nodes.len() == REPLICAS || (is_list(group) && nodes.len() > REPLICAS), "{group} is on {nodes:?}");
+            assert!(
+                nodes.len() == REPLICAS || (is_suppression_list(group) && nodes.len() > REPLICAS),
+                "{group} is on {nodes:?}"
+            );
             for (node, other) in others {
                 let differing = differing(first.1, other);
                 assert!(differing.is_empty(), "{group}: nodes {} and {node} differ in {differing:?}", first.0);
@@ -58,22 +61,25 @@ impl Replicas {
             rows += first.1.len();
         }
         assert!(rows > 0, "nothing was written");
-        Self { rows, snapshots: nodes.iter().map(Node::number).zip(disks.iter().map(|disk| disk.snapshots)).collect() }
+        Self {
+            rows,
+            snapshots: nodes.iter().map(LocalNode::number).zip(disks.iter().map(|disk| disk.snapshots)).collect(),
+        }
     }
 }
 
-impl fmt::Display for Replicas {
+impl fmt::Display for ReplicaComparison {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} rows are the same on all nodes; snapshots that each installed: {:?}", self.rows, self.snapshots)
     }
 }
 
 /// Whether the group is that of the suppression list.
-fn is_list(group: &str) -> bool {
+fn is_suppression_list(group: &str) -> bool {
     group.ends_with(&u32::MAX.to_string())
 }
 
-/// The keys that only one has, or both with other values; the first ones.
+/// Returns the first few keys that are missing on one side or have different values.
 fn differing<'r>(one: &'r Rows, other: &'r Rows) -> Vec<&'r Bytes> {
     let changed = one.iter().filter(|(key, value)| other.get(*key) != Some(value)).map(|(key, _)| key);
     let more = other.keys().filter(|key| !one.contains_key(*key));
@@ -81,13 +87,13 @@ fn differing<'r>(one: &'r Rows, other: &'r Rows) -> Vec<&'r Bytes> {
 }
 
 /// One disk.
-struct Disk {
+struct DiskContents {
     groups: BTreeMap<String, Rows>,
     snapshots: u64,
 }
 
-impl Disk {
-    fn read(node: &Node) -> Self {
+impl DiskContents {
+    fn read(node: &LocalNode) -> Self {
         let store = StorageEngine::Fjall.open(&node.home().join("data/customers"), CACHE_BYTES).unwrap();
         // A replica's rows are in the keyspace of its newest generation; every snapshot begins the next one.
         let mut newest: BTreeMap<String, (u64, KeyspaceName)> = BTreeMap::new();
@@ -100,8 +106,11 @@ impl Disk {
                 newest.insert(group, (generation, name));
             }
         }
-        let snapshots =
-            newest.iter().filter(|(group, _)| !is_list(group)).map(|(_, (generation, _))| generation - 1).sum();
+        let snapshots = newest
+            .iter()
+            .filter(|(group, _)| !is_suppression_list(group))
+            .map(|(_, (generation, _))| generation - 1)
+            .sum();
         let rows = |(_, name): (u64, KeyspaceName)| -> Rows {
             let rows = store.open(&name).unwrap().range(KeyRange::all());
             rows.map(|row| row.map(|row| (row.key, row.value)).unwrap())
@@ -114,7 +123,7 @@ impl Disk {
 
 #[cfg(test)]
 mod tests {
-    //! Two replicas by hand.
+    //! Tests the comparison on two small sets of rows.
 
     use super::*;
 
@@ -126,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_that_is_missing_more_or_other_is_found() {
+    fn missing_extra_and_changed_rows_are_detected() {
         check(&[("a", "1"), ("b", "2")], &[("a", "1"), ("b", "2")], &[]);
         check(&[("a", "1"), ("b", "2")], &[("a", "1")], &["b"]);
         check(&[("a", "1")], &[("a", "1"), ("c", "3")], &["c"]);

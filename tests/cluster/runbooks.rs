@@ -1,4 +1,5 @@
-//! The runbooks of the manual. Their commands are taken from its pages and run as they are printed, with the files of `cluster/`.
+//! The runbooks of the manual. Their commands are taken from its pages and run as they are printed, with the files of
+//! `cluster/`.
 
 mod messages;
 mod nodes;
@@ -10,16 +11,16 @@ use std::os::unix::fs::PermissionsExt;
 use tests::page;
 use tests::waiting::eventually;
 
-use crate::arena::turn;
-use shell::Shell;
+use crate::fixture::lock_cluster_tests;
+use shell::OperatorShell;
 
 const CLUSTER: &str = "docs/operations/cluster.md";
 const SECURITY: &str = "docs/operations/security.md";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_secured_cluster_is_set_up_and_repaired_as_the_manual_says() {
-    let _turn = turn().await;
-    let shell = Shell::new();
+    let _turn = lock_cluster_tests().await;
+    let shell = OperatorShell::new();
     let output = shell.set_up();
     assert!(output.contains("healthy: 3 nodes are ready") && !output.contains("unsecured:"), "{output}");
     assert!(output.contains(&format!("seeds = [\"{}.1:7401\"]", shell.network)), "{output}");
@@ -35,8 +36,8 @@ async fn a_secured_cluster_is_set_up_and_repaired_as_the_manual_says() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_node_starts_as_the_manual_says() {
-    let _turn = turn().await;
-    let shell = Shell::new();
+    let _turn = lock_cluster_tests().await;
+    let shell = OperatorShell::new();
     let manual = page::read("docs/operations/deployment.md");
     let [(_, configuration), (_, script)] = page::blocks(page::section(&manual, "Run one node"))[..] else {
         panic!("a configuration and a script are expected");

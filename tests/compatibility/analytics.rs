@@ -1,4 +1,5 @@
-//! What experiments, measures, attribution, budgets, proposals, drafts, syncs and learning added to format 8.
+//! Golden-byte tests for the rows that experiments, measures, attribution, budgets, proposals, drafts, syncs and
+//! learning added to format 8.
 
 use std::sync::Arc;
 
@@ -19,12 +20,12 @@ use baton_wire::proposal::{decode, encode};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use crate::figures::{check_enrolments, with_experiments};
 use crate::golden::golden;
+use crate::statistics::{check_enrolments, with_experiments};
 use crate::{stored, text};
 
 #[test]
-fn trials_and_stopwatches_are_written_and_read_as_ever() {
+fn trials_and_stopwatches_match_golden_bytes() {
     let mut enrolments = with_experiments();
     let segments = vec!["vip".parse().unwrap()];
     enrolments.open_goals[0].context = Some(EncodedFields::default());
@@ -46,7 +47,7 @@ fn trials_and_stopwatches_are_written_and_read_as_ever() {
 }
 
 #[test]
-fn statistics_of_measures_segments_and_channels_are_written_and_read_as_ever() {
+fn statistics_of_measures_segments_and_channels_match_golden_bytes() {
     let cart = StatsScope::Journey("cart".parse().unwrap());
     let vip = || "vip".parse().unwrap();
     let of_journey = [
@@ -77,10 +78,10 @@ fn statistics_of_measures_segments_and_channels_are_written_and_read_as_ever() {
                 weighted(AssignmentWeighting::Trial { design: "a".to_owned(), waived: 5_000 }),
             ),
         ]);
-    check_figures(figures, "analytics-1.txt");
+    check_statistics(figures, "analytics-1.txt");
 }
 
-pub(crate) fn check_figures(figures: impl Iterator<Item = (StatsScope, CounterKey)>, name: &str) {
+pub(crate) fn check_statistics(figures: impl Iterator<Item = (StatsScope, CounterKey)>, name: &str) {
     let mut entry = StatsJournalEntry::default();
     entry.extend(figures.map(|(scope, figure)| CounterDelta {
         subject: StatsSubject { scope, version: DefinitionsVersion(3) },
@@ -108,7 +109,7 @@ pub(crate) fn check_figures(figures: impl Iterator<Item = (StatsScope, CounterKe
 }
 
 #[test]
-fn budgets_and_proposals_are_written_and_read_as_ever() {
+fn budgets_and_proposals_match_golden_bytes() {
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let store = StorageEngine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
     let empty = store.open(&KeyspaceName::new("system").unwrap()).unwrap();
@@ -130,7 +131,7 @@ fn budgets_and_proposals_are_written_and_read_as_ever() {
 }
 
 #[test]
-fn images_are_written_and_read_as_ever() {
+fn images_match_golden_bytes() {
     use records::images::{ImageRecord, all, content, writes};
 
     let image = ImageRecord {
@@ -148,7 +149,7 @@ fn images_are_written_and_read_as_ever() {
 }
 
 #[test]
-fn drafts_are_written_and_read_as_ever() {
+fn drafts_match_golden_bytes() {
     let files = vec![pb::DocumentFile { name: "Journey/cart".to_owned(), text: "id: cart".to_owned() }];
     let draft =
         pb::Draft { name: "Journey/cart".to_owned(), revision: 7, files, base_version: 3, ..Default::default() };
@@ -160,7 +161,7 @@ fn drafts_are_written_and_read_as_ever() {
 }
 
 #[test]
-fn external_lists_are_written_and_read_as_ever() {
+fn external_lists_match_golden_bytes() {
     use baton_model::sync::{ExternalList, MemberRequest, MemberResponse};
     use records::syncs::{SyncedListRecord, list_write, lists, member_write, members};
 

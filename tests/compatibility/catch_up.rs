@@ -8,30 +8,31 @@ use baton_storage::records;
 use baton_storage::records::archive::{self, ArchiveStatus, RestoreSource};
 use jiff::Timestamp;
 
-use crate::everything::{RELEASED, everything};
 use crate::golden::golden;
-use crate::{added, not_asked, stored, text};
+use crate::samples::{RELEASED, full_customer};
+use crate::{added, attempt_without_provider, stored, text};
 
 #[test]
-fn a_restore_and_its_catch_up_are_written_and_read_as_ever() {
+fn restore_and_its_catch_up_match_golden_bytes() {
     let at = |second| Timestamp::from_second(second).unwrap();
     let finish = Some(CatchUpFinish { at: at(4), drop_before: Some(at(2)) });
     let restoration =
         RestoreState { lineage: ClusterId(7), catch_up: Some(CatchUpPhase { backup_at: at(1), since: at(3), finish }) };
-    let input = HistoryRow { input: HistoryInput::Overdue { send: RELEASED, drop: true }, ..not_asked() };
+    let input =
+        HistoryRow { input: HistoryInput::Overdue { send: RELEASED, drop: true }, ..attempt_without_provider() };
     let mut written = added(|decision| decision.history = vec![input.clone()]);
     written.extend([records::caught_up_write(at(5)), records::restoration_write(&restoration)].iter().map(text));
     assert_eq!(written, golden("catch-up-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let customer = everything(DataFormat::NEWEST).0;
-    let read = stored(&folder, "catch-up-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let customer = full_customer(DataFormat::NEWEST).0;
+    let read = stored(&directory, "catch-up-1.txt");
     assert_eq!(records::inputs(read.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), [input]);
     assert_eq!(records::restoration(read.as_ref()).unwrap(), Some(restoration));
     assert_eq!(records::caught_up_at(read.as_ref()).unwrap(), Some(at(5)));
 }
 
 #[test]
-fn the_state_of_an_archive_is_written_and_read_as_ever() {
+fn state_of_an_archive_matches_golden_bytes() {
     let at = Timestamp::from_second(1).unwrap();
     let status = ArchiveStatus {
         address: "s3://a".to_owned(),
@@ -51,8 +52,8 @@ fn the_state_of_an_archive_is_written_and_read_as_ever() {
             .map(text)
             .collect();
     assert_eq!(written, golden("archive-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let read = stored(&folder, "archive-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let read = stored(&directory, "archive-1.txt");
     assert_eq!(archive::status(read.as_ref()).unwrap(), Some(status));
     assert_eq!(archive::restore_source(read.as_ref()).unwrap(), source);
 }

@@ -6,12 +6,12 @@ use baton_model::format::DataFormat;
 use baton_storage::records::{self, conversations};
 use jiff::Timestamp;
 
-use crate::everything::{RELEASED, everything, pause};
 use crate::golden::golden;
+use crate::samples::{RELEASED, full_customer, pause};
 use crate::{stored, text};
 
 #[test]
-fn a_conversation_is_written_and_read_as_ever() {
+fn conversation_matches_golden_bytes() {
     let at = |second| Timestamp::from_second(second).unwrap();
     let conversation = Conversation {
         state: ConversationState::Waiting,
@@ -36,7 +36,7 @@ fn a_conversation_is_written_and_read_as_ever() {
     let mut state = StoredCustomer::default();
     state.sections.enrolments.conversation = Some(Box::new(conversation.clone()));
     let mut customer = Customer::restore("ada".parse().unwrap(), state);
-    let mut decision = everything(DataFormat::CONVERSATIONS).1;
+    let mut decision = full_customer(DataFormat::CONVERSATIONS).1;
     decision.history.clear();
     decision.records.clear();
     decision.outbox.clear();

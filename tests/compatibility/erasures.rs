@@ -20,10 +20,10 @@ use baton_storage::records::sweep::{self, SweepPass};
 use baton_storage::records::{self, erasures, receipts};
 use jiff::Timestamp;
 
-use crate::everything::everything;
 use crate::golden::golden;
+use crate::samples::full_customer;
 use crate::{
-    added, not_asked, row, rows, stored, text, {FORMAT_8, decision_writes},
+    added, attempt_without_provider, row, rows, stored, text, {FORMAT_8, decision_writes},
 };
 
 fn at(second: i64) -> Timestamp {
@@ -56,21 +56,21 @@ fn full_tombstone() -> Tombstone {
 }
 
 #[test]
-fn tombstones_and_returns_are_written_and_read_as_ever() {
+fn tombstones_and_returns_match_golden_bytes() {
     let full = full_tombstone();
     let ben = CustomerId::new("ben").unwrap();
     let kept = RetainedState::default();
     let addresses = Vec::new();
     let tokens = Vec::new();
     let bare = Tombstone { allowed: None, suppressed_at: None, kept, addresses, tokens, expiry: None, ..full.clone() };
-    let input = HistoryRow { input: HistoryInput::Returned(full.kept.clone()), ..not_asked() };
+    let input = HistoryRow { input: HistoryInput::Returned(full.kept.clone()), ..attempt_without_provider() };
     let mut written = added(|decision| decision.history = vec![input.clone()]);
     written.extend([erasures::tombstone_write(&full), erasures::pending_write(&ben, &bare)].iter().map(text));
     assert_eq!(written, golden("erasures-1.txt", &written));
     assert_eq!(Some(erasures::encode(&full)), row(&written[1]).value, "a backup has the value of the row");
 
     let directory = tempfile::tempdir().unwrap();
-    let customer = everything(DataFormat::NEWEST).0;
+    let customer = full_customer(DataFormat::NEWEST).0;
     let read = stored(&directory, "erasures-1.txt");
     assert_eq!(records::inputs(read.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), [input]);
     assert_eq!(erasures::tombstone(read.as_ref(), full.id).unwrap(), Some(full));
@@ -78,7 +78,7 @@ fn tombstones_and_returns_are_written_and_read_as_ever() {
 }
 
 #[test]
-fn a_concealed_address_is_written_and_read_as_ever() {
+fn concealed_address_matches_golden_bytes() {
     // The second address is not listed, and gets no row.
     let changes = vec![SuppressionChange::Conceal(ListKey(1)), SuppressionChange::Conceal(ListKey(9))];
     let sent = list::encode_changes(&changes);
@@ -95,7 +95,7 @@ fn a_concealed_address_is_written_and_read_as_ever() {
 }
 
 #[test]
-fn the_privacy_role_is_written_and_read_as_ever() {
+fn privacy_role_matches_golden_bytes() {
     let key = ApiKey {
         name: "dpo".parse().unwrap(),
         roles: vec![Role::Privacy],
@@ -116,14 +116,19 @@ fn the_privacy_role_is_written_and_read_as_ever() {
 }
 
 #[test]
-fn scrubs_and_receipts_are_written_and_read_as_ever() {
+fn scrubs_and_receipts_match_golden_bytes() {
     let id = ScrubId(77);
     let tombstone = full_tombstone();
     let rewritten = BTreeMap::from([(NodeId(2), ReplicaId(9))]);
     let waits_for = vec!["shard 1".to_owned()];
-    let in_stage = |stage| {
-        let last =
-            ScrubRun { id, started_at: at(6), stage, rewritten: rewritten.clone(), waits_for: waits_for.clone() };
+    let in_stage = |fixture| {
+        let last = ScrubRun {
+            id,
+            started_at: at(6),
+            stage: fixture,
+            rewritten: rewritten.clone(),
+            waits_for: waits_for.clone(),
+        };
         ScrubSchedule { erase_days: 3, oldest_erasure: Some(at(3)), last: Some(last) }
     };
     let all = [ScrubStage::Sweeping, ScrubStage::Rewriting, ScrubStage::Confirming(at(7)), ScrubStage::Finished(at(7))]
@@ -157,8 +162,8 @@ fn scrubs_and_receipts_are_written_and_read_as_ever() {
 }
 
 #[test]
-fn the_time_of_the_last_activity_is_written_and_read_as_ever() {
-    let (known, mut decision) = everything(DataFormat::NEWEST);
+fn time_of_the_last_activity_matches_golden_bytes() {
+    let (known, mut decision) = full_customer(DataFormat::NEWEST);
     let head = CustomerHead { silent_since: Some(at(7)), ..*known.sections().head };
     let sections = StoredSections { head, ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });

@@ -11,15 +11,15 @@ use baton_storage::records::feed::customers::{self, CustomerFeedEntry, FeedSubje
 use baton_storage::records::syncs::{self, ListControl, holders};
 use jiff::Timestamp;
 
-use crate::everything::everything;
 use crate::golden::golden;
+use crate::samples::full_customer;
 use crate::{stored, text};
 
 const POSITION: FeedPosition = FeedPosition { epoch: Epoch(1), seq: Seq(2), index: 0 };
 
 #[test]
-fn feed_rows_are_written_and_read_as_ever() {
-    let (customer, decision) = everything(DataFormat::FEED);
+fn feed_rows_match_golden_bytes() {
+    let (customer, decision) = full_customer(DataFormat::FEED);
     let at = Timestamp::from_second(3).unwrap();
     let changes = customer.feed_items(&FeedBaseline::default(), &decision).unwrap();
     let entries = [changes, vec![FeedItem::Merged(4), FeedItem::MergedInto], vec![FeedItem::Erased]]
@@ -67,7 +67,7 @@ fn feed_rows_are_written_and_read_as_ever() {
 }
 
 #[test]
-fn a_cursor_is_written_and_read_as_ever() {
+fn cursor_matches_golden_bytes() {
     let partition = PartitionCursor {
         slots: Some(Slot(3)..Slot(Slot::COUNT)),
         position: POSITION,

@@ -1,7 +1,7 @@
-//! Bytes that are on disks: what was ever written in a released format is read, and a format never changes its bytes.
+//! Tests that every released data format stays readable, and that its bytes never change.
 //!
-//! A golden file holds one row per line: `key value`, in hexadecimal digits. Files are written once. A format that has to
-//! change gets a new version and a file beside the old one, which is still read.
+//! A golden file has one row per line: `key value`, in hex. Files are written once. A changed format gets a new version
+//! and a new file, and the old file is still read.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -9,9 +9,7 @@ mod analytics;
 mod catch_up;
 mod conversations;
 mod erasures;
-mod everything;
 mod feed;
-mod figures;
 mod golden;
 mod merges;
 mod messages;
@@ -20,7 +18,9 @@ mod providers;
 mod render_inputs;
 mod revenue;
 mod rules;
+mod samples;
 mod sources;
+mod statistics;
 mod suppression_list;
 
 use baton_customer::{
@@ -41,8 +41,8 @@ use baton_storage::engine::fjall::FjallStore;
 use baton_storage::{entry, records};
 use jiff::Timestamp;
 
-use everything::{everything, published_document};
 use golden::golden;
+use samples::{full_customer, published_document};
 
 /// The last format in which each section has its own row, so that a golden file can show one section alone.
 const FORMAT_8: DataFormat = DataFormat(8);
@@ -54,16 +54,16 @@ fn decision_writes(customer: &Customer, decision: &Decision, format: DataFormat)
 
 /// The rows of everything a customer can have, and of a document, for nodes that read that format.
 fn rows(format: DataFormat) -> Vec<RowWrite> {
-    let (customer, decision) = everything(format);
+    let (customer, decision) = full_customer(format);
     let mut rows = decision_writes(&customer, &decision, format);
     rows.push(records::document_write(&published_document()));
     rows
 }
 
-/// The input of an attempt for which nobody was asked. It joined the format after `records-1.txt` was written.
-fn not_asked() -> HistoryRow {
+/// Returns the input of a delivery attempt that called no provider. It was added after `records-1.txt` was written.
+fn attempt_without_provider() -> HistoryRow {
     let reason = Reason::new(ReasonCode::Provider, "busy");
-    let input = HistoryInput::Outcome { send: everything::RELEASED, outcome: AttemptOutcome::NotAttempted(reason) };
+    let input = HistoryInput::Outcome { send: samples::RELEASED, outcome: AttemptOutcome::NotAttempted(reason) };
     HistoryRow { number: InputNumber(2_000), at: Timestamp::UNIX_EPOCH, version: DefinitionsVersion(1), input }
 }
 
@@ -82,15 +82,15 @@ fn row(line: &str) -> RowWrite {
 
 /// The rows of a cluster, its nodes and its shards.
 fn cluster_rows() -> Vec<RowWrite> {
-    let mut rows = vec![records::cluster_write(&everything::cluster())];
-    rows.extend(everything::nodes().iter().map(records::node_write));
-    rows.extend(everything::shards().iter().map(records::shard_write));
+    let mut rows = vec![records::cluster_write(&samples::cluster())];
+    rows.extend(samples::nodes().iter().map(records::node_write));
+    rows.extend(samples::shards().iter().map(records::shard_write));
     rows
 }
 
 /// A keyspace with the rows of a golden file.
-fn stored(folder: &tempfile::TempDir, name: &str) -> std::sync::Arc<dyn Keyspace> {
-    let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+fn stored(directory: &tempfile::TempDir, name: &str) -> std::sync::Arc<dyn Keyspace> {
+    let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
     let keyspace = store.open(&KeyspaceName::new("golden").unwrap()).unwrap();
     let rows: Vec<RowWrite> = golden(name, &[]).iter().map(|line| row(line)).collect();
     keyspace.write(&rows).unwrap();
@@ -98,7 +98,7 @@ fn stored(folder: &tempfile::TempDir, name: &str) -> std::sync::Arc<dyn Keyspace
 }
 
 #[test]
-fn rows_are_written_as_ever() {
+fn rows_match_golden_bytes() {
     for (name, rows) in [
         ("records-1.txt", rows(DataFormat::COMPRESSED_SNAPSHOTS)),
         ("records-2.txt", rows(DataFormat::ENCODED_SENDS)),
@@ -118,7 +118,7 @@ fn rows_are_written_as_ever() {
 
 /// The rows of something that joined the formats later.
 fn added(add: impl FnOnce(&mut Decision)) -> Vec<String> {
-    let (customer, mut decision) = everything(DataFormat::NEWEST);
+    let (customer, mut decision) = full_customer(DataFormat::NEWEST);
     add(&mut decision);
     let known = rows(FORMAT_8);
     let rows = decision_writes(&customer, &decision, FORMAT_8).into_iter().filter(|row| !known.contains(row));
@@ -126,7 +126,7 @@ fn added(add: impl FnOnce(&mut Decision)) -> Vec<String> {
 }
 
 #[test]
-fn a_message_id_that_outlives_its_event_is_written_as_ever() {
+fn message_id_that_outlives_its_event_matches_golden_bytes() {
     let message_id = baton_model::text_id::MessageId::new("m-1").unwrap();
     let seen = DedupEntry { number: InputNumber(300), message_id, received_at: Timestamp::UNIX_EPOCH };
     let written = added(|decision| decision.dedup_entries = vec![seen]);
@@ -134,9 +134,9 @@ fn a_message_id_that_outlives_its_event_is_written_as_ever() {
 }
 
 #[test]
-fn unsigned_values_are_written_and_read_as_ever() {
+fn unsigned_values_match_golden_bytes() {
     use baton_model::profile::{Profile, UnsignedValues};
-    let (known, mut decision) = everything(DataFormat::NEWEST);
+    let (known, mut decision) = full_customer(DataFormat::NEWEST);
     let unsigned = UnsignedValues { traits: ["plan".to_owned()].into(), locale: true };
     let restated_addresses = [("email".to_owned(), Timestamp::UNIX_EPOCH)].into_iter().collect();
     let profile = Profile { unsigned, restated_addresses, ..known.sections().profile.clone() };
@@ -152,17 +152,17 @@ fn unsigned_values_are_written_and_read_as_ever() {
     assert_eq!(written(DataFormat::STATISTICS), [""; 0], "nodes of format 7 get the layout that they read");
     let written = written(DataFormat::UNSIGNED_VALUES);
     assert_eq!(written, golden("profile-3.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let loaded = records::load_customer(stored(&folder, "profile-3.txt").as_ref(), known.id()).unwrap().unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let loaded = records::load_customer(stored(&directory, "profile-3.txt").as_ref(), known.id()).unwrap().unwrap();
     assert_eq!(*loaded.sections().profile, profile);
 }
 
 #[test]
-fn authorities_and_former_addresses_are_written_and_read_as_ever() {
+fn authorities_and_former_addresses_match_golden_bytes() {
     use baton_model::permission::{Preference, StatementBasis};
     use baton_model::profile::{Consent, FormerAddress, Guest, StatedFact};
 
-    let (known, mut decision) = everything(DataFormat::NEWEST);
+    let (known, mut decision) = full_customer(DataFormat::NEWEST);
     let mut profile = known.sections().profile.clone();
     let at = Timestamp::UNIX_EPOCH;
     profile.guest =
@@ -197,8 +197,8 @@ fn authorities_and_former_addresses_are_written_and_read_as_ever() {
 }
 
 #[test]
-fn where_schedules_and_rules_stand_is_written_and_read_as_ever() {
-    let (known, mut decision) = everything(DataFormat::NEWEST);
+fn schedule_and_rule_progress_matches_golden_bytes() {
+    let (known, mut decision) = full_customer(DataFormat::NEWEST);
     let served = [("cart".parse().unwrap(), jiff::civil::date(2024, 1, 8).at(9, 0, 0, 123_000_000))];
     let enrolments = Enrolments { served: served.into(), has_stale_rules: true, ..known.sections().enrolments.clone() };
     let sections = StoredSections { enrolments: enrolments.clone(), ..StoredSections::default() };
@@ -213,61 +213,64 @@ fn where_schedules_and_rules_stand_is_written_and_read_as_ever() {
     assert_eq!(written(DataFormat::ENCODED_SENDS), [""; 0], "who reads no more than that is told as ever");
     let written = written(DataFormat::SERVED_SCHEDULES);
     assert_eq!(written, golden("schedules-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "schedules-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "schedules-1.txt");
     let loaded = records::load_customer(keyspace.as_ref(), known.id()).unwrap().unwrap();
     assert_eq!(*loaded.sections().enrolments, enrolments);
 }
 
 #[test]
-fn an_attempt_for_which_nobody_was_asked_is_written_and_read_as_ever() {
-    let customer = everything(DataFormat::NEWEST).0;
-    let written = added(|decision| decision.history = vec![not_asked()]);
+fn attempt_without_a_provider_matches_golden_bytes() {
+    let customer = full_customer(DataFormat::NEWEST).0;
+    let written = added(|decision| decision.history = vec![attempt_without_provider()]);
     assert_eq!(written, golden("not-asked-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "not-asked-1.txt");
-    assert_eq!(records::inputs(keyspace.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), [not_asked()]);
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "not-asked-1.txt");
+    assert_eq!(
+        records::inputs(keyspace.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(),
+        [attempt_without_provider()]
+    );
 }
 
 #[test]
-fn an_outcome_that_only_its_message_took_is_written_and_read_as_ever() {
-    let customer = everything(DataFormat::NEWEST).0;
-    let input = HistoryInput::OutcomeNoted { send: everything::RELEASED, outcome: AttemptOutcome::Accepted };
-    let row = HistoryRow { input, ..not_asked() };
+fn outcome_applied_only_to_its_message_matches_golden_bytes() {
+    let customer = full_customer(DataFormat::NEWEST).0;
+    let input = HistoryInput::OutcomeNoted { send: samples::RELEASED, outcome: AttemptOutcome::Accepted };
+    let row = HistoryRow { input, ..attempt_without_provider() };
     let written = added(|decision| decision.history = vec![row.clone()]);
     assert_eq!(written, golden("outcome-noted-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "outcome-noted-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "outcome-noted-1.txt");
     assert_eq!(records::inputs(keyspace.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), [row]);
 }
 
 #[test]
-fn who_was_asked_and_what_they_said_is_written_and_read_as_ever() {
-    let customer = everything(DataFormat::NEWEST).0;
+fn provider_responses_match_golden_bytes() {
+    let customer = full_customer(DataFormat::NEWEST).0;
     let asked =
         ProviderReply { provider: "relay".to_owned(), response: "250 2.0.0 queued as 4F1".to_owned(), extra_parts: 0 };
     let input = |outcome, only_noted| {
         let asked = asked.clone();
-        HistoryInput::Attempted { send: everything::RELEASED, outcome, asked, only_noted }
+        HistoryInput::Attempted { send: samples::RELEASED, outcome, asked, only_noted }
     };
     let refused = AttemptOutcome::Refused(Reason::new(ReasonCode::Provider, "550 5.1.1 no such user"));
     let inputs = [input(refused, false), input(AttemptOutcome::Accepted, true)];
     let rows: Vec<_> = (2_000..)
         .zip(inputs)
-        .map(|(number, input)| HistoryRow { number: InputNumber(number), input, ..not_asked() })
+        .map(|(number, input)| HistoryRow { number: InputNumber(number), input, ..attempt_without_provider() })
         .collect();
     let written = added(|decision| decision.history = rows.clone());
     assert_eq!(written, golden("attempted-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "attempted-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "attempted-1.txt");
     let mut read = records::inputs(keyspace.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap();
     read.reverse();
     assert_eq!(read, rows);
 }
 
 #[test]
-fn what_support_does_is_written_and_read_as_ever() {
-    let (known, mut decision) = everything(DataFormat::NEWEST);
+fn support_actions_match_golden_bytes() {
+    let (known, mut decision) = full_customer(DataFormat::NEWEST);
     let sections = known.sections();
     let carried = sections.enrolments.live.values().next().unwrap().render_data();
     let send = SendId(4);
@@ -288,15 +291,15 @@ fn what_support_does_is_written_and_read_as_ever() {
     decision.history = (2_000..)
         .map(InputNumber)
         .zip(inputs)
-        .map(|(number, input)| HistoryRow { number, input, ..not_asked() })
+        .map(|(number, input)| HistoryRow { number, input, ..attempt_without_provider() })
         .collect();
     decision.sections = SectionSet::LEDGER;
     let known_rows = rows(FORMAT_8);
     let written = decision_writes(&customer, &decision, FORMAT_8).into_iter();
     let written: Vec<String> = written.filter(|row| !known_rows.contains(row)).map(|row| text(&row)).collect();
     assert_eq!(written, golden("support-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "support-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "support-1.txt");
     let mut read = records::inputs(keyspace.as_ref(), known.id(), u64::MAX, usize::MAX).unwrap();
     read.reverse();
     assert_eq!(read, decision.history);
@@ -304,7 +307,7 @@ fn what_support_does_is_written_and_read_as_ever() {
 }
 
 #[test]
-fn rows_are_read_whenever_they_were_written() {
+fn rows_of_every_format_are_readable() {
     rows_are_read("records-1.txt", DataFormat::OLDEST);
     rows_are_read("records-2.txt", DataFormat::ENCODED_SENDS);
     rows_are_read("records-3.txt", DataFormat::STATISTICS);
@@ -312,10 +315,10 @@ fn rows_are_read_whenever_they_were_written() {
 }
 
 #[test]
-fn a_base_and_its_delta_are_read_as_ever() {
+fn golden_base_and_delta_are_readable() {
     rows_are_read("records-5.txt", DataFormat::BASE_ROWS);
 
-    let (mut known, mut decision) = everything(DataFormat::BASE_ROWS);
+    let (mut known, mut decision) = full_customer(DataFormat::BASE_ROWS);
     let mut rows = records::decision_writes(&mut known, &decision, DataFormat::BASE_ROWS);
     let mut profile = known.sections().profile.clone();
     profile.unsigned.locale = true;
@@ -334,9 +337,9 @@ fn a_base_and_its_delta_are_read_as_ever() {
 
 #[track_caller]
 fn rows_are_read(name: &str, format: DataFormat) {
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, name);
-    let (customer, decision) = everything(format);
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, name);
+    let (customer, decision) = full_customer(format);
     let id = customer.id();
 
     let loaded = records::load_customer(keyspace.as_ref(), id).unwrap().unwrap();
@@ -362,26 +365,26 @@ fn rows_are_read(name: &str, format: DataFormat) {
     assert_eq!(found, decision.records);
 
     let timers = records::timers_between(keyspace.as_ref(), Timestamp::MIN, Timestamp::MAX, usize::MAX).unwrap();
-    let expected: Vec<(Timestamp, CustomerId, TimerKey)> = everything::armed(id);
+    let expected: Vec<(Timestamp, CustomerId, TimerKey)> = samples::armed(id);
     assert_eq!(timers, expected);
 
     let released = records::outbox(keyspace.as_ref(), usize::MAX).unwrap();
-    assert_eq!(released, [(everything::RELEASED, id.clone())]);
+    assert_eq!(released, [(samples::RELEASED, id.clone())]);
     assert_eq!(records::documents_at(keyspace.as_ref(), published_document().version).unwrap(), [published_document()]);
 }
 
 #[test]
 fn a_cluster_of_version_1_is_read() {
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "cluster-1.txt");
-    assert_eq!(records::cluster(keyspace.as_ref()).unwrap(), Some(everything::cluster()));
-    assert_eq!(records::nodes(keyspace.as_ref()).unwrap(), everything::nodes());
-    assert_eq!(records::shards(keyspace.as_ref()).unwrap(), everything::shards());
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "cluster-1.txt");
+    assert_eq!(records::cluster(keyspace.as_ref()).unwrap(), Some(samples::cluster()));
+    assert_eq!(records::nodes(keyspace.as_ref()).unwrap(), samples::nodes());
+    assert_eq!(records::shards(keyspace.as_ref()).unwrap(), samples::shards());
 }
 
 #[test]
-fn what_is_on_its_way_between_nodes_is_written_and_read_as_ever() {
-    let (placement, operation, duty) = everything::on_its_way();
+fn replica_moves_match_golden_bytes() {
+    let (placement, operation, duty) = samples::move_in_progress();
     let rows = [
         records::placement_write(&placement),
         records::operation_write(&operation),
@@ -389,37 +392,37 @@ fn what_is_on_its_way_between_nodes_is_written_and_read_as_ever() {
     ];
     let written: Vec<String> = rows.iter().map(text).collect();
     assert_eq!(written, golden("placement-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "placement-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "placement-1.txt");
     assert_eq!(records::placement(keyspace.as_ref()).unwrap(), placement);
     assert_eq!(records::operations(keyspace.as_ref()).unwrap(), [operation]);
     assert_eq!(records::node_restrictions(keyspace.as_ref()).unwrap(), [duty]);
 }
 
 #[test]
-fn what_operators_asked_for_is_written_and_read_as_ever() {
-    let (balancer, entry) = everything::administered();
+fn admin_records_match_golden_bytes() {
+    let (balancer, entry) = samples::admin_records();
     let rows = [records::balancer_write(&balancer), records::audit_write(&entry)];
     let written: Vec<String> = rows.iter().map(text).collect();
     assert_eq!(written, golden("audit-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "audit-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "audit-1.txt");
     assert_eq!(records::balancer(keyspace.as_ref()).unwrap(), balancer);
     assert_eq!(records::audit(keyspace.as_ref(), None, 1).unwrap(), [entry]);
 }
 
 #[test]
-fn the_backup_of_which_a_shard_is_is_written_and_read_as_ever() {
+fn restore_origin_of_a_shard_matches_golden_bytes() {
     let written = [text(&records::restored_write("b1"))];
     assert_eq!(written.as_slice(), golden("restored-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "restored-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "restored-1.txt");
     assert_eq!(records::restored_backup_id(keyspace.as_ref()).unwrap().as_deref(), Some("b1"));
     assert!(!records::has_customers(keyspace.as_ref()).unwrap(), "that alone is no customer");
 }
 
 #[test]
-fn what_a_shard_knows_of_segments_and_documents_is_written_and_read_as_ever() {
+fn shard_segment_and_document_state_matches_golden_bytes() {
     let vip = "vip".parse().unwrap();
     let ana = "ana".parse().unwrap();
     let adoption =
@@ -427,15 +430,15 @@ fn what_a_shard_knows_of_segments_and_documents_is_written_and_read_as_ever() {
     let rows = [records::segment_size_write(&vip, 300), records::adoption_write(&adoption)];
     let written: Vec<String> = rows.iter().map(text).collect();
     assert_eq!(written, golden("segments-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "segments-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "segments-1.txt");
     assert_eq!(records::segment_sizes(keyspace.as_ref()).unwrap(), [(vip, 300)].into());
     assert_eq!(records::adoption(keyspace.as_ref()).unwrap(), adoption);
 }
 
 #[test]
-fn kill_switches_are_written_and_read_as_ever() {
-    let hold = |scope| KillSwitch { scope, hold: everything::pause() };
+fn kill_switches_match_golden_bytes() {
+    let hold = |scope| KillSwitch { scope, hold: samples::pause() };
     let switches = KillSwitches {
         on: vec![
             hold(KillSwitchScope::Everything),
@@ -446,23 +449,23 @@ fn kill_switches_are_written_and_read_as_ever() {
     };
     let written = [text(&records::kill_switches_write(&switches))];
     assert_eq!(written.as_slice(), golden("kill-switches-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "kill-switches-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "kill-switches-1.txt");
     assert_eq!(records::kill_switches(keyspace.as_ref()).unwrap(), switches);
 }
 
 #[test]
-fn the_join_token_is_written_and_read_as_ever() {
+fn join_token_matches_golden_bytes() {
     let token = records::JoinTokenRecord { token: "s3cret".repeat(4) };
     let written = [text(&records::join_token_write(&token))];
     assert_eq!(written.as_slice(), golden("join-token-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "join-token-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "join-token-1.txt");
     assert_eq!(records::join_token(keyspace.as_ref()).unwrap(), Some(token));
 }
 
 #[test]
-fn keys_are_written_and_read_as_ever() {
+fn keys_match_golden_bytes() {
     use baton_model::access::{ApiKey, BrowserKeySettings, KeyHash, Keyring, Role, SigningSecret};
     let at = |second| Timestamp::from_second(second).unwrap();
     let key = ApiKey {
@@ -489,12 +492,12 @@ fn keys_are_written_and_read_as_ever() {
     keyring.secure();
     let written = [text(&records::keyring_write(&keyring))];
     assert_eq!(written.as_slice(), golden("keyring-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    assert_eq!(records::keyring(stored(&folder, "keyring-1.txt").as_ref()).unwrap(), keyring);
+    let directory = tempfile::tempdir().unwrap();
+    assert_eq!(records::keyring(stored(&directory, "keyring-1.txt").as_ref()).unwrap(), keyring);
 }
 
 #[test]
-fn log_entries_are_written_and_read_as_ever() {
+fn log_entries_match_golden_bytes() {
     let batch = GroupEntry::Batch(RowBatch {
         epoch: baton_model::ids::Epoch(300),
         seq: baton_model::ids::Seq(1),

@@ -14,15 +14,15 @@ use baton_model::text_id::CustomerId;
 use baton_storage::records::{self, merges};
 use jiff::Timestamp;
 
-use crate::everything::everything;
 use crate::golden::golden;
+use crate::samples::full_customer;
 use crate::{
-    not_asked, stored, text, {FORMAT_8, decision_writes},
+    attempt_without_provider, stored, text, {FORMAT_8, decision_writes},
 };
 
 #[test]
-fn aliases_steps_and_requests_are_written_and_read_as_ever() {
-    let (full, base) = everything(DataFormat::NEWEST);
+fn aliases_steps_and_requests_match_golden_bytes() {
+    let (full, base) = full_customer(DataFormat::NEWEST);
     let id = full.id().clone();
     let other = CustomerId::new("ben").unwrap();
     let at = Timestamp::from_second(9).unwrap();
@@ -57,8 +57,11 @@ fn aliases_steps_and_requests_are_written_and_read_as_ever() {
         _ => None,
     });
     let inputs = steps.into_iter().map(|step| HistoryInput::Merge(Arc::new(step))).chain(absorbed);
-    let mut history: Vec<_> =
-        (1..).map(InputNumber).zip(inputs).map(|(number, input)| HistoryRow { number, input, ..not_asked() }).collect();
+    let mut history: Vec<_> = (1..)
+        .map(InputNumber)
+        .zip(inputs)
+        .map(|(number, input)| HistoryRow { number, input, ..attempt_without_provider() })
+        .collect();
     let tasks = [
         CrossCustomerTask::Merge(claim.clone()),
         CrossCustomerTask::Resume(claim.clone()),

@@ -9,16 +9,16 @@ use baton_model::value::{EncodedFields, Value};
 use baton_storage::records::{self, event_names};
 use jiff::Timestamp;
 
-use crate::everything::everything;
 use crate::golden::golden;
+use crate::samples::full_customer;
 use crate::{
     rows, stored, text, {FORMAT_8, decision_writes},
 };
 
 #[test]
-fn inbox_places_and_names_are_written_and_read_as_ever() {
+fn inbox_positions_and_event_names_match_golden_bytes() {
     let at: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
-    let (known, mut decision) = everything(DataFormat::NEWEST);
+    let (known, mut decision) = full_customer(DataFormat::NEWEST);
     let mut ledger = SendLedger::default();
     ledger.reserve_inbox_position(SendId(2), at, None);
     ledger.reserve_inbox_position(SendId(1), at, Some(at));

@@ -7,13 +7,13 @@ use baton_model::queue::{QueueId, QueueSet};
 use baton_model::send::Category;
 use baton_storage::records;
 
-use crate::everything::everything;
 use crate::golden::golden;
+use crate::samples::full_customer;
 use crate::{decision_writes, stored, text};
 
 /// The rows of the outbox for those sends. Their categories take turns, beginning with marketing.
 fn released(sends: &[u128], format: DataFormat) -> Vec<String> {
-    let (customer, mut decision) = everything(format);
+    let (customer, mut decision) = full_customer(format);
     decision.outbox = Vec::new();
     decision.with_attachments = vec![SendId(1)];
     let others = decision_writes(&customer, &decision, format);
@@ -22,12 +22,12 @@ fn released(sends: &[u128], format: DataFormat) -> Vec<String> {
 }
 
 #[test]
-fn the_queues_of_sends_are_written_and_read_as_ever() {
+fn queues_of_sends_match_golden_bytes() {
     let written = [released(&[1, 2, 3, 4], DataFormat::OUTBOX_QUEUES), released(&[5, 6], DataFormat(6))].concat();
     assert_eq!(written, golden("outbox-2.txt", &written));
 
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "outbox-2.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "outbox-2.txt");
     let read = |wanted: QueueSet, limit| -> Vec<(QueueId, Vec<u128>)> {
         let queued = records::queued_sends(keyspace.as_ref(), &wanted, limit).unwrap();
         queued.into_iter().map(|(queue, sends)| (queue, sends.iter().map(|(send, _)| send.0).collect())).collect()
@@ -40,13 +40,13 @@ fn the_queues_of_sends_are_written_and_read_as_ever() {
     let some = QueueSet::Only([QueueId::Unnamed, marketing.clone()].into());
     assert_eq!(read(some, 1), [(QueueId::Unnamed, vec![5]), (marketing, vec![1])]);
 
-    let (customer, _) = everything(DataFormat::NEWEST);
+    let (customer, _) = full_customer(DataFormat::NEWEST);
     let whose: Vec<_> = (1..=6).map(|send| (SendId(send), customer.id().clone())).collect();
     assert_eq!(records::outbox(keyspace.as_ref(), usize::MAX).unwrap(), whose);
 }
 
 #[test]
-fn the_queue_of_attachments_is_written_and_read_as_ever() {
+fn queue_of_attachments_matches_golden_bytes() {
     let written = released(&[1], DataFormat::ATTACHMENT_QUEUES);
     assert_eq!(written, golden("outbox-3.txt", &written));
     let directory = tempfile::tempdir().unwrap();

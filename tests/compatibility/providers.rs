@@ -1,4 +1,5 @@
-//! The rows of format 7: numbers that said stop, the ids that providers gave, items of catalogs, and what ledgers of earlier formats lack.
+//! Golden-byte tests for format 7: phone numbers that opted out, providers' message ids, catalog items and newer
+//! delivery reports.
 
 use baton_customer::{Customer, SectionSet, StoredCustomer, StoredSections};
 use baton_governance::{AttemptOutcome, SendContents};
@@ -12,29 +13,29 @@ use baton_model::value::{EncodedFields, Value};
 use baton_storage::records;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::everything::everything;
 use crate::golden::golden;
+use crate::samples::full_customer;
 use crate::{
     rows, stored, text, {FORMAT_8, decision_writes},
 };
 
 #[test]
-fn numbers_and_ids_are_written_and_read_as_ever() {
+fn numbers_and_ids_match_golden_bytes() {
     let at: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
     let number = |kind| OptOutNumber::new(kind, "+49 30 1").unwrap();
-    let said = NumberOptOut { is_stopped: true, at, by: "twilio".to_owned() };
+    let output = NumberOptOut { is_stopped: true, at, by: "twilio".to_owned() };
     let send = ("ana".parse().unwrap(), SendId(7));
     let rows = [
-        records::opt_out_write(&number(ChannelKind::Sms), &said),
+        records::opt_out_write(&number(ChannelKind::Sms), &output),
         records::provider_id_write("vonage", "0B01", at, &send),
     ];
     let written = rows.each_ref().map(text);
     assert_eq!(written.as_slice(), golden("providers-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let rows = stored(&folder, "providers-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let rows = stored(&directory, "providers-1.txt");
     let known =
         [ChannelKind::Sms, ChannelKind::Whatsapp].map(|kind| records::opt_out(rows.as_ref(), &number(kind)).unwrap());
-    assert_eq!(known, [Some(said), None]);
+    assert_eq!(known, [Some(output), None]);
     for (weeks, found, old) in [(0, Some(&send), 0), (4, Some(&send), 0), (5, None, 1)] {
         let now = at + SignedDuration::from_hours(weeks * 7 * 24);
         assert_eq!(records::send_for_provider_id(rows.as_ref(), "vonage", "0B01", now).unwrap().as_ref(), found);
@@ -43,15 +44,15 @@ fn numbers_and_ids_are_written_and_read_as_ever() {
 }
 
 #[test]
-fn items_and_the_outcomes_with_contents_are_written_and_read_as_ever() {
+fn items_and_the_outcomes_with_contents_match_golden_bytes() {
     let catalog = "teas".parse().unwrap();
     let id = "sencha".parse().unwrap();
     let fields: EncodedFields = [("price".to_owned(), Value::from(9.5))].into_iter().collect();
     let written = [records::item_write(&catalog, &id, Some(&fields)), records::item_count_write(&catalog, 1)];
     let written = written.each_ref().map(text);
     assert_eq!(written.as_slice(), golden("items-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let rows = stored(&folder, "items-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let rows = stored(&directory, "items-1.txt");
     let listed: Vec<_> = records::items(rows.as_ref(), &catalog, None).map(Result::unwrap).collect();
     assert_eq!((listed, records::item_count(rows.as_ref(), &catalog).unwrap()), (vec![(id, fields)], 1));
 
@@ -63,8 +64,8 @@ fn items_and_the_outcomes_with_contents_are_written_and_read_as_ever() {
 }
 
 #[test]
-fn the_newer_reports_are_written_and_read_as_ever() {
-    let (known, mut decision) = everything(DataFormat::NEWEST);
+fn newer_reports_match_golden_bytes() {
+    let (known, mut decision) = full_customer(DataFormat::NEWEST);
     let mut ledger = known.sections().ledger.clone();
     let sends: Vec<_> = ledger.sends().iter().collect();
     for mut send in [true, false].map(|is_over| sends.iter().find(|send| send.is_final() == is_over).unwrap().clone()) {
@@ -87,7 +88,7 @@ fn the_newer_reports_are_written_and_read_as_ever() {
     let written = decision_writes(&customer, &decision, FORMAT_8).into_iter();
     let written: Vec<String> = written.filter(|row| !known_rows.contains(row)).map(|row| text(&row)).collect();
     assert_eq!(written, golden("reports-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let read = records::load_customer(stored(&folder, "reports-1.txt").as_ref(), known.id()).unwrap().unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let read = records::load_customer(stored(&directory, "reports-1.txt").as_ref(), known.id()).unwrap().unwrap();
     assert_eq!(*read.sections().ledger, ledger);
 }

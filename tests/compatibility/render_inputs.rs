@@ -7,13 +7,13 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::value::{Fields, Value};
 use baton_storage::records;
 
-use crate::everything::{RELEASED, everything};
 use crate::golden::golden;
+use crate::samples::{RELEASED, full_customer};
 use crate::{stored, text};
 
 #[test]
-fn render_inputs_are_written_and_read_as_ever() {
-    let (customer, decision) = everything(DataFormat::NEWEST);
+fn render_inputs_match_golden_bytes() {
+    let (customer, decision) = full_customer(DataFormat::NEWEST);
     let event = decision.history.iter().find_map(|row| match &row.input {
         HistoryInput::Event { event, .. } => Some(event.clone()),
         _ => None,

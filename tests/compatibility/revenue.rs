@@ -12,8 +12,8 @@ use baton_stats::{
 };
 use jiff::Timestamp;
 
-use crate::analytics::check_figures;
-use crate::figures::{check_enrolments, with_experiments};
+use crate::analytics::check_statistics;
+use crate::statistics::{check_enrolments, with_experiments};
 
 /// The golden bytes also pin how its design is computed.
 fn cohort() -> ExperimentCohort {
@@ -29,7 +29,7 @@ fn cohort() -> ExperimentCohort {
 }
 
 #[test]
-fn participants_are_written_and_read_as_ever() {
+fn participants_match_golden_bytes() {
     let mut enrolments = with_experiments();
     enrolments.open_goals[0].since = Some(Timestamp::UNIX_EPOCH);
     enrolments.open_goals[0].is_reached = true;
@@ -56,7 +56,7 @@ fn participants_are_written_and_read_as_ever() {
 }
 
 #[test]
-fn evidence_is_written_and_read_as_ever() {
+fn evidence_matches_golden_bytes() {
     use ParticipantStat::{Converted, Cost, PendingCost, Reentries, Squares, Totals, Units, Valued};
     let first = [Units, Converted, Valued, ParticipantStat::Unvalued]
         .map(|it| CounterKind::Participants(ObservationHorizon::FirstWindow, it));
@@ -70,5 +70,5 @@ fn evidence_is_written_and_read_as_ever() {
             CounterKey { weighting: weighting.clone(), ..CounterKey::new(measure) },
         )
     };
-    check_figures(first.into_iter().chain(later).chain(unvalued).map(figure), "evidence-1.txt");
+    check_statistics(first.into_iter().chain(later).chain(unvalued).map(figure), "evidence-1.txt");
 }

@@ -11,13 +11,13 @@ use baton_model::history::InputNumber;
 use baton_model::value::{Fields, Value};
 use baton_storage::records;
 
-use crate::everything::everything;
 use crate::golden::golden;
+use crate::samples::full_customer;
 use crate::{decision_writes, stored, text};
 
 #[test]
-fn rule_state_is_written_and_read_as_ever() {
-    let (known, decision) = everything(DataFormat::NEWEST);
+fn rule_state_matches_golden_bytes() {
+    let (known, decision) = full_customer(DataFormat::NEWEST);
     let plain =
         TrackedEvent { at: decision.at, number: InputNumber(7), id: None, value: None, fields: None, is_unknown: true };
     let properties = Fields::from_iter([("total".to_owned(), Value::from(1))]).into();

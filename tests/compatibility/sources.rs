@@ -21,7 +21,7 @@ fn at(second: i64) -> Timestamp {
 }
 
 #[test]
-fn how_far_a_partition_is_read_is_written_and_read_as_ever() {
+fn partition_offsets_match_golden_bytes() {
     let partition = PartitionId { source: "orders".parse().unwrap(), topic: "shop/orders".to_owned(), number: 300 };
     let found = [((400, 0), Some("ana".parse().unwrap())), ((401, 2), None)].into();
     let progress = PartitionProgress {
@@ -37,21 +37,21 @@ fn how_far_a_partition_is_read_is_written_and_read_as_ever() {
     let written =
         [text(&records::progress_write(&progress)), text(&records::skipped_records_write(&partition, &leftovers))];
     assert_eq!(written.as_slice(), golden("offsets-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "offsets-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "offsets-1.txt");
     assert_eq!(records::all_progress(keyspace.as_ref()).unwrap(), std::slice::from_ref(&progress));
     assert_eq!(records::skipped_records(keyspace.as_ref(), &partition).unwrap(), leftovers);
 
     let mark = Some(PartitionWatermark { last: RecordStamp { offset: 499, millis: 30_000 }, latest_millis: 40_000 });
     let marked = PartitionProgress { mark, ..progress };
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let written = [text(&records::progress_write(&marked))];
     assert_eq!(written.as_slice(), golden("offsets-2.txt", &written));
-    assert_eq!(records::progress(stored(&folder, "offsets-2.txt").as_ref(), &partition).unwrap(), Some(marked));
+    assert_eq!(records::progress(stored(&directory, "offsets-2.txt").as_ref(), &partition).unwrap(), Some(marked));
 }
 
 #[test]
-fn the_index_of_addresses_is_written_and_read_as_ever() {
+fn index_of_addresses_matches_golden_bytes() {
     let ana: CustomerId = "ana".parse().unwrap();
     let changes = [(AddressKind::Email, "Ana@example.org"), (AddressKind::Phone, "+49 30 1")];
     let changes = changes.map(|(kind, text)| AddressChange {
@@ -63,12 +63,12 @@ fn the_index_of_addresses_is_written_and_read_as_ever() {
     let rows = records::address_writes(&ana, &changes).chain([records::address_index_progress_write(Some(&indexed))]);
     let written: Vec<String> = rows.map(|row| text(&row)).collect();
     assert_eq!(written, golden("addresses-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    assert_eq!(records::address_index_progress(stored(&folder, "addresses-1.txt").as_ref()).unwrap(), Some(indexed));
+    let directory = tempfile::tempdir().unwrap();
+    assert_eq!(records::address_index_progress(stored(&directory, "addresses-1.txt").as_ref()).unwrap(), Some(indexed));
 }
 
 #[test]
-fn an_event_that_waits_is_written_and_read_as_ever() {
+fn parked_event_matches_golden_bytes() {
     let fields = |name: &str| Fields::from_iter([(name.to_owned(), "x".into())]);
     let event = Event {
         message_id: "m-1".parse().unwrap(),
@@ -87,8 +87,8 @@ fn an_event_that_waits_is_written_and_read_as_ever() {
     let deferred = BacklogEvent { received_at: at(30), event };
     let written = [text(&records::backlog_event_write(&ana, 300, Some(&deferred)))];
     assert_eq!(written.as_slice(), golden("backlog-1.txt", &written));
-    let folder = tempfile::tempdir().unwrap();
-    let keyspace = stored(&folder, "backlog-1.txt");
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "backlog-1.txt");
     assert_eq!(records::backlog_events(keyspace.as_ref(), &ana, 0..u64::MAX).unwrap(), [deferred]);
     assert_eq!(records::backlogs(keyspace.as_ref()).unwrap(), [(ana, 300..301)].into());
 }

@@ -14,7 +14,7 @@ use crate::golden::golden;
 use crate::{stored, text};
 
 #[test]
-fn entries_and_token_owners_are_written_and_read_as_ever() {
+fn entries_and_token_owners_match_golden_bytes() {
     let at: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
     let address = CanonicalAddress { kind: ChannelKind::Sms, text: "+49301".to_owned() };
     let state = |action| {
@@ -79,7 +79,7 @@ fn an_entry_says_since_when_it_was_active_from_format_9() {
 }
 
 #[test]
-fn an_imported_entry_is_written_and_read_as_ever() {
+fn imported_entry_matches_golden_bytes() {
     let statement = SuppressionStatement {
         address: CanonicalAddress { kind: ChannelKind::Email, text: "ada@example.org".to_owned() },
         action: SuppressionAction::Suppress(SuppressionCause::Bounce, SuppressionScope::Everything),

@@ -8,76 +8,76 @@ use std::time::Duration;
 
 use async_nats::jetstream::stream;
 use baton_client::{Client, ClientConfig};
-use baton_local_cluster::{Config, Elections, LocalCluster};
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
 use baton_wire::json::from_pb;
 use baton_wire::pb::v1 as pb;
 use tests::binary::baton;
-use tests::broker::{Kind, Server};
-use tests::caller::Caller;
+use tests::broker::{BrokerProcess, TestBrokerKind};
+use tests::caller::TestCaller;
 use tokio::time::{Instant, sleep};
 
 use crate::Skipped;
 
-/// For how long a source may stand still.
-const STILL_MAX: Duration = Duration::from_mins(1);
+/// How long a source may make no progress.
+const STALL_MAX: Duration = Duration::from_mins(1);
 
-/// The line of the source `orders`.
-const LINE: &str =
+/// How the source `orders` maps a record to an event.
+const EVENT_MAPPING: &str =
     "{customer: [item.user, {trait: email, is: item.email}, item.otherwise], event: Ordered, properties: {n: item.n}}";
 
-async fn start_broker(kind: Kind, stream: stream::Config) -> Result<Server, Skipped> {
-    if kind == Kind::Kafka && !cfg!(feature = "kafka") {
+async fn start_broker(kind: TestBrokerKind, stream: stream::Config) -> Result<BrokerProcess, Skipped> {
+    if kind == TestBrokerKind::Kafka && !cfg!(feature = "kafka") {
         return Err(Skipped("it needs `--features kafka`".to_owned()));
     }
-    Server::start(kind, stream).await.map_err(Skipped)
+    BrokerProcess::start(kind, stream).await.map_err(Skipped)
 }
 
 /// A cluster that has the connection `shop`.
-struct Shop {
+struct BrokerFixture {
     cluster: LocalCluster,
     client: Client,
-    operator: Caller,
+    operator: TestCaller,
 }
 
-impl Shop {
+impl BrokerFixture {
     async fn start(nodes: usize, connection: &str) -> Self {
         Self::start_as(None, nodes, connection, "").await
     }
 
     async fn start_as(cluster_id: Option<String>, nodes: usize, connection: &str, settings: &str) -> Self {
-        let mut config = Config { cluster_id, ..Config::new(baton(), nodes) };
+        let mut config = LocalClusterConfig { cluster_id, ..LocalClusterConfig::new(baton(), nodes) };
         config.shard_count = 3;
-        config.elections = Some(Elections::CALM);
+        config.elections = Some(ElectionTimeouts::RELAXED);
         config.every_node.settings =
             format!("sources.connections.shop = {{{connection}}}\n{settings}").parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();
         let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
-        Self { operator: Caller::to(cluster.endpoints().join(",")), cluster, client }
+        Self { operator: TestCaller::new(cluster.endpoints().join(",")), cluster, client }
     }
 
     /// Publishes the source `orders`, with `more` fields.
-    async fn reads(&self, server: &Server, more: &str) {
+    async fn publish_source(&self, server: &BrokerProcess, more: &str) {
         self.operator
-            .applies(&format!("{{kind: Source, id: orders, {}, events: [{LINE}], {more}}}", server.origin("")))
+            .apply(&format!("{{kind: Source, id: orders, {}, events: [{EVENT_MAPPING}], {more}}}", server.origin("")))
             .await;
     }
 
-    /// How the source does, once it is so. It may take any time while it gets on.
-    async fn until(&self, what: &str, is_so: impl Fn(&pb::SourceStatus) -> bool) -> pb::SourceStatus {
+    /// Waits until the source's status meets the condition. It times out only if the source stops making progress.
+    async fn until(&self, what: &str, condition: impl Fn(&pb::SourceStatus) -> bool) -> pb::SourceStatus {
         let mut most = 0;
         let mut since = Instant::now();
         loop {
             let request = pb::ListSourcesRequest { workspace: 0, source: "orders".to_owned() };
             let listed = self.client.ask(request, async |node, request| node.sources().list(request).await).await;
             let status = listed.unwrap_or_default().sources.pop().unwrap_or_default();
-            if is_so(&status) {
+            if condition(&status) {
                 return status;
             }
             if status.payloads > most {
                 most = status.payloads;
                 since = Instant::now();
             }
-            assert!(since.elapsed() < STILL_MAX, "never: {what}: {status:?}");
+            assert!(since.elapsed() < STALL_MAX, "never: {what}: {status:?}");
             sleep(Duration::from_millis(50)).await;
         }
     }
@@ -101,6 +101,6 @@ impl Shop {
 }
 
 /// Records of Ada with these numbers.
-fn of_ada(numbers: std::ops::Range<usize>) -> Vec<(String, String)> {
+fn ada_records(numbers: std::ops::Range<usize>) -> Vec<(String, String)> {
     numbers.map(|n| ("ada".to_owned(), format!(r#"{{"user":"ada","n":{n}}}"#))).collect()
 }

@@ -9,14 +9,14 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_local_cluster::get;
 use serde_json::{Value, json};
-use tests::caller::Caller;
-use tests::curl::Reply;
+use tests::caller::TestCaller;
+use tests::curl::CurlResponse;
 use tests::page;
 use tests::waiting::eventually;
 use tokio::process::Child;
 use tokio::time::sleep;
 
-use self::pods::{NAMESPACE, Release, address, items, text};
+use self::pods::{HelmRelease, NAMESPACE, address, items, text};
 use crate::Skipped;
 use crate::shell::{require, run, try_run};
 
@@ -39,18 +39,18 @@ const OLD: &str = "baton_old00000000000000000000000000000";
 
 pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
     let temporary = tempfile::tempdir().unwrap();
-    let folder = temporary.path();
+    let directory = temporary.path();
     let release = render(temporary.path()).await?;
-    require(folder, "python3 -m venv .\nbin/pip install --no-compile kubernetes-validate==1.37.0").await?;
+    require(directory, "python3 -m venv .\nbin/pip install --no-compile kubernetes-validate==1.37.0").await?;
     for (version, values) in [("1.27", ""), ("1.36", EVERYTHING), ("1.36", PLATFORM)] {
         let commands = format!(
             "helm lint --strict {CHART} {values}
             helm template baton {CHART} {values} --kube-version {version} > all.yaml
             bin/kubernetes-validate --strict --kubernetes-version {version} all.yaml"
         );
-        assert!(run(folder, &commands).await.contains("passed for resource statefulset/baton"));
+        assert!(run(directory, &commands).await.contains("passed for resource statefulset/baton"));
     }
-    let customised = fs::read_to_string(folder.join("all.yaml")).unwrap();
+    let customised = fs::read_to_string(directory.join("all.yaml")).unwrap();
     for value in ["growth", "mailer", "roots", "/bundle", "rack", "s3://shop/archive", "[age1a,age1b]"] {
         assert!(customised.contains(&format!("\"{value}\"")), "{value}");
     }
@@ -66,7 +66,7 @@ pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
     for mistake in
         ["replica=5", "replicas=2", "keys.shop.roles={root}", "backup.location=/backups", "generateSecrets=false"]
     {
-        try_run(folder, &format!("helm template baton {CHART} --set {mistake}")).await.expect_err(mistake);
+        try_run(directory, &format!("helm template baton {CHART} --set {mistake}")).await.expect_err(mistake);
     }
     for pod in [node(&release), backup(&release)].map(|template| &template["spec"]) {
         let outer = &pod["securityContext"];
@@ -94,9 +94,9 @@ pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
 }
 
 pub(crate) async fn it_runs_a_secured_cluster() -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
-    require(folder.path(), "unshare --map-root-user --mount true").await?;
-    let release = render(folder.path()).await?;
+    let directory = tempfile::tempdir().unwrap();
+    require(directory.path(), "unshare --map-root-user --mount true").await?;
+    let release = render(directory.path()).await?;
     let mut pods = [0, 1, 2].map(|ordinal| start(&release, ordinal));
     let first = until_healthy(&release).await;
     keys_work(&release).await;
@@ -117,12 +117,12 @@ pub(crate) async fn it_runs_a_secured_cluster() -> Result<String, Skipped> {
 
     // Without another node, every quorum needs the new one.
     pods[2].kill().await.unwrap();
-    let ada = eventually("ada can be read", async || socket(&release).tries("customer get ada").await.ok()).await;
+    let ada = eventually("ada can be read", async || socket(&release).try_run("customer get ada").await.ok()).await;
     assert!(ada.contains("Lovelace"), "{ada}");
     pods[2] = start(&release, 2);
     until_healthy(&release).await;
     assert!(release.command(backup(&release), 3).status().await.unwrap().success());
-    socket(&release).does(&format!("backup verify {}/backups", release.root(3).display())).await;
+    socket(&release).run(&format!("backup verify {}/backups", release.root(3).display())).await;
 
     // With the same id, the backups of an empty cluster would displace those of the lost one.
     for (ordinal, pod) in (0..).zip(&mut pods) {
@@ -134,7 +134,7 @@ pub(crate) async fn it_runs_a_secured_cluster() -> Result<String, Skipped> {
     Ok("it kept its data after a volume was replaced".to_owned())
 }
 
-async fn keys_work(release: &Release) {
+async fn keys_work(release: &HelmRelease) {
     let key = |secret: &str| release.secret(secret).remove("key").unwrap();
     let shop = key("baton-key-shop");
     let ada = r#"{"userId": "ada", "traits": {"last_name": "Lovelace"}}"#;
@@ -157,29 +157,29 @@ async fn keys_work(release: &Release) {
     let url = format!("https://{}:7402/metrics", text(&scrape["tlsConfig"]["serverName"]));
     let metrics = key(text(&scrape["authorization"]["credentials"]["name"]));
     assert!(call(release, &url, Some(&metrics), &[]).await.body.contains("baton_ready"));
-    assert!(socket(release).does("key list").await.contains("config:old-shop"));
-    assert!(socket(release).tries("key revoke config:shop").await.unwrap_err().contains("configuration"));
+    assert!(socket(release).run("key list").await.contains("config:old-shop"));
+    assert!(socket(release).try_run("key revoke config:shop").await.unwrap_err().contains("configuration"));
 }
 
 /// Renders the chart, and adds the Secrets that its values name.
-async fn render(folder: &Path) -> Result<Release, Skipped> {
-    require(folder, "helm version").await?;
+async fn render(directory: &Path) -> Result<HelmRelease, Skipped> {
+    require(directory, "helm version").await?;
     let manual = page::read("docs/operations/kubernetes.md");
     let (_, values) = page::blocks(&manual).into_iter().find(|(language, _)| *language == "yaml").unwrap();
-    fs::write(folder.join("values.yaml"), values).unwrap();
-    let rendered = run(folder, &format!("helm template baton {CHART} {EVERYTHING} --namespace {NAMESPACE}")).await;
+    fs::write(directory.join("values.yaml"), values).unwrap();
+    let rendered = run(directory, &format!("helm template baton {CHART} {EVERYTHING} --namespace {NAMESPACE}")).await;
     let mut objects: Vec<Value> = rendered.split("\n---\n").map(|one| serde_saphyr::from_str(one).unwrap()).collect();
     let [password, new, old] = ["password", NEW, OLD].map(|secret| BASE64_STANDARD.encode(secret));
     objects.push(json!({"kind": "Secret", "metadata": {"name": "providers"}, "data": {"relay-password": password}}));
     objects.push(json!({"kind": "Secret", "metadata": {"name": "rotating"}, "data": {"key": new, "previous": old}}));
-    Ok(Release { folder: folder.to_owned(), objects })
+    Ok(HelmRelease { directory: directory.to_owned(), objects })
 }
 
-fn node(release: &Release) -> &Value {
+fn node(release: &HelmRelease) -> &Value {
     &release.object("StatefulSet", "baton")["spec"]["template"]
 }
 
-fn backup(release: &Release) -> &Value {
+fn backup(release: &HelmRelease) -> &Value {
     &release.object("CronJob", "baton-backup")["spec"]["jobTemplate"]["spec"]["template"]
 }
 
@@ -187,27 +187,27 @@ fn selects(selector: &Value, object: &Value) -> bool {
     selector.as_object().unwrap().iter().all(|(label, value)| object["metadata"]["labels"][label] == *value)
 }
 
-fn start(release: &Release, ordinal: u8) -> Child {
+fn start(release: &HelmRelease, ordinal: u8) -> Child {
     release.command(node(release), ordinal).env("BATON__TELEMETRY__FILTER", "error,openraft=off").spawn().unwrap()
 }
 
 /// Calls the first pod from inside.
-fn socket(release: &Release) -> Caller {
-    Caller::to(format!("unix:{}/var/lib/baton/admin.sock", release.root(0).display()))
+fn socket(release: &HelmRelease) -> TestCaller {
+    TestCaller::new(format!("unix:{}/var/lib/baton/admin.sock", release.root(0).display()))
 }
 
 /// Calls the first pod under the name in the URL, which its certificate must have.
-async fn call(release: &Release, url: &str, key: Option<&str>, words: &[&str]) -> Reply {
+async fn call(release: &HelmRelease, url: &str, key: Option<&str>, args: &[&str]) -> CurlResponse {
     let authority = Some(release.root(0).join("etc/baton/tls/ca.crt"));
     let key = key.map(str::to_owned);
     let route = ["--noproxy", "*", "--connect-to", &format!("::{}:", address(0))];
-    Caller { authority, key, ..Caller::default() }.curl(url, &[&route, words].concat()).await
+    TestCaller { ca_certificate: authority, key, ..TestCaller::default() }.curl(url, &[&route, args].concat()).await
 }
 
 /// Returns the cluster's id.
-async fn until_healthy(release: &Release) -> String {
-    let health = socket(release).does("cluster health --wait=3m").await;
+async fn until_healthy(release: &HelmRelease) -> String {
+    let health = socket(release).run("cluster health --wait=3m").await;
     assert!(health.contains("3 nodes are ready") && !health.contains("unsecured"), "{health}");
-    let status: Value = socket(release).does("cluster status -o json").await.parse().unwrap();
+    let status: Value = socket(release).run("cluster status -o json").await.parse().unwrap();
     text(&status["id"]).to_owned()
 }

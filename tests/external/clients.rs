@@ -1,20 +1,20 @@
-//! Builds and installs the client packages as `docs/guides/send-events.md` says, and runs that page's programs. Each package then delivers
-//! 10,000 events while a leader is killed.
+//! Builds and installs the client packages as `docs/guides/send-events.md` says, and runs that page's programs. Each
+//! package then delivers 10,000 events while a leader is killed.
 
 use std::path::Path;
 
 use baton_client::Client;
-use baton_local_cluster::{Config, Elections, LocalCluster};
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
 use baton_wire::json::from_pb;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::page;
 use tests::waiting::eventually;
 
 use crate::Skipped;
-use crate::harness::{FILE_SINK, Node, life};
+use crate::harness::{FILE_SINK, NodeProcess, read_timeline};
 use crate::shell::{require, run};
 
 /// A customer's second event in a call is refused, so the client must retry it.
@@ -49,35 +49,39 @@ pub(crate) async fn python() -> Result<String, Skipped> {
 }
 
 async fn check(Language { heading, probe, customer, tests }: Language) -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let text = page::read("docs/guides/send-events.md");
-    require(folder.path(), probe).await?;
+    require(directory.path(), probe).await?;
     let [("sh", install), (language, program), ("sh", start), ("text", output)] =
         page::blocks(page::section(&text, heading))[..]
     else {
         panic!("{heading}: expected what to install, a program, how to run it, and what it prints");
     };
-    run(folder.path(), &format!("{PREPARE}\ncd shop\n{install}")).await;
-    let shop = folder.path().join("shop");
+    run(directory.path(), &format!("{PREPARE}\ncd shop\n{install}")).await;
+    let shop = directory.path().join("shop");
     let file = shop.join(start.split(' ').next_back().unwrap());
 
-    let node = Node::start_with(&format!("{FILE_SINK}{BUSY}")).await;
+    let node = NodeProcess::start_with(&format!("{FILE_SINK}{BUSY}")).await;
     let plain = program.lines().find(|line| line.contains("127.0.0.1:7400")).unwrap();
     std::fs::write(&file, program.replace("127.0.0.1:7400", node.endpoint())).unwrap();
     assert_eq!(run(&shop, start).await, output);
     assert_eq!(run(&shop, start).await, output.replace(" accepted", " duplicate"));
-    knows(&node, customer, output).await;
+    assert_ingested(&node, customer, output).await;
     drop(node);
 
-    let mut config =
-        Config { closed: true, shard_count: 3, elections: Some(Elections::CALM), ..Config::new(baton(), 3) };
+    let mut config = LocalClusterConfig {
+        secured: true,
+        shard_count: 3,
+        elections: Some(ElectionTimeouts::RELAXED),
+        ..LocalClusterConfig::new(baton(), 3)
+    };
     // Most batches then have events to retry, which later batches must not overtake.
     config.every_node.settings = "actors.customer_queue_max = 16".parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
-    let admin = Caller::admin(&cluster, 1);
+    let admin = TestCaller::admin(&cluster, 1);
     admin.until_settled().await;
-    std::fs::copy(cluster.authority().unwrap(), shop.join("ca.pem")).unwrap();
-    let key = admin.does("key create shop --role ingest,read").await;
+    std::fs::copy(cluster.ca_certificate().unwrap(), shop.join("ca.pem")).unwrap();
+    let key = admin.run("key create shop --role ingest,read").await;
     let endpoints = cluster.endpoints().join(",");
     let exports = format!("export BATON_KEY={key} BATON_CA=ca.pem BATON_ENDPOINT={endpoints}");
     let blocks = page::blocks(page::section(&text, "TLS and API keys"));
@@ -86,7 +90,7 @@ async fn check(Language { heading, probe, customer, tests }: Language) -> Result
         .unwrap();
     assert_eq!(run(&shop, &format!("{exports}\n{start}")).await, output);
 
-    admin.does("feed create shop --types event").await;
+    admin.run("feed create shop --types event").await;
     outlives_a_leader(&mut cluster, &shop, &format!("{exports}\n{tests}")).await;
     Ok(format!("{EVENTS} events arrived once and in order"))
 }
@@ -94,7 +98,7 @@ async fn check(Language { heading, probe, customer, tests }: Language) -> Result
 /// Each node leads one shard. During the election a client tries the nodes in turn, so it also calls the dead one.
 #[expect(clippy::disallowed_methods, reason = "the nodes record their decisions by the same clock")]
 async fn outlives_a_leader(cluster: &mut LocalCluster, shop: &Path, commands: &str) {
-    let client = Caller::admin(cluster, 1).client();
+    let client = TestCaller::admin(cluster, 1).client();
     let kill = async {
         eventually("the first events arrive", async || numbers(&client, 0).await.pop()).await;
         cluster.node_mut(2).kill().await.unwrap();
@@ -117,15 +121,15 @@ async fn numbers(client: &Client, customer: usize) -> Vec<(usize, jiff::Timestam
     timeline.unwrap_or_default().entries.into_iter().rev().filter_map(numbered).collect()
 }
 
-/// The node knows what the program said of its customer, in that order.
-async fn knows(node: &Node, customer: &str, output: &str) {
+/// Asserts that the node has what the program sent for its customer, in order.
+async fn assert_ingested(node: &NodeProcess, customer: &str, output: &str) {
     let asked = node.command(&["customer", "get", customer]).await;
     let profile: Value = serde_json::from_slice(&asked.stdout).unwrap();
     assert_eq!(profile["traits"]["email"], format!("{customer}@example.com"), "{profile}");
-    let life = life(node.connection(), customer).await;
+    let timeline = read_timeline(node.connection(), customer).await;
     let sent: Vec<&str> = output.lines().map(|line| line.split(' ').next().unwrap()).collect();
-    assert_eq!(life.message_ids().collect::<Vec<_>>(), sent);
-    let order = from_pb(life.entries[1].event.as_ref().unwrap());
+    assert_eq!(timeline.message_ids().collect::<Vec<_>>(), sent);
+    let order = from_pb(timeline.entries[1].event.as_ref().unwrap());
     assert_eq!(order["name"], "Order Completed");
     let properties = &order["properties"];
     assert_eq!((&properties["total"], &properties["items"]), (&json!(42.5), &json!([{"sku": "tea", "quantity": 2}])));

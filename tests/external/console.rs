@@ -1,116 +1,122 @@
-//! The console in Chromium: on the cluster that `baton demo --keep` leaves, and on one with troubles. `console/walk.mjs` clicks through both,
-//! and audits their pages with axe. With `BATON_SCREENSHOTS=FOLDER` it writes the pictures of the manual there.
+//! Tests the console in Chromium, on the cluster from `baton demo --keep` and on one with approvals, dead letters and a
+//! parked customer. `console/walk.mjs` clicks through both, and audits the pages with axe. `BATON_SCREENSHOTS` names a
+//! directory for the manual's screenshots.
 
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use baton_local_cluster::Port;
+use baton_local_cluster::ReservedPort;
 use serde_json::json;
 use tests::binary::baton;
-use tests::troubles::{ODD, Troubles};
+use tests::console_fixture::{ConsoleFixture, HOSTILE_STRINGS};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 use crate::Skipped;
-use crate::mail_server::MailServer;
+use crate::mail_server::EximServer;
 
 const INSTALL: &str = "command -v chromium || { echo 'there is no chromium' >&2; exit 1; }
 echo {} > package.json
 npm install --ignore-scripts --no-audit --no-fund playwright-core@1.66.1 axe-core@4.14.1 @modelcontextprotocol/sdk@1 oidc-provider@9.16.1 postal-mime@2.4.4";
 
-/// For the packages, and again for the demo.
+/// The timeout for installing the packages, and for the demo.
 const WAIT_MAX: Duration = Duration::from_mins(10);
 
 pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
-    let (installed, (_demo, said), mut troubles) =
-        tokio::join!(install(folder.path()), demo(folder.path()), Troubles::with_spare(1, 1));
+    let directory = tempfile::tempdir().unwrap();
+    let (installed, (_demo, output), mut fixture) =
+        tokio::join!(install(directory.path()), demo(directory.path()), ConsoleFixture::with_spare(1, 1));
     installed?;
     // A node without replicas, for an alarm and a plan.
-    troubles.admin.does("cluster pause-balancer --for 1h --reason tests").await;
-    troubles.cluster.node_mut(2).start().unwrap();
-    troubles.cluster.node_mut(2).wait_until_ready(WAIT_MAX).await.unwrap();
+    fixture.admin.run("cluster pause-balancer --for 1h --reason tests").await;
+    fixture.cluster.node_mut(2).start().unwrap();
+    fixture.cluster.node_mut(2).wait_until_ready(WAIT_MAX).await.unwrap();
     let mut keys = json!({});
     for role in ["read", "author", "approver", "operator", "privacy", "admin"] {
-        keys[role] = troubles.admin.does(&format!("key create {role}s --role {role}")).await.into();
+        keys[role] = fixture.admin.run(&format!("key create {role}s --role {role}")).await.into();
     }
-    let admin = &troubles.admin;
-    let key = troubles.admin.does("key create proposers --role proposer").await;
-    let assistant = json!({"baton": baton(), "endpoint": admin.endpoint, "ca": admin.authority, "key": key});
-    let stage =
-        json!({"assistant": assistant, "demo": said, "troubles": troubles.console(1), "keys": keys, "odd": ODD});
-    Ok(walk(folder.path(), include_str!("console/walk.mjs"), &stage).await)
+    let admin = &fixture.admin;
+    let key = fixture.admin.run("key create proposers --role proposer").await;
+    let assistant = json!({"baton": baton(), "endpoint": admin.endpoint, "ca": admin.ca_certificate, "key": key});
+    let setup = json!({"assistant": assistant, "demo": output, "troubles": fixture.console(1), "keys": keys, "odd": HOSTILE_STRINGS});
+    Ok(run_script(directory.path(), include_str!("console/walk.mjs"), &setup).await)
 }
 
-/// `console/work.mjs` does the tasks of marketers and support agents on a node of its own, with an independent identity provider.
+/// `console/work.mjs` does the tasks of marketers and support agents on a node of its own, with an independent identity
+/// provider.
 pub(crate) async fn work_gets_done() -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
-    let ports = [(); 5].map(|()| Port::reserve().unwrap());
-    install(folder.path()).await?;
-    std::fs::write(folder.path().join("shop.mjs"), include_str!("console/shop.mjs")).unwrap();
-    let stage = json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port())});
-    Ok(walk(folder.path(), include_str!("console/work.mjs"), &stage).await)
+    let directory = tempfile::tempdir().unwrap();
+    let ports = [(); 5].map(|()| ReservedPort::reserve().unwrap());
+    install(directory.path()).await?;
+    std::fs::write(directory.path().join("shop.mjs"), include_str!("console/shop.mjs")).unwrap();
+    let setup = json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port())});
+    Ok(run_script(directory.path(), include_str!("console/work.mjs"), &setup).await)
 }
 
 /// `console/campaigns.mjs` takes mistakes back, on a node with a real clock and a rate-limited provider.
 pub(crate) async fn a_broadcast_is_corrected() -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
-    let ports = [(); 3].map(|()| Port::reserve().unwrap());
-    install(folder.path()).await?;
-    let stage = json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port())});
-    Ok(walk(folder.path(), include_str!("console/campaigns.mjs"), &stage).await)
+    let directory = tempfile::tempdir().unwrap();
+    let ports = [(); 3].map(|()| ReservedPort::reserve().unwrap());
+    install(directory.path()).await?;
+    let setup = json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port())});
+    Ok(run_script(directory.path(), include_str!("console/campaigns.mjs"), &setup).await)
 }
 
 /// `console/onboarding.mjs` goes from an empty `baton dev` to a newsletter and a sign-up form, with a real mail server.
 pub(crate) async fn a_company_starts() -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
-    let ports = [(); 2].map(|()| Port::reserve().unwrap());
-    install(folder.path()).await?;
-    let server = MailServer::start().await?;
-    std::fs::write(folder.path().join("subscribers.xlsx"), include_bytes!("console/subscribers.xlsx")).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let ports = [(); 2].map(|()| ReservedPort::reserve().unwrap());
+    install(directory.path()).await?;
+    let server = EximServer::start().await?;
+    std::fs::write(directory.path().join("subscribers.xlsx"), include_bytes!("console/subscribers.xlsx")).unwrap();
     let numbers = ports.each_ref().map(|port| port.address().port());
-    let stage = json!({"baton": baton(), "ports": numbers, "smtp": server.port, "mail": server.folder.path()});
-    Ok(walk(folder.path(), include_str!("console/onboarding.mjs"), &stage).await)
+    let setup = json!({"baton": baton(), "ports": numbers, "smtp": server.port, "mail": server.directory.path()});
+    Ok(run_script(directory.path(), include_str!("console/onboarding.mjs"), &setup).await)
 }
 
-/// `console/conversations.mjs` follows an angry customer from a campaign to a survey, with the manual's documents and a real model.
+/// `console/conversations.mjs` follows an angry customer from a campaign to a survey, with the manual's documents and a
+/// real model.
 pub(crate) async fn an_agent_answers() -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
-    let ports = [(); 5].map(|()| Port::reserve().unwrap());
+    let directory = tempfile::tempdir().unwrap();
+    let ports = [(); 5].map(|()| ReservedPort::reserve().unwrap());
     let _server = crate::embeddings::serve(ports[4].address(), "mean").await?;
-    install(folder.path()).await?;
+    install(directory.path()).await?;
     let guides = ["classifiers", "conversations"].map(|name| tests::page::read(&format!("docs/guides/{name}.md")));
-    let stage =
+    let setup =
         json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port()), "guides": guides});
-    Ok(walk(folder.path(), include_str!("console/conversations.mjs"), &stage).await)
+    Ok(run_script(directory.path(), include_str!("console/conversations.mjs"), &setup).await)
 }
 
 /// `console/sign-on.mjs` tries the manual's paragraph about each identity provider.
 pub(crate) async fn each_provider_signs_users_in() -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
-    let ports = [(); 4].map(|()| Port::reserve().unwrap());
-    install(folder.path()).await?;
+    let directory = tempfile::tempdir().unwrap();
+    let ports = [(); 4].map(|()| ReservedPort::reserve().unwrap());
+    install(directory.path()).await?;
     let manual = tests::page::read("docs/guides/console.md");
-    let stage =
+    let setup =
         json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port()), "manual": manual});
-    Ok(walk(folder.path(), include_str!("console/sign-on.mjs"), &stage).await)
+    Ok(run_script(directory.path(), include_str!("console/sign-on.mjs"), &setup).await)
 }
 
 /// Runs a script beside the installed packages, and returns its output.
-pub(crate) async fn walk(folder: &Path, script: &str, stage: &serde_json::Value) -> String {
-    std::fs::write(folder.join("walk.mjs"), script).unwrap();
-    std::fs::write(folder.join("browser.mjs"), include_str!("console/browser.mjs")).unwrap();
+pub(crate) async fn run_script(directory: &Path, script: &str, setup: &serde_json::Value) -> String {
+    std::fs::write(directory.join("walk.mjs"), script).unwrap();
+    std::fs::write(directory.join("browser.mjs"), include_str!("console/browser.mjs")).unwrap();
     let mut walk = Command::new("node");
-    walk.arg("walk.mjs").env("STAGE", stage.to_string()).current_dir(folder).stdout(Stdio::piped()).kill_on_drop(true);
+    walk.arg("walk.mjs")
+        .env("STAGE", setup.to_string())
+        .current_dir(directory)
+        .stdout(Stdio::piped())
+        .kill_on_drop(true);
     let walked = walk.spawn().unwrap().wait_with_output().await.unwrap();
     assert!(walked.status.success(), "the script failed: see its error above");
     String::from_utf8_lossy(&walked.stdout).trim().to_owned()
 }
 
-pub(crate) async fn install(folder: &Path) -> Result<(), Skipped> {
-    let installing = Command::new("sh").args(["-e", "-c", INSTALL]).current_dir(folder).kill_on_drop(true).output();
+pub(crate) async fn install(directory: &Path) -> Result<(), Skipped> {
+    let installing = Command::new("sh").args(["-e", "-c", INSTALL]).current_dir(directory).kill_on_drop(true).output();
     let why = match timeout(WAIT_MAX, installing).await.map(Result::unwrap) {
         Ok(installed) if installed.status.success() => return Ok(()),
         Ok(installed) => String::from_utf8_lossy(&installed.stderr).into_owned(),
@@ -120,10 +126,13 @@ pub(crate) async fn install(folder: &Path) -> Result<(), Skipped> {
     Err(Skipped(why))
 }
 
-/// The demo once it has played, and the link that it prints.
-async fn demo(folder: &Path) -> (Child, String) {
+/// Runs the demo, and returns its process and the link that it prints.
+async fn demo(directory: &Path) -> (Child, String) {
     let mut demo = Command::new(baton());
-    demo.args(["demo", "--keep", "--customers", "120"]).env("TMPDIR", folder).stderr(Stdio::piped()).kill_on_drop(true);
+    demo.args(["demo", "--keep", "--customers", "120"])
+        .env("TMPDIR", directory)
+        .stderr(Stdio::piped())
+        .kill_on_drop(true);
     let mut demo = demo.spawn().unwrap();
     let mut lines = BufReader::new(demo.stderr.as_mut().unwrap()).lines();
     loop {

@@ -1,4 +1,4 @@
-//! A disk that becomes full: first slowly, so that the watermark is met, then at once and to the last byte.
+//! Fills one node's disk: first slowly past the free-space watermark, and then suddenly and completely.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use baton_wire::pb::v1::event_result::Result as Answer;
 use serde_json::json;
 
 use crate::Skipped;
-use crate::harness::{FILE_SINK, Node, apply, eventually, get, ingest, life, track};
+use crate::harness::{FILE_SINK, NodeProcess, apply, eventually, get, ingest, read_timeline, track};
 use crate::small_disk::SmallDisk;
 
 /// Room for two segments of the log, the reserve and the records.
@@ -17,13 +17,13 @@ const DISK_MIB: usize = 512;
 /// What must stay free.
 const WATERMARK_MIB: usize = 96;
 
-/// Between two bites: the node looks at its disk every second, and the watermark is far more than is taken in that time.
-const TAKE_EVERY: Duration = Duration::from_millis(100);
+/// The node checks its disk every second, and far less than the watermark is filled in that time.
+const FILL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How long the disk stays full to the last byte: longer than the node takes between two looks at it.
+/// How long the disk stays completely full: longer than the interval of the node's disk checks.
 const FULL_FOR: Duration = Duration::from_secs(4);
 
-/// A node that goes on by itself is ready after this time: two looks at the disk.
+/// The time for a node to recover by itself: two disk checks.
 const RECOVERY_MAX: Duration = Duration::from_secs(2);
 
 /// As the node of these tests is configured.
@@ -63,91 +63,92 @@ struct Client {
 }
 
 pub(crate) async fn a_full_disk_is_refused_in_time() -> Result<String, Skipped> {
-    let folder = Node::folder();
-    let disk = SmallDisk::mount(&folder.path().join("data"), DISK_MIB).await?;
-    let launcher = disk.launcher(folder.path());
-    let mut node = Node::start_in(folder, launcher, &format!("free_min_mib = {WATERMARK_MIB}\n{FILE_SINK}")).await;
+    let directory = NodeProcess::directory();
+    let disk = SmallDisk::mount(&directory.path().join("data"), DISK_MIB).await?;
+    let launcher = disk.launcher(directory.path());
+    let mut node =
+        NodeProcess::start_in(directory, launcher, &format!("free_min_mib = {WATERMARK_MIB}\n{FILE_SINK}")).await;
     apply(&node, DOCUMENTS).await;
     let mut client = Client::default();
     assert_eq!(client.send(&node).await, Vec::<String>::new(), "there is room");
 
-    slowly(&node, &disk, &mut client).await;
-    client.all_there(&node).await;
+    fill_slowly(&node, &disk, &mut client).await;
+    client.assert_all_stored(&node).await;
 
-    let is_well = at_once(&mut node, &disk, &mut client).await;
+    let is_well = fill_at_once(&mut node, &disk, &mut client).await;
     if !is_well {
         node.start_again().await;
     }
     for _ in 0..2 {
-        client.is_taken(&node).await;
-        client.all_there(&node).await;
+        client.wait_until_accepted(&node).await;
+        client.assert_all_stored(&node).await;
         node.kill().await;
         node.start_again().await;
     }
-    client.all_there(&node).await;
+    client.assert_all_stored(&node).await;
     let way = if is_well { "by itself" } else { "after a restart" };
     Ok(format!("{} of {} events were acknowledged; the node went on {way}", client.acknowledged.len(), client.sent))
 }
 
-/// The watermark is met: events are refused with a word that says why, and taken again once there is room, by the same process. That
-/// holds also if others take the rest of the disk, and checkpoints fall due.
-async fn slowly(node: &Node, disk: &SmallDisk, client: &mut Client) {
-    let mut balloon = disk.balloon();
-    balloon.take(disk.free_mib().await - WATERMARK_MIB - 4);
+/// Below the watermark, events must be refused with a reason, and accepted again without a restart once there is space.
+/// This also applies if the disk then fills completely while checkpoints are due.
+async fn fill_slowly(node: &NodeProcess, disk: &SmallDisk, client: &mut Client) {
+    let mut filler = disk.filler();
+    filler.grow(disk.free_mib().await - WATERMARK_MIB - 4);
     eventually("the watermark refuses events", async || {
-        balloon.take(1);
-        tokio::time::sleep(TAKE_EVERY).await;
+        filler.grow(1);
+        tokio::time::sleep(FILL_INTERVAL).await;
         let refused = client.send(node).await;
         (!refused.is_empty()).then(|| assert!(refused.iter().all(|reason| reason == "disk_full"), "{refused:?}"))
     })
     .await;
-    says_it_is_full(node).await;
+    expect_disk_full(node).await;
     assert!(disk.free_mib().await > 0, "it was refused in time");
     // A checkpoint that has begun has room to end.
-    balloon.take(disk.free_mib().await.saturating_sub(8));
+    filler.grow(disk.free_mib().await.saturating_sub(8));
     tokio::time::sleep(CHECKPOINT_EVERY).await;
-    assert!(balloon.take(DISK_MIB), "the disk is full");
+    assert!(filler.grow(DISK_MIB), "the disk is full");
     tokio::time::sleep(2 * CHECKPOINT_EVERY).await;
-    says_it_is_full(node).await;
-    drop(balloon);
-    client.is_taken(node).await;
+    expect_disk_full(node).await;
+    drop(filler);
+    client.wait_until_accepted(node).await;
     eventually("the node is ready again", async || {
         (get(node.http(), "/readyz").await.unwrap().status == 200).then_some(())
     })
     .await;
 }
 
-/// The disk is full to the last byte, in the middle of the work, and stays so for a while. Says whether the node is ready once there is room.
-/// If not, it has ended.
-async fn at_once(node: &mut Node, disk: &SmallDisk, client: &mut Client) -> bool {
-    let mut balloon = disk.balloon();
+/// Fills the disk completely for a while, under load. Returns `true` if the node is ready once there is space, and
+/// `false` if it exited.
+async fn fill_at_once(node: &mut NodeProcess, disk: &SmallDisk, client: &mut Client) -> bool {
+    let mut filler = disk.filler();
     let full_until = tokio::time::Instant::now() + FULL_FOR;
     while tokio::time::Instant::now() < full_until {
-        // Also what the node gives up meanwhile.
-        assert!(balloon.take(DISK_MIB), "the disk is full");
+        // Also fill any space that the node frees.
+        assert!(filler.grow(DISK_MIB), "the disk is full");
         client.send(node).await;
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    let lives = !node.has_ended();
+    let lives = !node.has_exited();
     if lives {
-        says_it_is_full(node).await;
+        expect_disk_full(node).await;
     }
-    drop(balloon);
+    drop(filler);
     tokio::time::sleep(RECOVERY_MAX).await;
     let is_well = get(node.http(), "/readyz").await.is_ok_and(|answer| answer.status == 200);
-    assert!(is_well || node.has_ended(), "it stays and is not ready");
+    assert!(is_well || node.has_exited(), "it stays and is not ready");
     is_well
 }
 
-async fn says_it_is_full(node: &Node) {
+async fn expect_disk_full(node: &NodeProcess) {
     let told = get(node.http(), "/readyz").await.unwrap();
     assert!(told.status == 503 && told.body.contains("disk_full"), "{told:?}");
     assert_eq!(get(node.http(), "/livez").await.unwrap().status, 200);
 }
 
 impl Client {
-    /// Sends a batch of new events; gives the reasons of those that were not taken.
-    async fn send(&mut self, node: &Node) -> Vec<String> {
+    /// Sends a batch of new events, and returns the reasons for those that were not accepted.
+    async fn send(&mut self, node: &NodeProcess) -> Vec<String> {
         let batch: Vec<pb::Event> = (0..BATCH).map(|_| self.event()).collect();
         let mut refused = Vec::new();
         let answers = match ingest(node.connection(), batch.clone()).await {
@@ -173,16 +174,16 @@ impl Client {
         track(&format!("customer-{}", self.sent % CUSTOMERS), &format!("event-{}", self.sent), "Asked", &properties)
     }
 
-    /// Waits until a batch is taken as a whole.
-    async fn is_taken(&mut self, node: &Node) {
+    /// Waits until a whole batch is accepted.
+    async fn wait_until_accepted(&mut self, node: &NodeProcess) {
         eventually("events are taken again", async || self.send(node).await.is_empty().then_some(())).await;
     }
 
-    /// Whatever was acknowledged is there, once.
-    async fn all_there(&self, node: &Node) {
+    /// Asserts that every acknowledged event is stored once.
+    async fn assert_all_stored(&self, node: &NodeProcess) {
         let mut there = BTreeSet::new();
         for customer in (0..CUSTOMERS).map(|number| format!("customer-{number}")) {
-            for message_id in life(node.connection(), &customer).await.message_ids() {
+            for message_id in read_timeline(node.connection(), &customer).await.message_ids() {
                 let is_new = there.insert((customer.clone(), message_id.to_owned()));
                 assert!(is_new, "{message_id} of {customer} is there twice");
             }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::page;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
@@ -44,8 +44,8 @@ pub(crate) async fn its_counts_equal_the_statistics() -> Result<String, Skipped>
             break endpoint.to_owned();
         }
     };
-    let caller = Caller::to(endpoint.clone());
-    let export = async |name| caller.does(&format!("export {}", directory.join(name).display())).await;
+    let caller = TestCaller::new(endpoint.clone());
+    let export = async |name| caller.run(&format!("export {}", directory.join(name).display())).await;
 
     for _ in 0..KILLS {
         kill_an_export(&endpoint, &directory.join("export")).await;
@@ -72,7 +72,7 @@ pub(crate) async fn its_counts_equal_the_statistics() -> Result<String, Skipped>
     compare_events(directory, &names).await;
 
     let erased = &query(directory, "SELECT customer_id FROM changes WHERE kind = 'merged'").await[0]["customer_id"];
-    caller.does(&format!("customer erase {} --reason ticket", erased.as_str().unwrap())).await;
+    caller.run(&format!("customer erase {} --reason ticket", erased.as_str().unwrap())).await;
     export("export").await;
     for (_, sql) in queries("Query with DuckDB").chain(queries("Merged customers")) {
         assert!(!query(directory, sql).await.is_empty(), "{sql}");
@@ -109,12 +109,12 @@ async fn kill_an_export(endpoint: &str, to: &Path) {
 }
 
 /// The demo reports no outcomes. These concern customers whom the interrupted pass has left behind, and some repeat.
-async fn report_outcomes(caller: &Caller, directory: &Path) {
+async fn report_outcomes(caller: &TestCaller, directory: &Path) {
     let sent = "SELECT customer_id || ' ' || message_id AS ids FROM decisions WHERE fate = 'accepted' LIMIT 18";
     let statuses = ["delivered opened opened", "clicked", "bounced"].into_iter().cycle();
     for (message, statuses) in query(directory, sent).await.iter().zip(statuses) {
         for status in statuses.split(' ') {
-            caller.does(&format!("message report {} {status}", message["ids"].as_str().unwrap())).await;
+            caller.run(&format!("message report {} {status}", message["ids"].as_str().unwrap())).await;
         }
     }
 }

@@ -3,16 +3,16 @@
 use std::net::SocketAddr;
 use std::process::Stdio;
 
-use baton_local_cluster::{Port, get};
+use baton_local_cluster::{ReservedPort, get};
 use baton_wire::json::from_pb;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::track;
 use tests::waiting::eventually;
 use tokio::process::{Child, Command};
 
-use crate::harness::{Node, accepted, life};
+use crate::harness::{NodeProcess, accepted, read_timeline};
 use crate::{Skipped, shell};
 
 const CLASSIFIER: &str = "
@@ -45,20 +45,21 @@ fn writes(customer: &str, text: &str) -> pb::Event {
 }
 
 /// What is stored with the customer's first event.
-async fn result(node: &Node, customer: &str) -> Value {
-    from_pb(life(node.connection(), customer).await.entries[0].event.as_ref().unwrap())["context"]["classifiers"]["intent"].take()
+async fn result(node: &NodeProcess, customer: &str) -> Value {
+    from_pb(read_timeline(node.connection(), customer).await.entries[0].event.as_ref().unwrap())["context"]["classifiers"]["intent"].take()
 }
 
 pub(crate) async fn they_label_texts_and_fall_back() -> Result<String, Skipped> {
-    let port = Port::reserve().unwrap();
+    let port = ReservedPort::reserve().unwrap();
     let mut server = serve(port.address(), "mean").await?;
     let node =
-        Node::start_with(&format!("[embeddings]\nurl = 'http://{}/v1'\ntimeout_ms = 2000", port.address())).await;
-    let caller = Caller::to(node.endpoint().to_owned());
+        NodeProcess::start_with(&format!("[embeddings]\nurl = 'http://{}/v1'\ntimeout_ms = 2000", port.address()))
+            .await;
+    let caller = TestCaller::new(node.endpoint().to_owned());
     let prints = async |command, part: &str| {
-        eventually(part, async || caller.tries(command).await.ok().filter(|output| output.contains(part))).await
+        eventually(part, async || caller.try_run(command).await.ok().filter(|output| output.contains(part))).await
     };
-    caller.applies(CLASSIFIER).await;
+    caller.apply(CLASSIFIER).await;
     prints("model classify intent courier", "ahead of billing").await;
     let imported = pb::Event { historical: true, ..writes("imported", "The courier never came") };
     let keyword = track("stops", "1", "Message Received", &json!({"text": "STOP", "keyword": "stop"}));
@@ -73,8 +74,8 @@ pub(crate) async fn they_label_texts_and_fall_back() -> Result<String, Skipped> 
     let examples = directory.path().join("examples.csv");
     std::fs::write(&examples, "text,label\nHow long should tea steep?,brewing\nHow hot must the water be?,brewing\n")
         .unwrap();
-    caller.does(&format!("model upload intent {}", examples.display())).await;
-    caller.does("proposal approve 1").await;
+    caller.run(&format!("model upload intent {}", examples.display())).await;
+    caller.run("proposal approve 1").await;
     prints("model classify intent kettle", "brewing").await;
     prints("model show intent", "all-MiniLM-L6-v2").await;
 
@@ -92,7 +93,7 @@ pub(crate) async fn they_label_texts_and_fall_back() -> Result<String, Skipped> 
     let _other = serve(port.address(), "cls").await?;
     prints("cluster health", "another model").await;
     prints("model classify intent kettle", "no label").await;
-    caller.does("delete fit intent").await;
+    caller.run("delete fit intent").await;
     prints("model classify intent courier", "similarity").await;
     Ok("by descriptions and examples, and by words while the model is slow or another".to_owned())
 }

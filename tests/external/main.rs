@@ -1,18 +1,17 @@
-//! What needs more of the machine than a process may take for granted. A case that cannot run here says why, and the last
-//! line says how many did not; with `--require-external` they count as failed:
-//! `cargo test -p tests --test external -- --require-external`.
+//! Tests that need additional software or privileges. A case that cannot run prints why, and the last line counts the
+//! skipped cases. To treat them as failures, run `cargo test -p tests --test external -- --require-external`.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod brokers;
 mod chart;
 mod clients;
+mod cluster_disks_full;
 mod console;
 mod disk_full;
 mod duckdb;
 mod embeddings;
-mod full_disks_of_a_cluster;
-mod low_disk_of_a_leader;
+mod leader_disk_low;
 mod mail_server;
 mod observability;
 mod packages;
@@ -42,8 +41,8 @@ mod harness {
 
     pub(crate) use answers::{accepted, ingest};
     pub(crate) use documents::apply;
-    pub(crate) use life::life;
-    pub(crate) use node::{FILE_SINK, Node};
+    pub(crate) use life::read_timeline;
+    pub(crate) use node::{FILE_SINK, NodeProcess};
     pub(crate) use tests::events::{identify, track};
     pub(crate) use tests::waiting::eventually;
 }
@@ -53,29 +52,31 @@ use std::io::Write;
 use std::pin::Pin;
 use std::process::ExitCode;
 
-use tests::broker::Kind;
-use tests::selection::Selection;
+use tests::broker::TestBrokerKind;
+use tests::selection::TestSelection;
 
-/// What the machine does not allow.
+/// Why a case cannot run on this machine.
 struct Skipped(String);
 
-type Running = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
+type CaseFuture = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
 
-/// A name, and what runs under it. It gives a line for people.
-type Case = (&'static str, fn() -> Running);
+/// A test's name and function, which returns a summary line.
+type Case = (&'static str, fn() -> CaseFuture);
 
-/// All there is. A case that fails panics.
+/// All test cases. A case fails by panicking.
 const CASES: [Case; 47] = [
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
     ("a_leader_without_room_gives_its_leads_away", || {
-        Box::pin(low_disk_of_a_leader::a_leader_without_room_gives_its_leads_away())
+        Box::pin(leader_disk_low::leader_low_on_space_transfers_leadership())
     }),
     ("a_cluster_goes_on_after_all_its_disks_were_full", || {
-        Box::pin(full_disks_of_a_cluster::a_cluster_goes_on_after_all_its_disks_were_full())
+        Box::pin(cluster_disks_full::cluster_recovers_from_full_disks())
     }),
-    ("each_mail_arrives_once_or_says_why_not", || Box::pin(mail_server::each_mail_arrives_once_or_says_why_not())),
+    ("each_mail_arrives_once_or_says_why_not", || {
+        Box::pin(mail_server::each_email_arrives_once_or_fails_with_a_reason())
+    }),
     ("what_the_kernel_holds_of_a_failed_disk_is_forgotten", || {
-        Box::pin(page_cache::what_the_kernel_holds_of_a_failed_disk_is_forgotten())
+        Box::pin(page_cache::page_cache_is_dropped_after_a_disk_failure())
     }),
     ("a_backup_in_a_bucket_comes_back_whole", || Box::pin(s3_server::a_backup_in_a_bucket_comes_back_whole())),
     ("a_cluster_lost_in_a_campaign_is_restored_from_its_archive", || Box::pin(s3_server::disaster::run())),
@@ -96,30 +97,35 @@ const CASES: [Case; 47] = [
     ("a_company_starts_in_the_console", || Box::pin(console::a_company_starts())),
     ("each_identity_provider_signs_users_in", || Box::pin(console::each_provider_signs_users_in())),
     ("people_use_the_console_in_a_browser", || Box::pin(console::each_page_is_used())),
-    ("a_kafka_topic_outlives_its_readers", || Box::pin(brokers::crashes::each_record_counts_once(Kind::Kafka))),
-    ("a_nats_stream_outlives_its_readers", || Box::pin(brokers::crashes::each_record_counts_once(Kind::Nats))),
-    ("what_a_kafka_topic_has_lost_is_told", || Box::pin(brokers::offsets::lost_records_are_told(Kind::Kafka))),
-    ("what_a_nats_stream_has_lost_is_told", || Box::pin(brokers::offsets::lost_records_are_told(Kind::Nats))),
-    ("a_kafka_topic_is_read_on_after_a_restore", || Box::pin(brokers::offsets::a_restore_reads_on())),
+    ("a_kafka_topic_outlives_its_readers", || {
+        Box::pin(brokers::crashes::each_record_counts_once(TestBrokerKind::Kafka))
+    }),
+    ("a_nats_stream_outlives_its_readers", || {
+        Box::pin(brokers::crashes::each_record_counts_once(TestBrokerKind::Nats))
+    }),
+    ("what_a_kafka_topic_has_lost_is_told", || {
+        Box::pin(brokers::offsets::lost_records_are_reported(TestBrokerKind::Kafka))
+    }),
+    ("what_a_nats_stream_has_lost_is_told", || {
+        Box::pin(brokers::offsets::lost_records_are_reported(TestBrokerKind::Nats))
+    }),
+    ("a_kafka_topic_is_read_on_after_a_restore", || Box::pin(brokers::offsets::reading_resumes_after_a_restore())),
     ("a_nats_work_queue_keeps_what_is_not_durable", || Box::pin(brokers::nats::a_work_queue_is_emptied())),
-    (
-        "a_nats_work_queue_is_read_after_a_restore",
-        || Box::pin(brokers::nats::a_work_queue_is_read_on_after_a_restore()),
-    ),
+    ("a_nats_work_queue_is_read_after_a_restore", || Box::pin(brokers::nats::work_queue_resumes_after_a_restore())),
     ("a_rehearsal_reads_no_nats_stream", || {
         Box::pin(brokers::nats::an_archive_has_offsets_that_a_rehearsal_leaves_alone())
     }),
     ("an_old_nats_consumer_is_deleted_later", || Box::pin(brokers::nats::an_old_consumer_is_deleted_later())),
     ("nats_limits_are_followed", || Box::pin(brokers::nats::a_limit_on_pending_messages_is_followed())),
     ("a_recreated_kafka_topic_is_noticed", || {
-        Box::pin(brokers::offsets::a_recreated_topic_is_read_from_its_beginning(Kind::Kafka))
+        Box::pin(brokers::offsets::a_recreated_topic_is_read_from_its_beginning(TestBrokerKind::Kafka))
     }),
     ("a_recreated_nats_stream_is_noticed", || {
-        Box::pin(brokers::offsets::a_recreated_topic_is_read_from_its_beginning(Kind::Nats))
+        Box::pin(brokers::offsets::a_recreated_topic_is_read_from_its_beginning(TestBrokerKind::Nats))
     }),
     ("a_nats_header_in_latin1_blocks_nothing", || Box::pin(brokers::nats::a_header_that_is_not_utf8_blocks_nothing())),
-    ("nats_with_a_wrong_login_is_told", || Box::pin(brokers::nats::a_wrong_login_is_told())),
-    ("nodes_of_a_release_work_with_nodes_of_today", || Box::pin(released_nodes::they_work_with_nodes_of_today())),
+    ("nats_with_a_wrong_login_is_told", || Box::pin(brokers::nats::wrong_login_is_reported())),
+    ("nodes_of_a_release_work_with_nodes_of_today", || Box::pin(released_nodes::rolling_upgrade_from_the_release())),
     ("a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),
     ("cdnow_gives_the_second_purchases_of_its_file", || Box::pin(public_data::cdnow())),
     ("hillstrom_gives_the_rates_of_its_file", || Box::pin(public_data::hillstrom())),
@@ -135,7 +141,7 @@ const CASES: [Case; 47] = [
 ];
 
 fn main() -> anyhow::Result<ExitCode> {
-    let selection = Selection::parse(std::env::args().skip(1));
+    let selection = TestSelection::parse(std::env::args().skip(1));
     let mut out = std::io::stdout();
     // nextest lists the cases, and then runs each in a process of its own.
     if selection.has("--list") {

@@ -1,5 +1,5 @@
-//! A real Prometheus, from Debian's packages, with the rules and the dashboard of `cluster/observability` and the configuration of the
-//! manual, over three nodes that work.
+//! A real Prometheus, from Debian's packages, with the rules and the dashboard of `cluster/observability` and the
+//! configuration of the manual, over three nodes that work.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -7,11 +7,11 @@ use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{Config, Elections, LocalCluster, Port};
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig, ReservedPort};
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::enrolments::{self, TEMPLATE};
 use tests::events::track;
 use tests::page;
@@ -24,17 +24,17 @@ use crate::Skipped;
 use crate::harness::FILE_SINK;
 
 /// Rules, their tests, and the dashboard.
-const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../cluster/observability");
+const CONFIG_DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../cluster/observability");
 
-/// Often, so that there are rates soon.
-const OFTEN: &str = "global: {scrape_interval: 1s, evaluation_interval: 1s}\n";
+/// Makes rates available quickly.
+const SHORT_INTERVALS: &str = "global: {scrape_interval: 1s, evaluation_interval: 1s}\n";
 
 /// The panels that show nothing while all is well.
-const QUIET: [&str; 3] = ["Readiness problems", "API errors", "Event warnings"];
+const ERROR_PANELS: [&str; 3] = ["Readiness problems", "API errors", "Event warnings"];
 
-/// Between two batches of events, and after each question to Prometheus.
+/// The pauses after each batch of events, and after each query.
 const LOAD_EVERY: Duration = Duration::from_millis(200);
-const ASK_EVERY: Duration = Duration::from_millis(100);
+const QUERY_PAUSE: Duration = Duration::from_millis(100);
 
 pub(crate) async fn prometheus_takes_metrics_rules_and_dashboard() -> Result<String, Skipped> {
     if Command::new("promtool").arg("--version").output().await.is_err() {
@@ -43,13 +43,13 @@ pub(crate) async fn prometheus_takes_metrics_rules_and_dashboard() -> Result<Str
     for arguments in [["check", "rules", "alerts.yaml"], ["test", "rules", "alerts.test.yaml"]] {
         succeeded(&promtool(&arguments, "").await);
     }
-    let mut config = Config::new(baton(), 3);
+    let mut config = LocalClusterConfig::new(baton(), 3);
     config.shard_count = 6;
-    config.elections = Some(Elections::CALM);
+    config.elections = Some(ElectionTimeouts::RELAXED);
     config.every_node.settings = FILE_SINK.parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
     // An event that is retried while its shard changes leaders may be answered as a duplicate.
-    Caller::to(cluster.node(1).endpoint()).until_settled().await;
+    TestCaller::new(cluster.node(1).endpoint()).until_settled().await;
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
     let text = [TEMPLATE.to_owned(), enrolments::documents("app", "webhook", "Asked")].concat();
     let files = vec![pb::DocumentFile { name: "test.yaml".to_owned(), text }];
@@ -91,9 +91,9 @@ pub(crate) async fn prometheus_takes_metrics_rules_and_dashboard() -> Result<Str
 
 struct Prometheus {
     address: String,
-    _folder: tempfile::TempDir,
+    _directory: tempfile::TempDir,
     _process: Child,
-    _reserved: Port,
+    _reserved: ReservedPort,
 }
 
 impl Prometheus {
@@ -108,35 +108,35 @@ impl Prometheus {
             assert!(config.contains(&named), "{config}");
             config = config.replace(&named, &node.http().to_string());
         }
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("prometheus.yml"), format!("{OFTEN}{config}")).unwrap();
-        std::fs::copy(Path::new(FOLDER).join("alerts.yaml"), folder.path().join("alerts.yaml")).unwrap();
-        let port = Port::reserve().unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join("prometheus.yml"), format!("{SHORT_INTERVALS}{config}")).unwrap();
+        std::fs::copy(Path::new(CONFIG_DIRECTORY).join("alerts.yaml"), directory.path().join("alerts.yaml")).unwrap();
+        let port = ReservedPort::reserve().unwrap();
         let address = port.address();
         let mut command = Command::new("prometheus");
         command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"]);
-        command.arg(format!("--web.listen-address={address}")).current_dir(folder.path());
-        let log = std::fs::File::create(folder.path().join("log")).unwrap();
+        command.arg(format!("--web.listen-address={address}")).current_dir(directory.path());
+        let log = std::fs::File::create(directory.path().join("log")).unwrap();
         let process = command.stdout(Stdio::null()).stderr(log).kill_on_drop(true).spawn().unwrap();
-        Self { address: format!("http://{address}"), _folder: folder, _process: process, _reserved: port }
+        Self { address: format!("http://{address}"), _directory: directory, _process: process, _reserved: port }
     }
 
-    /// Each query of the dashboard gives something, but those of what is wrong.
+    /// Asserts that every dashboard query returns data, except in the error panels.
     async fn shows_every_panel(&self) -> usize {
-        let dashboard = std::fs::read_to_string(Path::new(FOLDER).join("dashboard.json")).unwrap();
+        let dashboard = std::fs::read_to_string(Path::new(CONFIG_DIRECTORY).join("dashboard.json")).unwrap();
         let dashboard: Value = serde_json::from_str(&dashboard).unwrap();
         let mut shown = 0;
         for panel in dashboard["panels"].as_array().unwrap().iter().filter(|panel| panel["type"] != "row") {
             let title = panel["title"].as_str().unwrap();
             for target in panel["targets"].as_array().unwrap() {
                 let query = target["expr"].as_str().unwrap().replace("$job", "baton").replace("$__rate_interval", "1m");
-                if QUIET.contains(&title) || query.contains("baton_provider_waiting_sends") {
+                if ERROR_PANELS.contains(&title) || query.contains("baton_provider_waiting_sends") {
                     self.query(&query).await;
                     continue;
                 }
                 eventually(&format!("the panel `{title}` shows {query}"), async || {
                     let answer = self.query(&query).await;
-                    // Of what did not happen lately there is no time that it took.
+                    // A latency is NaN if there were no recent samples.
                     answer.lines().any(|line| !line.contains("NaN")).then_some(())
                 })
                 .await;
@@ -152,8 +152,8 @@ impl Prometheus {
             let asked = promtool(&["query", "instant", &self.address, query], "").await;
             let refused = String::from_utf8_lossy(&asked.stderr).into_owned();
             assert!(!refused.contains("bad_data"), "{query}: {refused}");
-            // Nothing changes sooner, and each question is a process.
-            tokio::time::sleep(ASK_EVERY).await;
+            // Nothing changes sooner, and each query starts a process.
+            tokio::time::sleep(QUERY_PAUSE).await;
             asked.status.success().then(|| String::from_utf8(asked.stdout).unwrap().trim().to_owned())
         })
         .await
@@ -162,13 +162,18 @@ impl Prometheus {
 
 async fn promtool(arguments: &[&str], input: &str) -> Output {
     let mut command = Command::new("promtool");
-    command.args(arguments).current_dir(FOLDER).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+        .args(arguments)
+        .current_dir(CONFIG_DIRECTORY)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     let mut process = command.spawn().unwrap();
     process.stdin.take().unwrap().write_all(input.as_bytes()).await.unwrap();
     process.wait_with_output().await.unwrap()
 }
 
-/// What a program said that must have ended well.
+/// Asserts that a program succeeded, and returns its output.
 fn succeeded(output: &Output) -> String {
     let said = [&output.stdout[..], &output.stderr[..]].concat();
     let said = String::from_utf8_lossy(&said).trim().to_owned();
@@ -176,7 +181,7 @@ fn succeeded(output: &Output) -> String {
     said
 }
 
-/// The metrics of a node for those who read the plain format alone.
+/// Fetches a node's metrics in the plain text format.
 async fn plain_metrics(address: SocketAddr) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let request = "GET /metrics HTTP/1.1\r\nHost: node\r\nAccept: text/plain\r\nConnection: close\r\n\r\n";

@@ -19,10 +19,10 @@ const VERSIONED: [(&str, &str); 5] = [
 pub(crate) async fn they_run_the_demo() -> Result<String, Skipped> {
     let temporary = tempfile::tempdir().unwrap();
     let xtask = baton().with_file_name("xtask");
-    let folder = temporary.path();
+    let directory = temporary.path();
     let baton = baton().display();
     let xtask = xtask.display();
-    require(folder, &format!("dpkg-shlibdeps --version\ntest -x '{xtask}'")).await?;
+    require(directory, &format!("dpkg-shlibdeps --version\ntest -x '{xtask}'")).await?;
     // Compressing the symbols of a debug build would take most of the time.
     let build = format!(
         "strip -o stripped '{baton}'
@@ -31,12 +31,12 @@ pub(crate) async fn they_run_the_demo() -> Result<String, Skipped> {
         mkdir local && tar -xpf baton-{VERSION}-*.tar.gz --strip-components 1 -C local
         dpkg-deb --extract baton_{VERSION}_*.deb root"
     );
-    run(folder, &build).await;
-    assert_eq!(run(folder, "find local root -mindepth 1 ! -perm -o=r").await, "", "every user can read the files");
-    assert!(run(folder, "dpkg-deb --field *.deb Depends").await.contains("libc6 (>="));
-    run(folder, "root/usr/bin/baton config check --config root/etc/baton/node.toml").await;
+    run(directory, &build).await;
+    assert_eq!(run(directory, "find local root -mindepth 1 ! -perm -o=r").await, "", "every user can read the files");
+    assert!(run(directory, "dpkg-deb --field *.deb Depends").await.contains("libc6 (>="));
+    run(directory, "root/usr/bin/baton config check --config root/etc/baton/node.toml").await;
     for prefix in ["local", "root/usr"] {
-        let read = |path: &str| std::fs::read_to_string(folder.join(prefix).join(path)).expect(path);
+        let read = |path: &str| std::fs::read_to_string(directory.join(prefix).join(path)).expect(path);
         assert!(read("lib/systemd/system/baton.service").contains("ExecStart=baton serve"));
         assert!(read("share/bash-completion/completions/baton").contains("complete -F"));
         assert!(read("share/baton/proto/baton/v1/event.proto").contains("service EventService"));
@@ -44,7 +44,7 @@ pub(crate) async fn they_run_the_demo() -> Result<String, Skipped> {
         for (path, before) in VERSIONED {
             assert!(read(&format!("share/baton/{path}")).contains(&format!("{before}{VERSION}")), "{path}");
         }
-        let report = run(folder, &format!("{prefix}/bin/baton demo --customers 5")).await;
+        let report = run(directory, &format!("{prefix}/bin/baton demo --customers 5")).await;
         assert!(report.contains("post-purchase"), "{report}");
     }
     Ok(format!("both contain version {VERSION}"))

@@ -1,4 +1,5 @@
-//! After a failed sync the kernel holds bytes that never reached the disk. A node that ends for it has them forgotten.
+//! Tests evicting a directory's files from the page cache. A node does that after a failed sync, because the cache may
+//! then have bytes that never reached the disk.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,19 +10,19 @@ use crate::Skipped;
 
 const BYTES: usize = 1 << 20;
 
-pub(crate) async fn what_the_kernel_holds_of_a_failed_disk_is_forgotten() -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
-    let below = folder.path().join("below");
+pub(crate) async fn page_cache_is_dropped_after_a_disk_failure() -> Result<String, Skipped> {
+    let directory = tempfile::tempdir().unwrap();
+    let below = directory.path().join("below");
     let file = below.join("file");
     tokio::fs::create_dir(&below).await.unwrap();
     std::fs::write(&file, vec![1; BYTES]).unwrap();
     std::fs::File::open(&file).unwrap().sync_all().unwrap();
     let before = cached(&file)?;
     assert_eq!(before, BYTES, "it was just written");
-    evict(folder.path()).unwrap();
+    evict(directory.path()).unwrap();
     match cached(&file)? {
         0 => Ok(format!("{before} bytes were forgotten")),
-        left if left == before => Err(Skipped(format!("{} is on no disk", folder.path().display()))),
+        left if left == before => Err(Skipped(format!("{} is on no disk", directory.path().display()))),
         left => panic!("{left} bytes are left"),
     }
 }

@@ -1,19 +1,19 @@
-//! Public data sets give the same numbers through the API as from their files. They are not part of the repository: `BATON_DATA` names a
-//! directory with `cdnow/CDNOW_master.txt`, `hillstrom/customers.csv`, `online-retail/orders.csv`,
+//! Public data sets give the same numbers through the API as from their files. They are not part of the repository:
+//! `BATON_DATA` names a directory with `cdnow/CDNOW_master.txt`, `hillstrom/customers.csv`, `online-retail/orders.csv`,
 //! and `campaigns.csv` and `campaign-households.csv` in `complete-journey/`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use baton_client::Answer;
-use baton_local_cluster::{Config, LocalCluster};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use baton_model::bucket::HashVersion::V2;
 use baton_wire::pb::v1 as pb;
 use jiff::ToSpan;
 use jiff::civil::Date;
 use serde_json::{Value, json};
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
 
 use crate::Skipped;
@@ -29,23 +29,23 @@ fn read(name: &str, separator: char) -> Result<Vec<Vec<String>>, Skipped> {
     Ok(text.lines().skip(1).map(cells).collect())
 }
 
-struct Shop {
-    caller: Caller,
+struct Fixture {
+    caller: TestCaller,
     _cluster: LocalCluster,
 }
 
-impl Shop {
+impl Fixture {
     async fn open(day: &str, documents: &str) -> Self {
-        let mut config = Config::new(baton(), 1);
+        let mut config = LocalClusterConfig::new(baton(), 1);
         let settings = format!("clock.test_start = '{day}T00:00:00Z'\ncluster.history_days = 600");
         config.every_node.settings = settings.parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();
-        let caller = Caller::to(cluster.node(1).endpoint());
-        caller.applies(&format!("{CONTENT}{documents}")).await;
+        let caller = TestCaller::new(cluster.node(1).endpoint());
+        caller.apply(&format!("{CONTENT}{documents}")).await;
         Self { caller, _cluster: cluster }
     }
 
-    async fn sees(&self, events: Vec<pb::Event>) {
+    async fn ingest(&self, events: Vec<pb::Event>) {
         let client = self.caller.client();
         for batch in events.chunks(2_000) {
             let answers = client.ingest(batch.to_vec()).await;
@@ -55,7 +55,7 @@ impl Shop {
     }
 
     async fn json(&self, words: &str) -> Value {
-        self.caller.does(&format!("{words} -o json")).await.parse().unwrap()
+        self.caller.run(&format!("{words} -o json")).await.parse().unwrap()
     }
 }
 
@@ -67,8 +67,8 @@ pub(crate) async fn cdnow() -> Result<String, Skipped> {
     };
     let orders = read("cdnow/CDNOW_master.txt", ' ')?.iter().enumerate().map(order).collect();
     let measure = "{kind: Measure, id: second-day, event: Ordered, since: Ordered, first: true, at_least: 1d}";
-    let shop = Shop::open("1998-07-01", measure).await;
-    shop.sees(orders).await;
+    let shop = Fixture::open("1998-07-01", measure).await;
+    shop.ingest(orders).await;
     let row = shop.json("measure second-day").await["rows"][0].take();
     let within = |days: u64| {
         &row["buckets"].as_array().unwrap().iter().find(|it| it["up_to"] == days * 86_400).unwrap()["cumulative_count"]
@@ -96,9 +96,11 @@ pub(crate) async fn complete_journey() -> Result<String, Skipped> {
     for row in read("complete-journey/campaign-households.csv", ',')? {
         households.entry(row[1].clone()).or_default().insert(row[0].clone());
     }
-    let shop = Shop::open("2016-11-01", &documents).await;
-    shop.sees(households.iter().map(|(id, campaigns)| identify(id, "is", &json!({"campaigns": campaigns}))).collect())
-        .await;
+    let shop = Fixture::open("2016-11-01", &documents).await;
+    shop.ingest(
+        households.iter().map(|(id, campaigns)| identify(id, "is", &json!({"campaigns": campaigns}))).collect(),
+    )
+    .await;
     let overlaps = shop.json("journey conflicts --days 500").await["overlaps"].take();
     let overlaps = overlaps.as_array().unwrap();
     for overlap in overlaps {
@@ -145,11 +147,11 @@ pub(crate) async fn hillstrom() -> Result<String, Skipped> {
             orders.push(track(&id, "ordered", "Ordered", &json!({"total": spend.parse::<f64>().unwrap()})));
         }
     }
-    let shop = Shop::open("2008-03-01", MAILING).await;
-    shop.sees(chosen).await;
-    shop.caller.does("cluster advance-clock 2008-03-08T00:00:00Z").await;
-    shop.sees(orders).await;
-    shop.caller.does("cluster advance-clock 2008-03-20T00:00:00Z").await;
+    let shop = Fixture::open("2008-03-01", MAILING).await;
+    shop.ingest(chosen).await;
+    shop.caller.run("cluster advance-clock 2008-03-08T00:00:00Z").await;
+    shop.ingest(orders).await;
+    shop.caller.run("cluster advance-clock 2008-03-20T00:00:00Z").await;
     let experiments = shop.json("journey stats mailing").await["experiments"].take();
     for (name, arm) in [
         ("No E-Mail", &experiments[0]["arms"][0]),
@@ -173,10 +175,10 @@ pub(crate) async fn online_retail() -> Result<String, Skipped> {
         timestamp: format!("{}Z", row[2].replace(' ', "T")),
         ..track(&row[1], &row[0], "Ordered", &json!({"total": row[3]}))
     };
-    let shop = Shop::open("2011-09-01", &MAILING.replace("0.333333", "0.1").replace("14d", "30d")).await;
-    shop.sees(known.iter().map(|id| track(id, "chosen", "Chosen", &json!({}))).collect()).await;
-    shop.caller.does("cluster advance-clock 2011-10-03T00:00:00Z").await;
-    shop.sees(rows.iter().filter(|row| row[2].starts_with("2011-09")).map(order).collect()).await;
+    let shop = Fixture::open("2011-09-01", &MAILING.replace("0.333333", "0.1").replace("14d", "30d")).await;
+    shop.ingest(known.iter().map(|id| track(id, "chosen", "Chosen", &json!({}))).collect()).await;
+    shop.caller.run("cluster advance-clock 2011-10-03T00:00:00Z").await;
+    shop.ingest(rows.iter().filter(|row| row[2].starts_with("2011-09")).map(order).collect()).await;
     let mailing = shop.json("insights --month 2011-09").await["journeys"][0].take();
     let [low, high] = ["low", "high"].map(|end| mailing["caused_value"][end].as_f64().unwrap());
     assert!(low < 0.0 && 0.0 < high && mailing["uncapped_value"].is_number(), "{mailing}");

@@ -1,14 +1,15 @@
-//! The recipient's pages in Chromium, with the documents of their guide. `recipient_pages/walk.mjs` uses them at phone width.
+//! The recipient's pages in Chromium, with the documents of their guide. `recipient_pages/walk.mjs` uses them at phone
+//! width.
 
-use baton_local_cluster::{Config, LocalCluster};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use serde_json::json;
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::curl::public_address;
 use tests::page;
 
 use crate::Skipped;
-use crate::console::{install, walk};
+use crate::console::{install, run_script};
 
 const WELCOME: &str = "
 kind: Journey
@@ -23,22 +24,22 @@ steps: [{id: send, message: {channel: email, template: welcome, ask: {question: 
 ";
 
 pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
-    install(folder.path()).await?;
-    let mut config = Config::new(baton(), 1);
+    let directory = tempfile::tempdir().unwrap();
+    install(directory.path()).await?;
+    let mut config = LocalClusterConfig::new(baton(), 1);
     let settings = format!(
         "telemetry.json = true\npublic = {{listen = '127.0.0.1:0', url = 'https://news.shop.example'}}\n\
          delivery.providers.file = {{type = 'file', path = '{}/messages.jsonl'}}\ndelivery.channels.email.providers = ['file']",
-        folder.path().display()
+        directory.path().display()
     );
     config.shard_count = 1;
     config.every_node.settings = settings.parse().unwrap();
     let cluster = LocalCluster::start(config).await.unwrap();
-    let operator = Caller::to(cluster.node(1).endpoint());
+    let operator = TestCaller::new(cluster.node(1).endpoint());
     let guide = page::read("docs/guides/recipient-pages.md");
     let documents = page::blocks(&guide).into_iter().filter(|(language, _)| *language == "yaml").map(|(_, text)| text);
-    operator.applies(&documents.chain([WELCOME]).collect::<Vec<_>>().join("\n---\n")).await;
+    operator.apply(&documents.chain([WELCOME]).collect::<Vec<_>>().join("\n---\n")).await;
     let origin = format!("http://{}", public_address(cluster.node(1).log()));
-    let stage = json!({"baton": baton(), "endpoint": operator.endpoint, "origin": origin});
-    Ok(walk(folder.path(), include_str!("recipient_pages/walk.mjs"), &stage).await)
+    let fixture = json!({"baton": baton(), "endpoint": operator.endpoint, "origin": origin});
+    Ok(run_script(directory.path(), include_str!("recipient_pages/walk.mjs"), &fixture).await)
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::PathBuf;
 
-use baton_local_cluster::{Config, LocalCluster};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use baton_wire::json::from_pb;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::track;
 
 use crate::Skipped;
@@ -53,9 +53,9 @@ async fn arms(program: PathBuf) -> Vec<Value> {
         )
         .unwrap();
     }
-    let cluster = LocalCluster::start(Config::new(program, 1)).await.unwrap();
-    let caller = Caller::to(cluster.node(1).endpoint());
-    caller.applies(&documents).await;
+    let cluster = LocalCluster::start(LocalClusterConfig::new(program, 1)).await.unwrap();
+    let caller = TestCaller::new(cluster.node(1).endpoint());
+    caller.apply(&documents).await;
     let client = caller.client();
     let mut all = Vec::new();
     let looked =

@@ -1,22 +1,22 @@
 //! An export that the command of the release in `BATON_RELEASED` began continues, and gains the new datasets.
 
 use serde_json::Value;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
-use crate::harness::Node;
+use crate::harness::NodeProcess;
 use crate::released_nodes::RELEASED;
 use crate::{Skipped, shell};
 
 pub(crate) async fn it_continues() -> Result<String, Skipped> {
     let released = std::env::var(RELEASED).map_err(|_| Skipped(format!("{RELEASED} names no program of a release")))?;
-    let node = Node::start().await;
-    let caller = Caller::to(node.endpoint().to_owned());
+    let node = NodeProcess::start().await;
+    let caller = TestCaller::new(node.endpoint().to_owned());
     let directory = tempfile::tempdir().unwrap();
     let export = format!("export {}/export -o json", directory.path().display());
-    caller.does("event send ada Seen").await;
+    caller.run("event send ada Seen").await;
     shell::run(directory.path(), &format!("'{released}' {export} --endpoint {}", node.endpoint())).await;
-    caller.does("event send ben Seen").await;
-    let result: Value = caller.does(&export).await.parse().unwrap();
+    caller.run("event send ben Seen").await;
+    let result: Value = caller.run(&export).await.parse().unwrap();
     assert_eq!([&result["rows"]["events"], &result["rows"]["profiles"]], [1, 2]);
     Ok("one new event, and both profiles".to_owned())
 }

@@ -1,4 +1,5 @@
-//! A cluster of a release that becomes one of today, node by node, and is then closed, all under load. The release is the program that `BATON_RELEASED` names.
+//! Upgrades a cluster node by node from the release in `BATON_RELEASED` to the current build, and then secures it, all
+//! under load.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -6,18 +7,18 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{Config, LocalCluster};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::identify;
 use tests::waiting::eventually;
 use tokio::sync::watch;
 
 use crate::Skipped;
 
-/// Where the program of the release is.
+/// The environment variable that names the released binary.
 pub(crate) const RELEASED: &str = "BATON_RELEASED";
 
 /// Customers, each of whom gets an event in each round.
@@ -29,16 +30,16 @@ const STOP_MAX: Duration = Duration::from_secs(5);
 /// How long a node may take until it is ready.
 const READY_MAX: Duration = Duration::from_mins(1);
 
-pub(crate) async fn they_work_with_nodes_of_today() -> Result<String, Skipped> {
+pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped> {
     let released = std::env::var(RELEASED).map_err(|_| Skipped(format!("{RELEASED} names no program of a release")))?;
-    let folder = tempfile::tempdir().unwrap();
-    let mut config = Config::new(either(folder.path(), &released), 3);
-    config.folder = Some(folder.path().join("nodes"));
+    let directory = tempfile::tempdir().unwrap();
+    let mut config = LocalClusterConfig::new(write_launcher(directory.path(), &released), 3);
+    config.directory = Some(directory.path().join("nodes"));
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
     let mut round = 0;
     let mut slowest = Duration::ZERO;
-    let operator = Caller::to(cluster.endpoints().join(","));
+    let operator = TestCaller::new(cluster.endpoints().join(","));
     let (stop, stopping) = watch::channel(false);
     let (progress, acknowledged) = watch::channel(0);
     let load = tokio::spawn(keep_loading(operator.clone(), stopping, progress));
@@ -47,28 +48,28 @@ pub(crate) async fn they_work_with_nodes_of_today() -> Result<String, Skipped> {
         let goal = *acknowledged.borrow() + 4;
         eventually("opt-outs are acknowledged", async || (*acknowledged.borrow() >= goal).then_some(())).await;
     };
-    operator.does("cluster health --wait=1m").await;
+    operator.run("cluster health --wait=1m").await;
     load_progresses().await;
-    everybody_says(&client, &mut round).await;
+    send_round(&client, &mut round).await;
     for number in 1..=3 {
-        fs::write(folder.path().join(format!("replaced-{number}")), "").unwrap();
+        fs::write(directory.path().join(format!("replaced-{number}")), "").unwrap();
         let stopping = Instant::now();
         let status = cluster.node_mut(number).stop().await.unwrap();
         slowest = slowest.max(stopping.elapsed());
         let log = cluster.node(number).log_tail();
         assert!(status.success() && slowest < STOP_MAX, "node {number}: {status} after {slowest:?}\n{log}");
-        everybody_says(&client, &mut round).await;
+        send_round(&client, &mut round).await;
         cluster.node_mut(number).start().unwrap();
         cluster.node_mut(number).wait_until_ready(READY_MAX).await.unwrap();
-        everybody_says(&client, &mut round).await;
+        send_round(&client, &mut round).await;
         load_progresses().await;
-        // Whoever is left elects leaders and brings this one up to date, whatever release they are of.
+        // The remaining nodes elect leaders and bring this one up to date, whichever version they run.
         cluster.node_mut(number % 3 + 1).kill().await.unwrap();
-        everybody_says(&client, &mut round).await;
+        send_round(&client, &mut round).await;
         cluster.node_mut(number % 3 + 1).start().unwrap();
         cluster.wait_until_ready(READY_MAX).await.unwrap();
     }
-    eventually("the list exists", async || operator.tries("suppression list").await.ok()).await;
+    eventually("the list exists", async || operator.try_run("suppression list").await.ok()).await;
     stop.send_replace(true);
     let opt_outs = load.await.unwrap();
     check_load(&operator, opt_outs).await;
@@ -80,7 +81,7 @@ pub(crate) async fn they_work_with_nodes_of_today() -> Result<String, Skipped> {
             "{customer} is not as of round {round}: {known:?}"
         );
     }
-    let closing = tests::closing::close_under_load(&mut cluster).await;
+    let closing = tests::securing::secure_under_load(&mut cluster).await;
     cluster.stop().await.unwrap();
     Ok(format!(
         "{opt_outs} opt-outs held; {} events were taken in {round} rounds, and {closing} while it was closed; the slowest end took {slowest:?}",
@@ -89,13 +90,13 @@ pub(crate) async fn they_work_with_nodes_of_today() -> Result<String, Skipped> {
 }
 
 /// Sends an event and an opt-out after the other until it is stopped. Returns how many of each were acknowledged.
-async fn keep_loading(operator: Caller, stop: watch::Receiver<bool>, progress: watch::Sender<usize>) -> usize {
+async fn keep_loading(operator: TestCaller, stop: watch::Receiver<bool>, progress: watch::Sender<usize>) -> usize {
     let client = operator.client();
     let mut count = 0;
     while !*stop.borrow() {
         let event = identify(&format!("reader-{count}"), "traits", &json!({"phone": phone(count)}));
-        let has_event = client.ingest(vec![event]).await.iter().all(is_taken);
-        if has_event && operator.tries(&format!("message opt-out {} --stop", phone(count))).await.is_ok() {
+        let has_event = client.ingest(vec![event]).await.iter().all(is_acknowledged);
+        if has_event && operator.try_run(&format!("message opt-out {} --stop", phone(count))).await.is_ok() {
             count += 1;
             progress.send_replace(count);
         }
@@ -105,15 +106,15 @@ async fn keep_loading(operator: Caller, stop: watch::Receiver<bool>, progress: w
 }
 
 /// Every event of the load is in its profile, and every opt-out is in the suppression list.
-async fn check_load(operator: &Caller, count: usize) {
+async fn check_load(operator: &TestCaller, count: usize) {
     assert!(count >= 10, "only {count} opt-outs were acknowledged");
     eventually("every opt-out is in the list", async || {
-        let listed = operator.does(&format!("suppression list --limit {}", 4 * count)).await;
+        let listed = operator.run(&format!("suppression list --limit {}", 4 * count)).await;
         (0..count).all(|number| listed.contains(&phone(number))).then_some(())
     })
     .await;
     for number in 0..count {
-        let known = operator.does(&format!("customer get reader-{number}")).await;
+        let known = operator.run(&format!("customer get reader-{number}")).await;
         assert!(known.contains(&phone(number)), "{known}");
     }
 }
@@ -122,33 +123,35 @@ fn phone(number: usize) -> String {
     format!("+491511234{number:04}")
 }
 
-fn is_taken(answer: &Answer) -> bool {
+fn is_acknowledged(answer: &Answer) -> bool {
     matches!(answer, Answer::Accepted(_) | Answer::Duplicate)
 }
 
-/// Each customer sends an event, and each event is taken.
-async fn everybody_says(client: &Client, round: &mut usize) {
+/// Sends one event per customer, and asserts that all are acknowledged.
+async fn send_round(client: &Client, round: &mut usize) {
     *round += 1;
-    let said = json!({"said": format!("round-{round}")});
+    let output = json!({"said": format!("round-{round}")});
     let events: Vec<pb::Event> =
-        (0..CUSTOMERS).map(|customer| identify(&name(customer), &format!("round-{round}"), &said)).collect();
+        (0..CUSTOMERS).map(|customer| identify(&name(customer), &format!("round-{round}"), &output)).collect();
 
-    eventually("every event is taken", async || client.ingest(events.clone()).await.iter().all(is_taken).then_some(()))
-        .await;
+    eventually("every event is taken", async || {
+        client.ingest(events.clone()).await.iter().all(is_acknowledged).then_some(())
+    })
+    .await;
 }
 
 fn name(customer: usize) -> String {
     format!("customer-{customer}")
 }
 
-/// A program that is the released one, and today's for each node that was replaced.
-fn either(folder: &Path, released: &str) -> std::path::PathBuf {
-    let path = folder.join("baton");
+/// Writes a script that runs the current build for upgraded nodes, and the release for the others.
+fn write_launcher(directory: &Path, released: &str) -> std::path::PathBuf {
+    let path = directory.join("baton");
     let today = baton().display();
-    let folder = folder.display();
+    let directory = directory.display();
     let script = format!(
         "#!/bin/sh\nfor number in 1 2 3; do\n  case \"$*\" in *node-$number.toml*)\n    \
-         [ ! -e '{folder}/replaced-'$number ] || exec '{today}' \"$@\";;\n  esac\ndone\nexec '{released}' \"$@\"\n"
+         [ ! -e '{directory}/replaced-'$number ] || exec '{today}' \"$@\";;\n  esac\ndone\nexec '{released}' \"$@\"\n"
     );
     fs::write(&path, script).unwrap();
     fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();

@@ -1,5 +1,5 @@
-//! Segment's own libraries for Node, Python and browsers, as their registries have them, send through HAProxy to three nodes, of which a
-//! leader is killed meanwhile. Each event is there once.
+//! Segment's published libraries for Node, Python and browsers send through HAProxy to three nodes while a leader is
+//! killed. Each event must be stored once.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -9,12 +9,12 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use baton_client::{Client, ClientConfig};
-use baton_local_cluster::{Config, Elections, LocalCluster, Port, get};
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig, ReservedPort, get};
 use baton_wire::json::from_pb;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::curl::public_address;
 use tests::waiting::eventually;
 use tokio::process::{Child, Command};
@@ -31,7 +31,7 @@ python3 -m venv venv
 venv/bin/pip install --no-compile 'segment-analytics-python==2.*'
 ";
 
-/// For the packages, and again for all events.
+/// The timeout for installing the packages, and for sending all events.
 const WAIT_MAX: Duration = Duration::from_mins(3);
 
 /// Each library: what its customers' ids begin with, its command, and how many events it sends.
@@ -41,28 +41,28 @@ const LIBRARIES: [(&str, [&str; 2], usize); 3] = [
     ("python", ["venv/bin/python", "server.py"], 4_750),
 ];
 
-/// Of each library.
+/// Customers per library.
 const CUSTOMERS: usize = 25;
 
 pub(crate) async fn each_event_is_there_once() -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
-    install(folder.path()).await?;
-    let mut config = Config::new(baton(), 3);
+    let directory = tempfile::tempdir().unwrap();
+    install(directory.path()).await?;
+    let mut config = LocalClusterConfig::new(baton(), 3);
     config.shard_count = 3;
-    config.elections = Some(Elections::CALM);
+    config.elections = Some(ElectionTimeouts::RELAXED);
     config.every_node.settings = "telemetry.json = true\npublic.listen = '127.0.0.1:0'".parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
-    let ports = [Port::reserve().unwrap(), Port::reserve().unwrap()];
-    let [balancer, page] = ports.each_ref().map(Port::address);
-    let _balancer = balance(folder.path(), balancer, &cluster).await;
-    let operator = Caller::to(cluster.node(1).socket());
-    let key = operator.does("key create shop --role ingest").await;
-    let site = operator.does(&format!("key create site --browser --origin http://{page} -o json")).await;
+    let ports = [ReservedPort::reserve().unwrap(), ReservedPort::reserve().unwrap()];
+    let [balancer, page] = ports.each_ref().map(ReservedPort::address);
+    let _balancer = start_haproxy(directory.path(), balancer, &cluster).await;
+    let operator = TestCaller::new(cluster.node(1).socket());
+    let key = operator.run("key create shop --role ingest").await;
+    let site = operator.run(&format!("key create site --browser --origin http://{page} -o json")).await;
     let site: Value = site.parse().unwrap();
     let start = |(name, [program, script], count): (&str, [&str; 2], usize)| {
         let mut command = Command::new("env");
-        command.args([program, script]).current_dir(folder.path()).stdin(Stdio::piped()).kill_on_drop(true);
+        command.args([program, script]).current_dir(directory.path()).stdin(Stdio::piped()).kill_on_drop(true);
         command.env("KEY", if name == "browser" { site["secret"].as_str().unwrap() } else { &key });
         command.env("SIGNING_SECRET", site["signing_secret"].as_str().unwrap()).env("PORT", page.port().to_string());
         command.env("HOST", format!("http://{balancer}")).env("no_proxy", "127.0.0.1");
@@ -91,12 +91,12 @@ pub(crate) async fn each_event_is_there_once() -> Result<String, Skipped> {
         let once: BTreeMap<_, _> = (0..count as u64).map(|number| (number, 1)).collect();
         assert!(counted(&client, name).await == once, "{name} lost or doubled events");
     }
-    let health = Caller::to(cluster.endpoints().join(",")).tries("cluster health").await.unwrap_err();
+    let health = TestCaller::new(cluster.endpoints().join(",")).try_run("cluster health").await.unwrap_err();
     assert!(!health.contains("for their senders to review"), "{health}");
     Ok(format!("10,000 events once each; of the servers' {before} were there when the shards had leaders again"))
 }
 
-async fn install(folder: &Path) -> Result<(), Skipped> {
+async fn install(directory: &Path) -> Result<(), Skipped> {
     for (program, flag) in PROGRAMS {
         let asked = Command::new(program).arg(flag).output().await;
         asked.map_err(|error| Skipped(format!("{program} does not run: {error}")))?;
@@ -105,7 +105,7 @@ async fn install(folder: &Path) -> Result<(), Skipped> {
     let mut shell = Command::new("sh");
     shell
         .args(["-e", "-c", &format!("cp '{scripts}'/* .\necho {{}} > package.json{INSTALL}")])
-        .current_dir(folder)
+        .current_dir(directory)
         .kill_on_drop(true);
     let installed = timeout(WAIT_MAX, shell.output()).await;
     let installed = installed.map_err(|_| Skipped(format!("nothing is installed within {WAIT_MAX:?}")))?.unwrap();
@@ -115,17 +115,17 @@ async fn install(folder: &Path) -> Result<(), Skipped> {
     Err(Skipped(format!("the libraries are not installed: {}", String::from_utf8_lossy(&installed.stderr))))
 }
 
-/// HAProxy before all nodes. It sends no request again: that is left to the libraries.
-async fn balance(folder: &Path, address: SocketAddr, cluster: &LocalCluster) -> Child {
+/// Starts HAProxy in front of all nodes. It leaves retries to the libraries.
+async fn start_haproxy(directory: &Path, address: SocketAddr, cluster: &LocalCluster) -> Child {
     let mut settings = "global\n maxconn 500\ndefaults\n mode http\n retries 0\n".to_owned();
     write!(settings, " timeout connect 5s\n timeout client 60s\n timeout server 60s\nlisten events\n bind {address}\n")
         .unwrap();
     for node in cluster.nodes() {
         writeln!(settings, " server node-{} {} check inter 500ms", node.number(), public_address(node.log())).unwrap();
     }
-    std::fs::write(folder.join("haproxy.cfg"), settings).unwrap();
+    std::fs::write(directory.join("haproxy.cfg"), settings).unwrap();
     let mut haproxy = Command::new("haproxy");
-    let haproxy = haproxy.args(["-q", "-f", "haproxy.cfg"]).current_dir(folder).kill_on_drop(true).spawn().unwrap();
+    let haproxy = haproxy.args(["-q", "-f", "haproxy.cfg"]).current_dir(directory).kill_on_drop(true).spawn().unwrap();
     eventually("it listens", async || get(address, "/").await.ok()).await;
     haproxy
 }
@@ -140,7 +140,7 @@ async fn kill_a_leader(cluster: &mut LocalCluster) {
     panic!("nobody leads");
 }
 
-/// How often each number of a library is there.
+/// Counts how often each event number from a library is stored.
 async fn counted(client: &Client, library: &str) -> BTreeMap<u64, usize> {
     let mut counts = BTreeMap::new();
     for customer in 0..CUSTOMERS {

@@ -11,12 +11,12 @@ pub(crate) fn systemd_accepts_it() -> Result<String, Skipped> {
     let unit = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster/systemd/baton.service");
     let text = std::fs::read_to_string(unit).unwrap();
     assert!(text.contains("\nStartLimitIntervalSec=0\n"), "it gives up after five quick ends:\n{text}");
-    let folder = tempfile::tempdir().unwrap();
-    let here = folder.path().join("baton.service");
+    let directory = tempfile::tempdir().unwrap();
+    let here = directory.path().join("baton.service");
     std::fs::write(&here, text.replace("ExecStart=baton", &format!("ExecStart={}", baton().display()))).unwrap();
     let verified = Command::new("systemd-analyze").arg("verify").arg(&here).output();
     let verified = verified.map_err(|error| Skipped(format!("systemd-analyze does not run: {error}")))?;
-    let said = String::from_utf8_lossy(&verified.stderr);
-    assert!(verified.status.success() && said.is_empty(), "{}: {said}", verified.status);
+    let output = String::from_utf8_lossy(&verified.stderr);
+    assert!(verified.status.success() && output.is_empty(), "{}: {output}", verified.status);
     Ok("systemd-analyze has nothing to say".to_owned())
 }

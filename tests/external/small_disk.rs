@@ -1,7 +1,7 @@
 //! A disk of a few hundred MiB: a file system in memory, seen only by the processes that are started on it.
 //!
-//! It lives in a mount namespace of its own, and goes when the last process in it ends; nothing is left to clean up. Needs
-//! root, or a machine that allows user namespaces.
+//! It lives in a mount namespace of its own, and goes when the last process in it ends; nothing is left to clean up.
+//! Needs root, or a machine that allows user namespaces.
 
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{ErrorKind, Write};
@@ -49,25 +49,25 @@ impl SmallDisk {
         Ok(Self { keeper, seen_at: root.join(at.strip_prefix("/").unwrap()) })
     }
 
-    /// The words of a command that runs another one in `folder`, where this disk is seen.
-    pub(crate) fn launcher(&self, folder: &Path) -> Vec<String> {
+    /// Returns a wrapper command that runs a program in this disk's mount namespace, in the given directory.
+    pub(crate) fn launcher(&self, directory: &Path) -> Vec<String> {
         let keeper = self.keeper.id().unwrap().to_string();
         let enter = ["nsenter", "--target", &keeper, "--user", "--mount", "--preserve-credentials", "--"];
         let go_there = ["sh", "-c", "cd \"$0\" && exec \"$@\""];
-        let folder = folder.display().to_string();
-        enter.into_iter().chain(go_there).map(str::to_owned).chain([folder]).collect()
+        let directory = directory.display().to_string();
+        enter.into_iter().chain(go_there).map(str::to_owned).chain([directory]).collect()
     }
 
-    /// Takes space away.
-    pub(crate) fn balloon(&self) -> Balloon {
+    /// Creates a file with which to fill the disk.
+    pub(crate) fn filler(&self) -> FillerFile {
         let path = self.seen_at.join("balloon");
         let file = OpenOptions::new().create(true).append(true).open(&path).unwrap();
-        Balloon { path, file }
+        FillerFile { path, file }
     }
 
     /// What is left, in MiB.
     pub(crate) async fn free_mib(&self) -> usize {
-        // `df` would ask for a disk that it finds in its own list of mounts, where this one is not.
+        // `df` would look the disk up in its own mount table, which does not have it.
         let asked = Command::new("stat").args(["--file-system", "--format=%a %S"]).arg(&self.seen_at).output().await;
         let told = String::from_utf8(asked.unwrap().stdout).unwrap();
         let numbers: Vec<usize> = told.split_whitespace().map(|number| number.parse().unwrap()).collect();
@@ -75,10 +75,11 @@ impl SmallDisk {
     }
 }
 
-/// A `baton` that starts each of these nodes, which have their disk and their home, where the disk is seen. It lies in `folder`.
-pub(crate) fn baton_on(folder: &Path, nodes: &[(usize, &SmallDisk, PathBuf)]) -> PathBuf {
+/// Writes a `baton` wrapper that starts each node in its disk's namespace. `nodes` has each node's number, disk and
+/// working directory.
+pub(crate) fn baton_on(directory: &Path, nodes: &[(usize, &SmallDisk, PathBuf)]) -> PathBuf {
     let baton = baton().display();
-    let path = folder.join("baton");
+    let path = directory.join("baton");
     let on_its_disk = |(node, disk, home): &(usize, &SmallDisk, PathBuf)| {
         let launcher: Vec<String> = disk.launcher(home).iter().map(|word| format!("'{word}'")).collect();
         format!("*node-{node}.toml*) exec {} '{baton}' \"$@\";;\n", launcher.join(" "))
@@ -89,15 +90,15 @@ pub(crate) fn baton_on(folder: &Path, nodes: &[(usize, &SmallDisk, PathBuf)]) ->
     path
 }
 
-/// A file that takes space. Dropped, it gives all of it back.
-pub(crate) struct Balloon {
+/// A file that occupies disk space until it is dropped.
+pub(crate) struct FillerFile {
     path: PathBuf,
     file: File,
 }
 
-impl Balloon {
-    /// Takes so many MiB, or all there are if there are fewer. Says whether the disk is full.
-    pub(crate) fn take(&mut self, mib: usize) -> bool {
+impl FillerFile {
+    /// Grows by `mib`, or until no space is left. Returns whether the disk is full.
+    pub(crate) fn grow(&mut self, mib: usize) -> bool {
         for _ in 0..mib {
             if !self.write(MIB) {
                 // The last bytes, page by page.
@@ -117,7 +118,7 @@ impl Balloon {
     }
 }
 
-impl Drop for Balloon {
+impl Drop for FillerFile {
     fn drop(&mut self) {
         let _ = fs::remove_file(&self.path);
     }

@@ -8,14 +8,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use baton_local_cluster::{Config, Elections, LocalCluster, Port};
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig, ReservedPort};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
 use serde_json::{Value, json};
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::track;
-use tests::stand_in::{StandIn, Told};
+use tests::fake_http::{FakeHttpServer, FakeResponse};
 use tests::waiting::eventually;
 use tokio::process::Command;
 
@@ -52,24 +52,24 @@ struct Span {
 }
 
 pub(crate) async fn from_the_call_to_the_provider() -> Result<String, Skipped> {
-    let folder = tempfile::tempdir().unwrap();
-    let port = Port::reserve().unwrap();
-    require(folder.path(), "python3 -m venv .\nbin/pip install --no-compile oteltest==0.49.0").await?;
-    let received = folder.path().join("received");
-    let mut receiver = Command::new(folder.path().join("bin/python"));
+    let directory = tempfile::tempdir().unwrap();
+    let port = ReservedPort::reserve().unwrap();
+    require(directory.path(), "python3 -m venv .\nbin/pip install --no-compile oteltest==0.49.0").await?;
+    let received = directory.path().join("received");
+    let mut receiver = Command::new(directory.path().join("bin/python"));
     receiver.arg(format!("{SOURCES}/tests/external/traces/receiver.py")).arg(port.address().port().to_string());
     let _receiver = receiver.stdout(fs::File::create(&received).unwrap()).kill_on_drop(true).spawn().unwrap();
     eventually("the receiver listens", async || TcpStream::connect(port.address()).ok()).await;
     let (header, headers) = mpsc::sync_channel(1_000);
     let has_failed = AtomicBool::new(false);
-    let provider = StandIn::start(move |asked| {
+    let provider = FakeHttpServer::start(move |asked| {
         let traced = asked.headers.get("traceparent").map(|value| header.send(value.clone()).unwrap());
         let status = if traced.is_none() || has_failed.swap(true, Ordering::Relaxed) { 200 } else { 500 };
-        Told { status, body: PERSONAL.to_owned(), ..Told::default() }
+        FakeResponse { status, body: PERSONAL.to_owned(), ..FakeResponse::default() }
     });
     let provider = provider.await;
     let mut disabled = start(&port, &provider, 1, ("OTEL_SDK_DISABLED", "true")).await;
-    let caller = Caller::to(disabled.node(1).endpoint());
+    let caller = TestCaller::new(disabled.node(1).endpoint());
     let sampled = format!("traceparent: 00-{NOT_SAMPLED:032x}-{CALLER:016x}-01");
     assert_eq!(
         caller.curl(&caller.url(&format!("/{INGEST}")), &["--json", "{}", "--header", &sampled]).await.status,
@@ -77,7 +77,7 @@ pub(crate) async fn from_the_call_to_the_provider() -> Result<String, Skipped> {
     );
     disabled.stop().await.unwrap();
     let mut cluster = start(&port, &provider, 3, ("OTEL_SERVICE_NAME", "journeys-eu")).await;
-    send(&Caller::to(cluster.node(1).endpoint())).await;
+    send(&TestCaller::new(cluster.node(1).endpoint())).await;
 
     let sends =
         |spans: &BTreeMap<_, Span>| spans.values().filter(|span| span.name == "send" && !span.has_failed).count();
@@ -106,8 +106,17 @@ pub(crate) async fn from_the_call_to_the_provider() -> Result<String, Skipped> {
     Ok(format!("{} spans", spans.len()))
 }
 
-async fn start(receiver: &Port, provider: &StandIn, nodes: usize, (variable, value): (&str, &str)) -> LocalCluster {
-    let mut config = Config { shard_count: 3, elections: Some(Elections::CALM), ..Config::new(baton(), nodes) };
+async fn start(
+    receiver: &ReservedPort,
+    provider: &FakeHttpServer,
+    nodes: usize,
+    (variable, value): (&str, &str),
+) -> LocalCluster {
+    let mut config = LocalClusterConfig {
+        shard_count: 3,
+        elections: Some(ElectionTimeouts::RELAXED),
+        ..LocalClusterConfig::new(baton(), nodes)
+    };
     config.every_node.environment.insert(variable.to_owned(), value.to_owned());
     let settings = format!(
         "telemetry = {{otlp_endpoint = 'http://{}', trace_ratio = 0}}
@@ -122,9 +131,9 @@ async fn start(receiver: &Port, provider: &StandIn, nodes: usize, (variable, val
 }
 
 /// Sends an order for each customer in each of the traces.
-async fn send(caller: &Caller) {
+async fn send(caller: &TestCaller) {
     caller.until_settled().await;
-    caller.applies(DOCUMENTS).await;
+    caller.apply(DOCUMENTS).await;
     let mut service = EventServiceClient::new(caller.channel().await);
     for trace in [NOT_SAMPLED, SAMPLED, STREAMED] {
         let order = |n| track(&format!("{PERSONAL}-{trace}-{n}"), PERSONAL, "Ordered", &json!({"name": PERSONAL}));

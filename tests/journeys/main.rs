@@ -1,5 +1,4 @@
-//! Plays every scenario file beside this one. A file name, or part of one, plays only those:
-//! `cargo xtask test dedup`.
+//! Runs every scenario file in this directory. Part of a file name selects scenarios: `cargo xtask test dedup`.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -9,9 +8,9 @@ use baton_journey::document::step::TYPE_KEYS;
 use baton_journey::text::SourceText;
 use baton_scenario::{Scenario, play};
 use tests::page;
-use tests::selection::Selection;
+use tests::selection::TestSelection;
 
-/// Says for each word of the language where it is played.
+/// Lists the scenarios that cover each keyword of the journey language.
 const README: &str = include_str!("README.md");
 
 /// Has an example of every step.
@@ -24,7 +23,7 @@ const VERSIONS: &str = "docs/guides/versions.md";
 const DOCUMENTATION: &str = "scenarios_and_steps_are_documented";
 
 fn main() -> anyhow::Result<ExitCode> {
-    let selection = Selection::parse(std::env::args().skip(1));
+    let selection = TestSelection::parse(std::env::args().skip(1));
     let mut out = std::io::stdout();
     if selection.has("--list") {
         if !selection.has("--ignored") {
@@ -58,13 +57,13 @@ fn main() -> anyhow::Result<ExitCode> {
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Every word of the language has a row, every row names a scenario, and every scenario is named.
+/// Checks that every keyword has a row, every row names a scenario, and every scenario is named.
 fn check_readme() -> anyhow::Result<()> {
     for step in TYPE_KEYS {
         let row = README.lines().find(|line| line.starts_with(&format!("| `{step}` |")));
         anyhow::ensure!(row.is_some_and(|row| row.contains(".txt)")), "README.md has no scenario of the step `{step}`");
     }
-    for word in words()? {
+    for word in language_keywords()? {
         let is_there = |row: &str| row.starts_with("| ") && row.contains(&format!("`{word}`")) && row.contains(".txt)");
         anyhow::ensure!(README.lines().any(is_there), "README.md has no scenario of `{word}`");
     }
@@ -79,8 +78,8 @@ fn check_readme() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Every rule, check of a policy and way of `running`, as the parser lists them for somebody who writes none of them.
-fn words() -> anyhow::Result<Vec<String>> {
+/// Returns all rules, policy checks and `running` policies, taken from the parser's errors for an invalid one.
+fn language_keywords() -> anyhow::Result<Vec<String>> {
     let unknown = [
         "kind: Segment\nid: a\nrule: {nothing: 1}",
         "kind: Policy\nid: a\nchecks: [{nothing: 1}]",
@@ -165,9 +164,9 @@ fn parse(path: &str, document: &str) -> anyhow::Result<()> {
 
 /// The scenario files, by name.
 fn scenarios() -> anyhow::Result<Vec<PathBuf>> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("journeys");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("journeys");
     let mut paths = Vec::new();
-    for entry in std::fs::read_dir(folder)? {
+    for entry in std::fs::read_dir(directory)? {
         let path = entry?.path();
         if path.extension().is_some_and(|extension| extension == "txt") {
             paths.push(path);

@@ -3,9 +3,9 @@
 use baton_journey::parse::{parse, parse_all};
 use baton_journey::text::SourceText;
 
-use crate::{Limit, MIB};
+use crate::{AllocationLimit, MIB};
 
-const LIMIT: Limit = Limit { peak_bytes: 200 * MIB, allocations: 40_000_000 };
+const LIMIT: AllocationLimit = AllocationLimit { peak_bytes: 200 * MIB, allocations: 40_000_000 };
 
 /// A list that has a list of `items` once as it is written, and 90 times by an alias.
 fn aliased(item: &str, items: usize) -> String {

@@ -1,7 +1,7 @@
 //! Memory and work stay within their limits for generated requests, payloads, documents, templates and rules.
 //!
-//! A counting allocator measures the calling thread, so the results do not depend on the machine or its load. The number of allocations
-//! stands for the work that was done.
+//! A counting allocator measures the calling thread, so the results do not depend on the machine or its load. The
+//! number of allocations stands for the work that was done.
 
 mod documents;
 mod json;
@@ -39,16 +39,16 @@ fn pick<T: Copy>(rng: &mut SimRng, choices: &[T]) -> T {
     choices[rng.below(choices.len())]
 }
 
-/// What a piece of work may take.
+/// The memory and the number of allocations that an operation may use.
 #[derive(Debug, Clone, Copy)]
-struct Limit {
+struct AllocationLimit {
     peak_bytes: usize,
     allocations: usize,
 }
 
-impl Limit {
+impl AllocationLimit {
     /// For parsing an input of that size.
-    fn of_input(bytes: usize) -> Self {
+    fn for_input(bytes: usize) -> Self {
         Self { peak_bytes: 16 * bytes + 8 * MIB, allocations: 4 * bytes + 500_000 }
     }
 

@@ -7,7 +7,7 @@ use baton_model::source::SourcePayload;
 use baton_source::{Source, SourceDocument, read_body};
 use serde_json::{Value, json};
 
-use crate::{Limit, MIB, for_seeds, json};
+use crate::{AllocationLimit, MIB, for_seeds, json};
 
 #[test]
 fn a_body_is_read_within_the_limit() {
@@ -18,7 +18,9 @@ fn a_body_is_read_within_the_limit() {
             1 => json::list(&json::value(rng), bytes),
             _ => json::object(rng, bytes),
         };
-        Limit::of_input(body.len()).check(&body, || read_body(body.as_bytes(), "")).map(|read| drop(read.unwrap()))
+        AllocationLimit::for_input(body.len())
+            .check(&body, || read_body(body.as_bytes(), ""))
+            .map(|read| drop(read.unwrap()))
     });
     let names = (0..MIB / 6).fold(String::new(), |mut form, number| {
         write!(form, "{number:x}&").unwrap();
@@ -28,7 +30,7 @@ fn a_body_is_read_within_the_limit() {
         ["a&".repeat(MIB / 2), names, "0 ".repeat(MIB / 2 + 1), "[".repeat(MIB), format!("[{}]", ",".repeat(MIB))]
     {
         let media_type = if body.contains('&') { "application/x-www-form-urlencoded" } else { "" };
-        Limit::of_input(body.len()).check(&body, || drop(read_body(body.as_bytes(), media_type))).unwrap();
+        AllocationLimit::for_input(body.len()).check(&body, || drop(read_body(body.as_bytes(), media_type))).unwrap();
     }
 }
 
@@ -53,8 +55,10 @@ fn a_large_value_is_not_copied_for_each_item() {
         let source = source(json!({"each": "body.items", "events": [line]}));
         let body = format!(r#"{{"id":"ada","items":{},"large":{large}}}"#, json::list("0", 2 * items));
         let payload = SourcePayload { body: body.clone().into(), ..SourcePayload::default() };
-        let mapped =
-            Limit::of_input(body.len()).check(field, || source.map(&payload, DataFormat::NEWEST)).unwrap().unwrap();
+        let mapped = AllocationLimit::for_input(body.len())
+            .check(field, || source.map(&payload, DataFormat::NEWEST))
+            .unwrap()
+            .unwrap();
         assert_eq!(mapped.drafts.len() + mapped.unmapped.len(), items + 1, "{field}");
     }
 }
@@ -63,6 +67,6 @@ fn a_large_value_is_not_copied_for_each_item() {
 fn a_batch_of_cloud_events_ends_at_the_limit_of_items() {
     let source = source(json!({"format": "cloudevents"}));
     let payload = SourcePayload { body: json::list("0", MIB).into(), ..SourcePayload::default() };
-    let mapped = Limit::of_input(MIB).check("numbers", || source.map(&payload, DataFormat::NEWEST)).unwrap();
+    let mapped = AllocationLimit::for_input(MIB).check("numbers", || source.map(&payload, DataFormat::NEWEST)).unwrap();
     assert!(mapped.unwrap_err().0.contains("more than 10000 items"));
 }

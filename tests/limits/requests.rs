@@ -11,7 +11,7 @@ use bytes::Bytes;
 use prost::{Message, Name};
 use prost_reflect::DescriptorPool;
 
-use crate::{Limit, MIB, for_seeds, json, pick};
+use crate::{AllocationLimit, MIB, for_seeds, json, pick};
 
 type Events = Vec<Result<CustomerEvent, EventError>>;
 
@@ -62,12 +62,14 @@ fn a_batch_is_parsed_within_the_limit_and_its_events_are_what_plain_decoding_giv
             is_same.then_some(()).ok_or_else(|| format!("an event differs: {object:.600}"))
         };
         let encoded = Bytes::from(one.repeat((MIB / one.len()).clamp(1, 1_000)));
-        is_expected(Limit::of_input(encoded.len()).check(&object, || parse(decode(encoded.clone()).unwrap()))?)?;
+        is_expected(
+            AllocationLimit::for_input(encoded.len()).check(&object, || parse(decode(encoded.clone()).unwrap()))?,
+        )?;
 
         let event = format!(r#"{{"customerId":"ada","message_id":"m","type":3,"{field}":{object}}}"#);
         let body = format!(r#"{{"events":{}}}"#, json::list(&event, MIB.min(999 * event.len())));
         let from_json = || parse(decode(method.request(body.as_bytes()).unwrap().into()).unwrap());
-        is_expected(Limit::of_input(body.len()).check(&body, from_json)?)
+        is_expected(AllocationLimit::for_input(body.len()).check(&body, from_json)?)
     });
 }
 
@@ -93,8 +95,9 @@ fn a_bad_event_among_rewritten_ones_has_the_same_error() {
 /// The error of a request that repeats these bytes.
 fn flooded<Q: Message + Name + Default>(part: &[u8]) -> String {
     let encoded = Bytes::from(part.repeat(MIB / part.len() + 1));
-    let decoded =
-        Limit::of_input(encoded.len()).check(Q::NAME, || decode::<Q>(encoded.clone())).expect("it is bounded");
+    let decoded = AllocationLimit::for_input(encoded.len())
+        .check(Q::NAME, || decode::<Q>(encoded.clone()))
+        .expect("it is bounded");
     decoded.err().map(|status| status.message().to_owned()).unwrap_or_default()
 }
 
@@ -142,7 +145,7 @@ fn any_json_in_any_list_or_message_of_any_method_is_parsed_within_the_limit() {
             let bytes = pick(rng, &[20_000, 50_000, 300_000]);
             let value = if field.is_list() { json::list(&json::value(rng), bytes) } else { json::object(rng, bytes) };
             let body = format!(r#"{{"{}":{value}}}"#, field.name());
-            Limit::of_input(body.len()).check(&body, || drop(method.request(body.as_bytes())))
+            AllocationLimit::for_input(body.len()).check(&body, || drop(method.request(body.as_bytes())))
         })
     });
 }
@@ -155,7 +158,7 @@ fn a_batch_of_the_segment_api_is_parsed_within_the_limit() {
         let call = format!(r#"{{"type":"page","userId":"ada","properties":{}}}"#, json::object(rng, own));
         let calls = if rng.once_in(10) { json::list("0", 90_000) } else { json::list(&call, 3 * own) };
         let body = format!(r#"{{"batch":{calls},"context":{}}}"#, json::object(rng, shared));
-        let limit = Limit { allocations: 4_000_000, ..Limit::of_input(body.len()) };
+        let limit = AllocationLimit { allocations: 4_000_000, ..AllocationLimit::for_input(body.len()) };
         limit.check(&body, || {
             let Ok(request) = Request::read(&body, Endpoint::Batch) else { return };
             drop(request.calls([0; 16]).flatten().map(|call| CustomerEvent::try_from(call.event)).collect::<Events>());

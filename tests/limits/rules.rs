@@ -6,11 +6,11 @@ use baton_model::value::Value;
 use baton_rules::{EvaluationBudget, Formula};
 use baton_testkit::seeded::SimRng;
 
-use crate::{Limit, MIB, for_seeds, json, pick};
+use crate::{AllocationLimit, MIB, for_seeds, json, pick};
 
 /// A step makes or searches 64 bytes, so the steps bound the memory too.
 const STEPS: u64 = 50_000;
-const LIMIT: Limit = Limit { peak_bytes: 16 * MIB, allocations: 500_000 };
+const LIMIT: AllocationLimit = AllocationLimit { peak_bytes: 16 * MIB, allocations: 500_000 };
 
 fn list(rng: &mut SimRng, depth: u32) -> String {
     let Some(depth) = depth.checked_sub(1) else {

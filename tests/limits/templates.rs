@@ -8,9 +8,9 @@ use baton_ports::channel::{MessageFormat, RenderRequest, TemplateVariables};
 use baton_templates::{TemplateSet, TemplateSource};
 use baton_testkit::seeded::SimRng;
 
-use crate::{Limit, MIB, for_seeds, pick};
+use crate::{AllocationLimit, MIB, for_seeds, pick};
 
-const LIMIT: Limit = Limit { peak_bytes: 100 * MIB, allocations: 8_000_000 };
+const LIMIT: AllocationLimit = AllocationLimit { peak_bytes: 100 * MIB, allocations: 8_000_000 };
 
 /// `text` has 128 KiB and `list` 40,000 items.
 const PRELUDE: &str = "{% assign text = 'a,&b' %}{% for i in (1..15) %}{% assign text = text | append: text %}{% endfor %}\

@@ -1,15 +1,16 @@
-//! The rows, bytes and allocations of each unit of work, from its command to its rows. Lower a limit when you lower a cost.
+//! The rows, bytes and allocations of each unit of work, from its command to its rows. Lower a limit when you lower a
+//! cost.
 
 use baton_customer::{Customer, CustomerCommand, ProviderReply};
 use baton_governance::AttemptOutcome;
 use baton_model::event::EventKind;
 use baton_model::format::DataFormat;
 use baton_storage::records::{decision_writes, load_customer_lazily};
-use benches_core::memory::Memory;
-use benches_core::shop::{Shop, event};
+use benches_core::memory::InMemoryRows;
+use benches_core::shop::{ExampleShop, event};
 use serde_json::json;
 
-use crate::{Limit, MIB};
+use crate::{AllocationLimit, MIB};
 
 /// Enough to include checkpoints, index pages and new bases.
 const UNITS: usize = 64;
@@ -19,7 +20,7 @@ const ORDER: &str = "{kind: Journey, id: paid, category: transactional, entry: {
 
 #[test]
 fn decisions_stay_within_their_costs() {
-    let shop = Shop::open_with(ORDER);
+    let shop = ExampleShop::open_with(ORDER);
     let mut failures = Vec::new();
     // Rows and bytes are totals; allocations are per unit.
     for (kind, name, rows_max, bytes_max, allocations) in [
@@ -27,8 +28,9 @@ fn decisions_stay_within_their_costs() {
         (EventKind::Identify, "identify", 140, 26_500, 39),
         (EventKind::Track, "Paid", 750, 157_000, 220),
     ] {
-        let mut customer =
-            shop.life(20, |customer, decision| drop(decision_writes(customer, decision, DataFormat::NEWEST))).0;
+        let mut customer = shop
+            .build_history(20, |customer, decision| drop(decision_writes(customer, decision, DataFormat::NEWEST)))
+            .0;
         let commands: Vec<_> =
             (0..UNITS).map(|number| event(&number.to_string(), kind, name, &json!({"n": number}))).collect();
         let mut sizes = Vec::with_capacity(64 * UNITS);
@@ -37,7 +39,7 @@ fn decisions_stay_within_their_costs() {
                 decide(&shop, &mut customer, command, &mut sizes);
             }
         };
-        failures.extend(Limit { peak_bytes: MIB, allocations: allocations * UNITS }.check(name, work).err());
+        failures.extend(AllocationLimit { peak_bytes: MIB, allocations: allocations * UNITS }.check(name, work).err());
         let bytes: usize = sizes.iter().sum();
         if sizes.len() > rows_max || bytes > bytes_max {
             failures.push(format!("{name}: {} rows and {bytes} bytes", sizes.len()));
@@ -48,18 +50,18 @@ fn decisions_stay_within_their_costs() {
 
 #[test]
 fn loading_a_customer_allocates_little_whatever_their_history() {
-    let shop = Shop::open();
+    let shop = ExampleShop::open();
     for events in [1_004, 20] {
-        let (rows, id) = Memory::of_customer(&shop, events);
-        let loaded =
-            Limit { peak_bytes: MIB / 16, allocations: 160 }.check("a load", || load_customer_lazily(&rows, &id));
+        let (rows, id) = InMemoryRows::for_customer(&shop, events);
+        let loaded = AllocationLimit { peak_bytes: MIB / 16, allocations: 160 }
+            .check("a load", || load_customer_lazily(&rows, &id));
         assert!(loaded.unwrap().unwrap().is_some());
     }
 }
 
 /// Decides a command, delivers its messages, and adds the size of each row.
-fn decide(shop: &Shop, customer: &mut Customer, command: CustomerCommand, sizes: &mut Vec<usize>) {
-    let environment = shop.environment(Shop::morning());
+fn decide(shop: &ExampleShop, customer: &mut Customer, command: CustomerCommand, sizes: &mut Vec<usize>) {
+    let environment = shop.environment(ExampleShop::morning());
     let decision = customer.apply(command, &environment);
     let rows = decision_writes(customer, &decision, DataFormat::NEWEST);
     sizes.extend(rows.iter().map(|row| row.key.len() + row.value.as_deref().map_or(0, <[u8]>::len)));

@@ -8,52 +8,53 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 
-/// With which NATS lets Baton in.
+/// The password for NATS.
 pub const PASSWORD: &str = "s3cret";
 
 /// Which broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum TestBrokerKind {
     /// The one that librdkafka has for tests, run by kcat.
     Kafka,
     /// `nats-server`.
     Nats,
 }
 
-/// It ends when it is dropped.
-pub struct Server {
-    kind: Kind,
+/// A running broker, which stops when it is dropped.
+pub struct BrokerProcess {
+    kind: TestBrokerKind,
     process: Child,
     address: String,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
-impl Server {
-    /// One whose topic keeps some megabytes of each partition, or whose stream is so. The error says which program is missing.
-    pub async fn start(kind: Kind, stream: stream::Config) -> Result<Self, String> {
+impl BrokerProcess {
+    /// Starts a broker. Kafka retains a few megabytes per partition, and NATS uses `stream`. The error names the
+    /// missing program.
+    pub async fn start(kind: TestBrokerKind, stream: stream::Config) -> Result<Self, String> {
         Self::start_with(kind, stream, "").await
     }
 
     /// NATS with that configuration file.
     pub async fn start_nats(configuration: &str) -> Result<Self, String> {
-        Self::start_with(Kind::Nats, stream::Config::default(), configuration).await
+        Self::start_with(TestBrokerKind::Nats, stream::Config::default(), configuration).await
     }
 
-    async fn start_with(kind: Kind, stream: stream::Config, configuration: &str) -> Result<Self, String> {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("nats.conf"), format!("debug: false\n{configuration}")).unwrap();
+    async fn start_with(kind: TestBrokerKind, stream: stream::Config, configuration: &str) -> Result<Self, String> {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join("nats.conf"), format!("debug: false\n{configuration}")).unwrap();
         let (line, before_address) = match kind {
-            Kind::Kafka => {
+            TestBrokerKind::Kafka => {
                 ("kcat -X test.mock.num.brokers=1 -d mock -P -t any -b x:1".to_owned(), "bootstrap.servers=")
             }
-            Kind::Nats => (
+            TestBrokerKind::Nats => (
                 format!("nats-server -c nats.conf -js -sd . -a 127.0.0.1 -p -1 --user baton --pass {PASSWORD}"),
                 "connections on ",
             ),
         };
         let (program, words) = line.split_once(' ').unwrap();
         let mut command = Command::new(program);
-        command.args(words.split(' ')).current_dir(&folder).stdin(Stdio::piped()).stderr(Stdio::piped());
+        command.args(words.split(' ')).current_dir(&directory).stdin(Stdio::piped()).stderr(Stdio::piped());
         let started = command.kill_on_drop(true).spawn();
         let mut process = started.map_err(|error| format!("{program} does not run: {error}"))?;
         let mut log = BufReader::new(process.stderr.take().unwrap()).lines();
@@ -63,34 +64,34 @@ impl Server {
             }
         };
         tokio::spawn(async move { while let Ok(Some(_)) = log.next_line().await {} });
-        let server = Self { kind, process, address, _folder: folder };
-        if kind == Kind::Nats {
+        let server = Self { kind, process, address, _directory: directory };
+        if kind == TestBrokerKind::Nats {
             let config = stream::Config { name: "orders".to_owned(), subjects: vec!["orders.*".to_owned()], ..stream };
             server.jetstream().await.create_stream(config).await.unwrap();
         }
         Ok(server)
     }
 
-    /// The keys of its connection.
+    /// Returns the configuration keys for connecting to the broker.
     pub fn connection(&self) -> String {
         let more = match self.kind {
-            Kind::Kafka => "type = 'kafka'".to_owned(),
-            Kind::Nats => format!("type = 'nats', user = 'baton', password = '{PASSWORD}'"),
+            TestBrokerKind::Kafka => "type = 'kafka'".to_owned(),
+            TestBrokerKind::Nats => format!("type = 'nats', user = 'baton', password = '{PASSWORD}'"),
         };
         format!("servers = ['{}'], security = 'plaintext', {more}", self.address)
     }
 
-    /// What a source says to read from it, and `more` fields of that.
+    /// Returns the part of a `Source` document that reads from this broker, with `more` fields.
     pub fn origin(&self, more: &str) -> String {
         match self.kind {
-            Kind::Kafka => format!("kafka: {{connection: shop, topic: orders, {more}}}"),
-            Kind::Nats => format!("nats: {{connection: shop, stream: orders, {more}}}"),
+            TestBrokerKind::Kafka => format!("kafka: {{connection: shop, topic: orders, {more}}}"),
+            TestBrokerKind::Nats => format!("nats: {{connection: shop, stream: orders, {more}}}"),
         }
     }
 
     /// Appends records, each a key and a value of one line.
     pub async fn produce(&self, records: Vec<(String, String)>) {
-        if self.kind == Kind::Nats {
+        if self.kind == TestBrokerKind::Nats {
             let context = self.jetstream().await;
             for some in records.chunks(1_000) {
                 let mut acknowledged = Vec::new();
@@ -132,7 +133,7 @@ impl Server {
         while lines.next_line().await.unwrap().unwrap() != "PONG" {}
     }
 
-    /// `STOP` or `CONT`.
+    /// Sends the broker a signal, such as `STOP` or `CONT`.
     pub async fn signal(&self, name: &str) {
         let command = format!("kill -{name} {}", self.process.id().unwrap());
         assert!(Command::new("sh").args(["-c", &command]).status().await.unwrap().success());

@@ -1,4 +1,4 @@
-//! Somebody who calls a cluster, with or without TLS and a key: by the command line, the Rust client and curl.
+//! Calls a cluster through the CLI, the Rust client or curl, optionally with TLS and an API key.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -11,58 +11,58 @@ use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use tokio::process::Command;
 
 use crate::binary::baton;
-use crate::curl::{Reply, curl};
+use crate::curl::{CurlResponse, curl};
 use crate::waiting::eventually;
 
-/// Where somebody calls, and what they have.
+/// An endpoint, and the credentials for calling it.
 #[derive(Debug, Clone, Default)]
-pub struct Caller {
-    /// One, or several with commas.
+pub struct TestCaller {
+    /// One endpoint, or several separated by commas.
     pub endpoint: String,
-    /// Whom they believe.
-    pub authority: Option<PathBuf>,
-    /// What they show.
+    /// The CA certificate to trust.
+    pub ca_certificate: Option<PathBuf>,
+    /// The API key to send.
     pub key: Option<String>,
 }
 
-impl Caller {
-    /// Somebody who has nothing.
-    pub fn to(endpoint: String) -> Self {
+impl TestCaller {
+    /// Creates a caller without credentials.
+    pub fn new(endpoint: String) -> Self {
         Self { endpoint, ..Self::default() }
     }
 
-    /// The admin of a cluster that was founded closed, at one of its nodes.
+    /// Creates a caller with the admin key of a secured cluster, for one of its nodes.
     pub fn admin(cluster: &LocalCluster, node: usize) -> Self {
         Self {
             endpoint: cluster.node(node).endpoint(),
-            authority: cluster.authority(),
+            ca_certificate: cluster.ca_certificate(),
             key: cluster.admin_key().map(str::to_owned),
         }
     }
 
-    /// The same with the secret that `baton key WORDS` prints.
-    pub async fn with_key(&self, words: &str) -> Self {
-        Self { key: Some(self.does(&format!("key {words}")).await), ..self.clone() }
+    /// Runs `baton key` with these arguments, and returns a caller with the secret that it prints.
+    pub async fn with_key(&self, args: &str) -> Self {
+        Self { key: Some(self.run(&format!("key {args}")).await), ..self.clone() }
     }
 
-    /// What a command prints that has to succeed.
-    pub async fn does(&self, words: &str) -> String {
-        self.tries(words).await.unwrap_or_else(|said| panic!("baton {words}: {said}"))
+    /// Runs a CLI command that must succeed, and returns its output.
+    pub async fn run(&self, args: &str) -> String {
+        self.try_run(args).await.unwrap_or_else(|output| panic!("baton {args}: {output}"))
     }
 
-    /// Publishes documents, and waits until they hold on every node.
-    pub async fn applies(&self, documents: &str) {
+    /// Publishes documents, and waits until every node uses them.
+    pub async fn apply(&self, documents: &str) {
         let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
         std::fs::write(&file, documents).unwrap();
-        self.does(&format!("apply -f {}", file.path().display())).await;
+        self.run(&format!("apply -f {}", file.path().display())).await;
     }
 
-    /// What a command prints; with its complaint, if it fails.
-    pub async fn tries(&self, words: &str) -> Result<String, String> {
+    /// Runs a CLI command, and returns its output. On failure, that includes the error.
+    pub async fn try_run(&self, args: &str) -> Result<String, String> {
         let mut command = Command::new(baton());
-        command.kill_on_drop(true).args(words.split(' ')).env("USER", "ada").env("BATON_ENDPOINT", &self.endpoint);
+        command.kill_on_drop(true).args(args.split(' ')).env("USER", "ada").env("BATON_ENDPOINT", &self.endpoint);
         command
-            .envs(self.authority.iter().map(|file| ("BATON_CA", file)))
+            .envs(self.ca_certificate.iter().map(|file| ("BATON_CA", file)))
             .envs(self.key.iter().map(|key| ("BATON_KEY", key)));
         let output = command.output().await.unwrap();
         let said = String::from_utf8_lossy(&output.stdout).trim().to_owned();
@@ -71,7 +71,7 @@ impl Caller {
 
     /// A client with new connections.
     pub fn client(&self) -> Client {
-        let authority = self.authority.clone();
+        let authority = self.ca_certificate.clone();
         let key = self.key.as_ref().map(|key| key.parse().unwrap());
         Client::connect(ClientConfig { authority, key, ..ClientConfig::to(self.endpoint.split(',')) }).unwrap()
     }
@@ -85,7 +85,7 @@ impl Caller {
     pub async fn until_archived(&self) -> String {
         let called_at = now();
         eventually("the archive has caught up", async || {
-            let archive: serde_json::Value = self.tries("cluster archive -o json").await.ok()?.parse().ok()?;
+            let archive: serde_json::Value = self.try_run("cluster archive -o json").await.ok()?.parse().ok()?;
             let restorable_at: jiff::Timestamp = archive["restorable_time"].as_str()?.parse().ok()?;
             archive["address"].as_str().filter(|_| restorable_at > called_at).map(str::to_owned)
         })
@@ -94,11 +94,11 @@ impl Caller {
 
     /// Releases a restored cluster whose predecessor has just failed.
     pub async fn release(&self) -> String {
-        self.does(&format!("cluster release --failed-at {} --yes", now())).await
+        self.run(&format!("cluster release --failed-at {} --yes", now())).await
     }
 
-    /// Waits until a new cluster has settled. Its nodes are ready earlier, while the shards are still being handed to their preferred
-    /// leaders and the suppression list elects one.
+    /// Waits until a new cluster has settled. Its nodes are ready earlier, while the shards are still being handed to
+    /// their preferred leaders and the suppression list elects one.
     pub async fn until_settled(&self) {
         let is_settled = async || {
             let asked = ClusterServiceClient::new(self.channel().await).get_cluster(GetClusterRequest {}).await;
@@ -106,12 +106,12 @@ impl Caller {
             let led = |node: u64| cluster.shards.iter().filter(|shard| shard.leader == node).count();
             let share = cluster.shards.len().div_ceil(cluster.nodes.len());
             cluster.nodes.iter().all(|node| led(node.id) <= share).then_some(())?;
-            self.tries("cluster health").await.ok()
+            self.try_run("cluster health").await.ok()
         };
         eventually("leadership is even and the cluster is healthy", is_settled).await;
     }
 
-    /// Status and body of a GET, by TLS if the endpoint is.
+    /// Returns the status and body of a GET request, over TLS if the endpoint uses it.
     pub async fn get(&self, address: SocketAddr, path: &str) -> (u16, String) {
         let (scheme, _) = self.endpoint.split_once(':').unwrap();
         let reply = self.curl(&format!("{scheme}://{address}{path}"), &[]).await;
@@ -119,7 +119,7 @@ impl Caller {
     }
 
     /// A method of the API, called with JSON.
-    pub async fn post(&self, path: &str, request: &str) -> Reply {
+    pub async fn post(&self, path: &str, request: &str) -> CurlResponse {
         self.curl(&self.url(path), &["--json", request]).await
     }
 
@@ -128,10 +128,10 @@ impl Caller {
         format!("{}{path}", self.endpoint)
     }
 
-    /// Asks for a URL with what the caller has, and further words for curl.
-    pub async fn curl(&self, url: &str, words: &[&str]) -> Reply {
-        let authority = self.authority.iter().flat_map(|file| ["--cacert", file.to_str().unwrap()]);
+    /// Requests a URL with the caller's credentials and further arguments for curl.
+    pub async fn curl(&self, url: &str, args: &[&str]) -> CurlResponse {
+        let authority = self.ca_certificate.iter().flat_map(|file| ["--cacert", file.to_str().unwrap()]);
         let key = self.key.iter().flat_map(|key| ["--oauth2-bearer", key]);
-        curl(&authority.chain(key).chain([url]).chain(words.iter().copied()).collect::<Vec<_>>(), b"").await
+        curl(&authority.chain(key).chain([url]).chain(args.iter().copied()).collect::<Vec<_>>(), b"").await
     }
 }

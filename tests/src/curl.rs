@@ -1,4 +1,4 @@
-//! HTTP as curl speaks it: a client that nobody here wrote.
+//! Makes HTTP requests with curl, a client that is independent of Baton's code.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -8,19 +8,19 @@ use serde_json::Value;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
-/// What a server answered.
+/// An HTTP response.
 #[derive(Debug)]
-pub struct Reply {
-    /// 0 if it gave none.
+pub struct CurlResponse {
+    /// The status code, or 0 if there was no response.
     pub status: u16,
-    /// As it came.
+    /// The raw body.
     pub body: String,
-    /// By their names in small letters, each a list.
+    /// The list of values for each lower-case header name.
     headers: Value,
 }
 
-impl Reply {
-    /// The body.
+impl CurlResponse {
+    /// Parses the body as JSON.
     pub fn json(&self) -> Value {
         serde_json::from_str(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
@@ -31,10 +31,10 @@ impl Reply {
     }
 }
 
-/// Runs curl with these words, and `input` for it to read as `@-`.
-pub async fn curl(words: &[&str], input: &[u8]) -> Reply {
+/// Runs curl with these arguments. It can read `input` as `@-`.
+pub async fn curl(args: &[&str], input: &[u8]) -> CurlResponse {
     let mut curl = Command::new("curl");
-    curl.args(["--silent", "--noproxy", "*", "--write-out", "%{stderr}%{http_code} %{header_json}"]).args(words);
+    curl.args(["--silent", "--noproxy", "*", "--write-out", "%{stderr}%{http_code} %{header_json}"]).args(args);
     curl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     let mut running = curl.spawn().expect("curl is installed");
     running.stdin.take().unwrap().write_all(input).await.unwrap();
@@ -42,10 +42,10 @@ pub async fn curl(words: &[&str], input: &[u8]) -> Reply {
     let body = String::from_utf8(output.stdout).unwrap();
     let about = String::from_utf8(output.stderr).unwrap();
     let (status, headers) = about.split_once(' ').unwrap();
-    Reply { status: status.parse().unwrap(), body, headers: serde_json::from_str(headers).unwrap_or_default() }
+    CurlResponse { status: status.parse().unwrap(), body, headers: serde_json::from_str(headers).unwrap_or_default() }
 }
 
-/// Where a node serves the world, as its log of JSON lines says of its last start.
+/// Reads the address of the public listener from the last start in a node's JSON log.
 pub fn public_address(log: &Path) -> SocketAddr {
     let log = std::fs::read_to_string(log).unwrap();
     let mut lines = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());

@@ -5,7 +5,7 @@ use baton_wire::pb::google::Struct;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 
-/// Something a customer did.
+/// Builds a `track` event.
 pub fn track(customer: &str, message_id: &str, name: &str, properties: &Value) -> pb::Event {
     pb::Event {
         customer_id: customer.to_owned(),
@@ -17,7 +17,7 @@ pub fn track(customer: &str, message_id: &str, name: &str, properties: &Value) -
     }
 }
 
-/// What is known of a customer.
+/// Builds an `identify` event, which sets traits.
 pub fn identify(customer: &str, message_id: &str, traits: &Value) -> pb::Event {
     pb::Event {
         customer_id: customer.to_owned(),

@@ -1,10 +1,12 @@
-//! Searches a data directory for text, as someone with the disk would: in every file, and in the compressed blocks of SSTables.
+//! Searches a data directory for text, as someone with the disk would: in every file, and in the compressed blocks of
+//! SSTables.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// How a block of an SSTable begins. Its type (1 byte), checksum (16), stored and original length (4 each) and a checksum (4) follow.
+/// How a block of an SSTable begins. Its type (1 byte), checksum (16), stored and original length (4 each) and a
+/// checksum (4) follow.
 const BLOCK: &[u8] = b"LSM\x03";
 const LENGTHS_AT: usize = 21;
 const HEADER_BYTES: usize = 33;
@@ -21,7 +23,7 @@ pub fn files_with(data: &Path, markers: &[&str]) -> Vec<PathBuf> {
 }
 
 /// The kinds of files that contain the marker: `log`, `journal`, `table` or `snapshot`.
-pub fn places_with(data: &Path, marker: &str) -> BTreeSet<String> {
+pub fn file_kinds_with(data: &Path, marker: &str) -> BTreeSet<String> {
     let place = |file: PathBuf| match file.extension().and_then(|ending| ending.to_str()) {
         Some("jnl") => "journal".to_owned(),
         Some("snapshot") => "snapshot".to_owned(),

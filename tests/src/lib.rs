@@ -15,17 +15,17 @@ pub mod ad_platform;
 pub mod binary;
 pub mod broker;
 pub mod caller;
-pub mod closing;
+pub mod console_fixture;
 pub mod curl;
 pub mod enrolments;
 pub mod events;
+pub mod fake_http;
 pub mod forensics;
-pub mod life;
 pub mod page;
 pub mod raw;
+pub mod securing;
 pub mod selection;
-pub mod stand_in;
-pub mod troubles;
+pub mod timeline;
 pub mod waiting;
 
 /// The Rust program in the guide to sending events compiles.

@@ -1,16 +1,15 @@
-//! A page of the documents as its readers use it: heading by heading, with code blocks to copy.
+//! Extracts sections and code blocks from pages of the manual.
 
 use std::path::Path;
 
-/// The sources, where the documents are.
-const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+const REPOSITORY_ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 /// Reads a page by its path in the sources, such as `docs/reference/events.md`.
 pub fn read(path: &str) -> String {
-    std::fs::read_to_string(Path::new(SOURCES).join(path)).unwrap()
+    std::fs::read_to_string(Path::new(REPOSITORY_ROOT).join(path)).unwrap()
 }
 
-/// What stands before the first section.
+/// Returns the text before the first section.
 pub fn beginning(page: &str) -> &str {
     page.split("\n## ").next().unwrap()
 }

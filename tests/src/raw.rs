@@ -14,7 +14,7 @@ pub fn empty() -> Body {
     Body::new(Full::new(Bytes::from_static(&[0; 5])))
 }
 
-/// Makes one call. Gives `OK` if an answer begins, `BROKEN` if the connection fails, and else the [`reason`].
+/// Makes one call. Returns `OK` if a response begins, `BROKEN` if the connection fails, and otherwise the [`reason`].
 pub async fn call(
     channel: &mut impl Service<Request<Body>, Response = Response<Body>>,
     path: &str,

@@ -2,13 +2,13 @@
 
 /// Which tests a command line selects.
 #[derive(Debug, Default)]
-pub struct Selection {
+pub struct TestSelection {
     filters: Vec<String>,
     skipped: Vec<String>,
     flags: Vec<String>,
 }
 
-impl Selection {
+impl TestSelection {
     /// Parses the arguments that follow the program's name.
     pub fn parse(mut arguments: impl Iterator<Item = String>) -> Self {
         let mut selection = Self::default();
@@ -49,7 +49,7 @@ mod tests {
             ("--exact caps", false),
             ("--exact daily_caps", true),
         ] {
-            let selection = Selection::parse(line.split(' ').map(str::to_owned));
+            let selection = TestSelection::parse(line.split(' ').map(str::to_owned));
             assert_eq!(selection.includes("daily_caps"), expected, "{line}");
         }
     }

@@ -1,23 +1,23 @@
-//! Waiting for what a node does in its own time.
+//! Polls for conditions that nodes reach asynchronously.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Longer than anything takes on a busy machine. What has not happened by then will not.
+/// The timeout, long enough for a busy machine.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// The pause after a look is three times as long as the look, within these bounds. A look that starts a process would otherwise keep a
-/// core busy for the whole wait.
+/// The pause after a check is three times as long as the check, within these bounds. Otherwise a check that starts a
+/// process would keep a core busy.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// Looks until there is something to see.
-pub async fn eventually<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
+/// Calls `check` until it returns `Some`. On a timeout, panics with `what`.
+pub async fn eventually<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
     let looking = async {
         loop {
             let began = Instant::now();
-            if let Some(seen) = look().await {
+            if let Some(seen) = check().await {
                 return seen;
             }
             tokio::time::sleep((3 * began.elapsed()).clamp(PAUSE_MIN, PAUSE_MAX)).await;

@@ -1,5 +1,5 @@
-//! What it costs to read an event from the wire, to write a decision as rows, an entry of the log there and back, and a
-//! customer from rows.
+//! Instruction counts for decoding an event, encoding a decision as rows, encoding and decoding a log entry, and
+//! loading a customer from rows.
 
 use baton_customer::CustomerCommand;
 use baton_model::event::EventKind;
@@ -10,8 +10,8 @@ use baton_storage::entry;
 use baton_storage::records::{decision_writes, load_customer};
 use baton_wire::event::CustomerEvent;
 use baton_wire::pb::v1 as pb;
-use benches_core::memory::Memory;
-use benches_core::shop::{Shop, event};
+use benches_core::memory::InMemoryRows;
+use benches_core::shop::{ExampleShop, event};
 use prost::Message;
 use serde_json::json;
 
@@ -19,7 +19,7 @@ use serde_json::json;
 const HISTORY: usize = 100;
 
 pub fn count() {
-    let shop = Shop::open();
+    let shop = ExampleShop::open();
     let properties = json!({"order_id": "o1", "quantity": 2, "total": 19.9});
     let serde_json::Value::Object(fields) = &properties else { return };
     let message = pb::Event {
@@ -35,7 +35,7 @@ pub fn count() {
     crate::case("codec/event_read", || (), |()| pb::Event::decode(bytes.as_slice()).map(CustomerEvent::try_from));
     let order = || -> CustomerCommand { event("order", EventKind::Track, "Order Completed", &properties) };
     let mut customer = shop.known_customer(10);
-    let decision = customer.apply(order(), &shop.environment(Shop::morning()));
+    let decision = customer.apply(order(), &shop.environment(ExampleShop::morning()));
     crate::case(
         "codec/decision_written",
         || customer.clone(),
@@ -45,10 +45,10 @@ pub fn count() {
         epoch: Epoch(1),
         seq: Seq(1),
         definitions_version: DefinitionsVersion(1),
-        at: Shop::morning(),
+        at: ExampleShop::morning(),
         writes: decision_writes(&mut customer, &decision, DataFormat::NEWEST),
     });
     crate::case("codec/entry_there_and_back", || (), |()| entry::decode(&entry::encode(&batch)));
-    let (memory, id) = Memory::of_customer(&shop, HISTORY);
+    let (memory, id) = InMemoryRows::for_customer(&shop, HISTORY);
     crate::case("codec/customer_read", || (), |()| load_customer(&memory, &id));
 }

@@ -1,12 +1,13 @@
-//! How many instructions single calls of the core take: the program that `cargo xtask bench-quick` runs under callgrind.
+//! The program that `cargo xtask bench-quick` runs under callgrind to count the instructions of single calls into the
+//! core.
 //!
-//! It says the name of each case on a line. Between the lines [`counted`] is called once, and callgrind counts only there. By
-//! itself the program counts nothing.
+//! For each case it prints the name on a line and calls [`counted`] once. Callgrind counts only inside that function;
+//! the program itself counts nothing.
 
 mod codec;
-mod figures;
 mod governance;
 mod rules;
+mod statistics;
 mod steps;
 mod timers;
 
@@ -19,11 +20,11 @@ fn main() {
     rules::count();
     codec::count();
     timers::count();
-    figures::count();
+    statistics::count();
 }
 
-/// Does something once, so that what is made once is there, and then once more under count. What it needs is made before, and
-/// what it returns is dropped after.
+/// Runs `work` once to trigger lazy initialisation, and again inside [`counted`]. Neither `set_up` nor dropping the
+/// result is counted.
 fn case<S, R>(name: &str, set_up: impl Fn() -> S, work: impl Fn(S) -> R) {
     black_box(work(set_up()));
     let mut state = Some(set_up());
@@ -37,6 +38,6 @@ fn case<S, R>(name: &str, set_up: impl Fn() -> S, work: impl Fn(S) -> R) {
 #[inline(never)]
 fn counted(work: &mut dyn FnMut()) {
     work();
-    // Something to do after the call: otherwise the compiler would jump there, and nobody would see this function end.
+    // Prevents a tail call, which would hide the end of this function from callgrind.
     black_box(());
 }

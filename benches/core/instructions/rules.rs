@@ -1,14 +1,14 @@
-//! What a rule costs over a thousand events, and what it costs besides to say when it changes.
+//! Instruction counts for evaluating a rule over 1,000 events, and for also computing when its value next changes.
 
 use baton_rules::{EvaluationBudget, RuleScope, RuleSite};
-use benches_core::known::{Known, did, event, rule, sum, tree};
+use benches_core::rule_fixture::{RuleFixture, did, event, rule, sum, tree};
 use serde_json::json;
 
 /// Events of a busy customer.
 const EVENTS: u32 = 1_000;
 
 pub fn count() {
-    let known = Known::with_events(EVENTS);
+    let known = RuleFixture::with_events(EVENTS);
     let event = event(1, known.now);
     let scope = RuleScope { event: Some(&event), context: None, vars: None, at: known.now };
     let awaited = RuleSite { event: true, ..RuleSite::SEGMENT };

@@ -1,8 +1,9 @@
-//! What an event costs that begins a journey of one step of each type, and what it costs that nobody waits for.
+//! Instruction counts for an event that starts a one-step journey of each step type, and for an event that no journey
+//! waits for.
 
 use baton_customer::{Customer, CustomerCommand};
 use baton_model::event::EventKind;
-use benches_core::shop::{Shop, event, first_timer};
+use benches_core::shop::{ExampleShop, event, first_timer};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
@@ -22,7 +23,7 @@ const STEPS: [(&str, &str); 8] = [
 ];
 
 pub fn count() {
-    let shop = Shop::open_with(&journeys());
+    let shop = ExampleShop::open_with(&journeys());
     let known = shop.known_customer(10);
     let decide = |name: &str, customer: &Customer, command: CustomerCommand, at: Timestamp| {
         let set_up = || (customer.clone(), command.clone());
@@ -31,7 +32,7 @@ pub fn count() {
             (customer, decision)
         });
     };
-    let now = Shop::morning();
+    let now = ExampleShop::morning();
     let happens = |name: &str| event("e", EventKind::Track, name, &json!({"order": "o1", "total": 60}));
     decide("decision/nobody_waits", &known, happens("Page Opened"), now);
     for (name, _) in STEPS {
@@ -43,12 +44,12 @@ pub fn count() {
     decide("decision/delay_is_over", &waiting, CustomerCommand::Wake, due);
 }
 
-/// One for each step type.
+/// Returns one journey document per step type.
 pub fn journeys() -> String {
     STEPS.map(|(name, step)| journey(name, step)).join("---")
 }
 
-/// Begins with an event that is called as the step type, and ends after the step, unless the step is the end.
+/// Returns a journey that starts on an event named after the step type, runs the step and exits.
 fn journey(name: &str, step: &str) -> String {
     let end = if name == "exit" { "" } else { "  - {id: done, exit: done}\n" };
     format!(

@@ -5,8 +5,8 @@ use baton_model::event::EventKind;
 use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_storage::records::{decision_writes, timers_between};
-use benches_core::memory::Memory;
-use benches_core::shop::{Shop, event};
+use benches_core::memory::InMemoryRows;
+use benches_core::shop::{ExampleShop, event};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
@@ -27,9 +27,9 @@ steps:
 ";
 
 pub fn count() {
-    let shop = Shop::open_with(WAIT);
-    let mut memory = Memory::default();
-    let now = Shop::morning();
+    let shop = ExampleShop::open_with(WAIT);
+    let mut memory = InMemoryRows::default();
+    let now = ExampleShop::morning();
     for number in 0..CUSTOMERS {
         let mut customer = Customer::new(CustomerId::new(&format!("customer-{number}")).expect("it is short"));
         let begins = event("begin", EventKind::Track, "Wait Begun", &json!({}));

@@ -1,4 +1,5 @@
-//! The servers of Baton's API, of which a peer needs to answer only what `baton bench` calls. Messages are those of `baton-wire`.
+//! The servers of Baton's API, of which a peer needs to answer only what `baton bench` calls. Messages are those of
+//! `baton-wire`.
 
 use std::error::Error;
 

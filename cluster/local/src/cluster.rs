@@ -1,4 +1,4 @@
-//! The cluster: made from a [`Config`], gone when it is dropped.
+//! Starts and stops a [`LocalCluster`].
 
 use std::fs;
 use std::net::SocketAddr;
@@ -6,41 +6,42 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::birth::{self, Birth};
-use crate::closed;
-use crate::config::Config;
-use crate::error::{NodeError, StartError};
-use crate::folder::Folder;
+use crate::bootstrap::{self, JoinCredentials};
+use crate::config::LocalClusterConfig;
+use crate::directory::ClusterDirectory;
+use crate::error::{ClusterStartError, LocalNodeError};
 use crate::guardian::Guardian;
-use crate::links::Links;
-use crate::node::{Launch, Node, Ports};
-use crate::port::{NoPort, Port};
-use crate::settings::{self, Peers, Place};
+use crate::links::ClusterLinks;
+use crate::node::{LaunchSpec, LocalNode, NodePorts};
+use crate::port::{NoFreePortError, ReservedPort};
+use crate::secured;
+use crate::settings::{self, LocalNodeContext, PeerSettings};
 use futures::future::BoxFuture;
 
 /// With more, the relays between all pairs would need more files than a process may have open by default.
 pub(crate) const NODES_MAX: usize = 16;
 
-/// Real nodes on this machine. Dropped, it kills them and removes its folder, unless that was given or is kept.
+/// A cluster of real nodes on this machine. Dropping it kills them and deletes its directory, unless the caller
+/// supplied or kept that directory.
 #[derive(Debug)]
 pub struct LocalCluster {
-    // In the order in which they must go: first who writes into the folder.
-    nodes: Vec<Node>,
-    links: Links,
-    config: Config,
-    birth: Option<Birth>,
+    // Fields are dropped in this order, so the nodes stop before their directory is deleted.
+    nodes: Vec<LocalNode>,
+    links: ClusterLinks,
+    config: LocalClusterConfig,
+    credentials: Option<JoinCredentials>,
     admin_key: Option<String>,
-    folder: Folder,
+    directory: ClusterDirectory,
 }
 
 impl LocalCluster {
-    /// Starts the nodes, has the cluster born, and waits until each of them is ready. On an error the folder is kept.
+    /// Starts the nodes, initialises the cluster, and waits until they are ready. On an error the directory is kept.
     ///
-    /// One node alone is started with `serve --init` and gets no settings about peers.
-    pub fn start(config: Config) -> BoxFuture<'static, Result<Self, StartError>> {
+    /// A single node is started with `serve --init`, and needs no seeds.
+    pub fn start(config: LocalClusterConfig) -> BoxFuture<'static, Result<Self, ClusterStartError>> {
         Box::pin(async move {
-            if !(1..=NODES_MAX).contains(&config.nodes) || config.later >= config.nodes {
-                return Err(StartError::Nodes { nodes: config.nodes, later: config.later });
+            if !(1..=NODES_MAX).contains(&config.nodes) || config.late_nodes >= config.nodes {
+                return Err(ClusterStartError::NodeCount { nodes: config.nodes, later: config.late_nodes });
             }
             let mut cluster = Self::prepare(config)?;
             let launched = cluster.launch().await;
@@ -52,12 +53,12 @@ impl LocalCluster {
     }
 
     /// All nodes, in the order of their numbers.
-    pub fn nodes(&self) -> &[Node] {
+    pub fn nodes(&self) -> &[LocalNode] {
         &self.nodes
     }
 
     /// All nodes, in the order of their numbers.
-    pub fn nodes_mut(&mut self) -> &mut [Node] {
+    pub fn nodes_mut(&mut self) -> &mut [LocalNode] {
         &mut self.nodes
     }
 
@@ -65,7 +66,7 @@ impl LocalCluster {
     ///
     /// # Panics
     /// If there is no such node.
-    pub fn node(&self, number: usize) -> &Node {
+    pub fn node(&self, number: usize) -> &LocalNode {
         let index = self.index(number);
         &self.nodes[index]
     }
@@ -74,53 +75,57 @@ impl LocalCluster {
     ///
     /// # Panics
     /// If there is no such node.
-    pub fn node_mut(&mut self, number: usize) -> &mut Node {
+    pub fn node_mut(&mut self, number: usize) -> &mut LocalNode {
         let index = self.index(number);
         &mut self.nodes[index]
     }
 
     /// The network between the nodes.
-    pub fn links(&self) -> &Links {
+    pub fn links(&self) -> &ClusterLinks {
         &self.links
     }
 
-    /// Where to call each node, as `--endpoint` wants it.
+    /// Returns each node's URL for `--endpoint`.
     pub fn endpoints(&self) -> Vec<String> {
-        self.nodes.iter().map(Node::endpoint).collect()
+        self.nodes.iter().map(LocalNode::endpoint).collect()
     }
 
-    /// The id of the cluster; of one node alone, only if it was given.
+    /// Returns the cluster id. For a single node, it is known only if it was configured.
     pub fn cluster_id(&self) -> Option<&str> {
-        self.birth.as_ref().map(|birth| birth.cluster_id.as_str()).or(self.config.cluster_id.as_deref())
+        self.credentials
+            .as_ref()
+            .map(|credentials| credentials.cluster_id.as_str())
+            .or(self.config.cluster_id.as_deref())
     }
 
-    /// What a further node needs to join; none for one node alone.
+    /// Returns the token that a node needs to join, or `None` for a single-node cluster.
     pub fn join_token(&self) -> Option<&str> {
-        self.birth.as_ref().map(|birth| birth.join_token.as_str())
+        self.credentials.as_ref().map(|credentials| credentials.join_token.as_str())
     }
 
-    /// The secret of the key `admin`, if the cluster was founded closed.
+    /// Returns the secret of the API key `admin`, if the cluster was started secured.
     pub fn admin_key(&self) -> Option<&str> {
         self.admin_key.as_deref()
     }
 
-    /// The certificate of its authority, if it was founded closed. Those of the nodes lie beside it.
-    pub fn authority(&self) -> Option<PathBuf> {
-        self.config.closed.then(|| self.folder().join(closed::CERTIFICATES).join("ca.pem"))
+    /// Returns the path of the CA certificate, if the cluster was started secured. The node certificates are in the
+    /// same directory.
+    pub fn ca_certificate(&self) -> Option<PathBuf> {
+        self.config.secured.then(|| self.directory().join(secured::CERTIFICATES).join("ca.pem"))
     }
 
-    /// Where everything is.
-    pub fn folder(&self) -> &Path {
-        self.folder.path()
+    /// Returns the directory with all configuration, logs and data.
+    pub fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
-    /// The folder stays when the cluster goes.
+    /// Keeps the directory when the cluster is dropped.
     pub fn keep(&mut self) {
-        self.folder.keep();
+        self.directory.keep();
     }
 
     /// Waits until each node that runs is ready; `max` is for all of them together.
-    pub fn wait_until_ready(&mut self, max: Duration) -> BoxFuture<'_, Result<(), NodeError>> {
+    pub fn wait_until_ready(&mut self, max: Duration) -> BoxFuture<'_, Result<(), LocalNodeError>> {
         Box::pin(async move {
             let end = tokio::time::Instant::now() + max;
             for node in &mut self.nodes {
@@ -132,8 +137,9 @@ impl LocalCluster {
         })
     }
 
-    /// Kills a node and starts it with an empty disk, at its addresses and with the join token. Does not wait until it is ready.
-    pub fn replace_disk(&mut self, number: usize) -> BoxFuture<'_, Result<(), StartError>> {
+    /// Kills a node and starts it with an empty disk, at its addresses and with the join token. Does not wait until it
+    /// is ready.
+    pub fn replace_disk(&mut self, number: usize) -> BoxFuture<'_, Result<(), ClusterStartError>> {
         Box::pin(async move {
             let node = self.node_mut(number);
             if node.is_running() {
@@ -141,21 +147,21 @@ impl LocalCluster {
             }
             let path = node.home().join("data");
             if path.exists() {
-                fs::remove_dir_all(&path).map_err(|source| StartError::File { path, source })?;
+                fs::remove_dir_all(&path).map_err(|source| ClusterStartError::File { path, source })?;
             }
             self.write_settings(number)?;
             Ok(self.node_mut(number).start()?)
         })
     }
 
-    /// Ends all nodes in order, at the same time. The first error is returned after all were tried; what does not end is
-    /// killed when the cluster is dropped.
-    pub fn stop(&mut self) -> BoxFuture<'_, Result<(), NodeError>> {
+    /// Shuts all nodes down gracefully and concurrently. Returns the first error after trying all. Nodes that do not
+    /// stop are killed when the cluster is dropped.
+    pub fn stop(&mut self) -> BoxFuture<'_, Result<(), LocalNodeError>> {
         Box::pin(async move {
             let mut outcome = Ok(());
             let mut asked = Vec::new();
             for node in self.nodes.iter_mut().filter_map(|node| node.is_running().then_some(node)) {
-                match node.ask_to_stop() {
+                match node.request_stop() {
                     Ok(()) => asked.push(node),
                     error => outcome = outcome.and(error),
                 }
@@ -167,59 +173,65 @@ impl LocalCluster {
         })
     }
 
-    /// Everything but processes.
-    fn prepare(config: Config) -> Result<Self, StartError> {
-        let given = config.folder.as_deref();
-        let folder = Folder::open(given).map_err(|source| StartError::File {
+    /// Sets the cluster up without starting any node.
+    fn prepare(config: LocalClusterConfig) -> Result<Self, ClusterStartError> {
+        let given = config.directory.as_deref();
+        let directory = ClusterDirectory::open(given).map_err(|source| ClusterStartError::File {
             path: given.map_or_else(std::env::temp_dir, PathBuf::from),
             source,
         })?;
-        let guardian = Arc::new(Guardian::start().map_err(StartError::Guardian)?);
+        let guardian = Arc::new(Guardian::start().map_err(ClusterStartError::Guardian)?);
         let mut nodes = Vec::new();
         for number in 1..=config.nodes {
-            let launch = launch(&config, &folder, number);
-            nodes.push(Node::new(number, ports()?, launch, Arc::clone(&guardian)));
+            let launch = launch(&config, &directory, number);
+            nodes.push(LocalNode::new(number, ports()?, launch, Arc::clone(&guardian)));
         }
-        let peers: Vec<SocketAddr> = nodes.iter().map(Node::peer).collect();
-        let links = if config.relays { Links::start(&peers)? } else { Links::none() };
-        Ok(Self { nodes, links, config, birth: None, admin_key: None, folder })
+        let peers: Vec<SocketAddr> = nodes.iter().map(LocalNode::peer).collect();
+        let links = if config.relays { ClusterLinks::start(&peers)? } else { ClusterLinks::none() };
+        Ok(Self { nodes, links, config, credentials: None, admin_key: None, directory })
     }
 
-    async fn launch(&mut self) -> Result<(), StartError> {
-        if self.config.closed {
-            closed::certify(&mut self.config, self.folder.path()).await.map_err(StartError::Closing)?;
+    async fn launch(&mut self) -> Result<(), ClusterStartError> {
+        if self.config.secured {
+            secured::create_certificates(&mut self.config, self.directory.path())
+                .await
+                .map_err(ClusterStartError::Securing)?;
         }
         self.write_settings(1)?;
         self.nodes[0].start()?;
         if self.config.nodes > 1 {
             self.nodes[0].wait_until_alive(self.config.start_max).await?;
-            let birth = birth::init(&self.config, &self.nodes[0]).await;
-            let folder = || self.folder.path().to_path_buf();
-            self.birth = Some(birth.map_err(|said| StartError::Birth { said, folder: folder() })?);
+            let credentials = bootstrap::init(&self.config, &self.nodes[0]).await;
+            let directory = || self.directory.path().to_path_buf();
+            self.credentials = Some(
+                credentials.map_err(|said| ClusterStartError::Bootstrap { detail: said, directory: directory() })?,
+            );
             for number in 2..=self.config.nodes {
                 self.write_settings(number)?;
             }
-            for node in &mut self.nodes[1..self.config.nodes - self.config.later] {
+            for node in &mut self.nodes[1..self.config.nodes - self.config.late_nodes] {
                 node.start()?;
             }
         }
         let max = self.config.start_max;
         self.wait_until_ready(max).await?;
-        if self.config.closed {
-            self.admin_key = Some(closed::first_key(&self.config, &self.nodes[0]).await.map_err(StartError::Closing)?);
+        if self.config.secured {
+            self.admin_key = Some(
+                secured::create_admin_key(&self.config, &self.nodes[0]).await.map_err(ClusterStartError::Securing)?,
+            );
         }
         Ok(())
     }
 
-    fn write_settings(&self, number: usize) -> Result<(), StartError> {
-        let path = self.folder.settings(number);
-        let file = settings::file(&self.config, &self.place(number));
-        fs::write(&path, file.to_string()).map_err(|source| StartError::File { path, source })
+    fn write_settings(&self, number: usize) -> Result<(), ClusterStartError> {
+        let path = self.directory.settings(number);
+        let file = settings::file(&self.config, &self.node_context(number));
+        fs::write(&path, file.to_string()).map_err(|source| ClusterStartError::File { path, source })
     }
 
-    fn place(&self, number: usize) -> Place<'_> {
+    fn node_context(&self, number: usize) -> LocalNodeContext<'_> {
         let node = self.node(number);
-        Place {
+        LocalNodeContext {
             number,
             grpc: node.grpc(),
             http: node.http(),
@@ -230,11 +242,11 @@ impl LocalCluster {
         }
     }
 
-    fn peers(&self, number: usize) -> Peers {
-        let all: Vec<SocketAddr> = self.nodes.iter().map(Node::peer).collect();
+    fn peers(&self, number: usize) -> PeerSettings {
+        let all: Vec<SocketAddr> = self.nodes.iter().map(LocalNode::peer).collect();
         let others = all.iter().copied().filter(|peer| *peer != all[number - 1]);
-        let seeds = if self.birth.is_none() { Vec::new() } else { others.collect() };
-        Peers { listen: all[number - 1], seeds, dial: self.links.dial(number, &all) }
+        let seeds = if self.credentials.is_none() { Vec::new() } else { others.collect() };
+        PeerSettings { listen: all[number - 1], seeds, dial: self.links.dial(number, &all) }
     }
 
     fn index(&self, number: usize) -> usize {
@@ -247,16 +259,17 @@ impl LocalCluster {
     }
 }
 
-fn ports() -> Result<Ports, NoPort> {
-    Ok(Ports { grpc: Port::reserve()?, http: Port::reserve()?, peer: Port::reserve()? })
+fn ports() -> Result<NodePorts, NoFreePortError> {
+    Ok(NodePorts { grpc: ReservedPort::reserve()?, http: ReservedPort::reserve()?, peer: ReservedPort::reserve()? })
 }
 
-fn launch(config: &Config, folder: &Folder, number: usize) -> Launch {
-    let mut arguments = vec!["serve".to_owned(), "--config".to_owned(), folder.settings(number).display().to_string()];
+fn launch(config: &LocalClusterConfig, directory: &ClusterDirectory, number: usize) -> LaunchSpec {
+    let mut arguments =
+        vec!["serve".to_owned(), "--config".to_owned(), directory.settings(number).display().to_string()];
     arguments.extend((config.nodes == 1).then(|| "--init".to_owned()));
     arguments.extend(settings::options(config, number).flat_map(|options| options.flags.clone()));
     let environment = settings::options(config, number).flat_map(|options| options.environment.clone()).collect();
-    let home = folder.home(number);
-    let log = folder.log(number);
-    Launch { binary: config.binary.clone(), arguments, environment, home, log, has_tls: config.closed }
+    let home = directory.home(number);
+    let log = directory.log(number);
+    LaunchSpec { binary: config.binary.clone(), arguments, environment, home, log, has_tls: config.secured }
 }

@@ -1,4 +1,4 @@
-//! Why a cluster cannot be started, and why a node does not do what it is asked.
+//! Errors from starting a local cluster and controlling its nodes.
 
 use std::io;
 use std::net::SocketAddr;
@@ -6,38 +6,38 @@ use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use crate::port::NoPort;
+use crate::port::NoFreePortError;
 
-/// Why a cluster cannot be started. The folder is kept, and the text names it where it helps.
+/// Why a cluster could not be started. Its directory is kept for inspection.
 #[derive(Debug, thiserror::Error)]
-pub enum StartError {
+pub enum ClusterStartError {
     /// Certificates or the first key cannot be made.
     #[error("the command that creates the certificates or the first API key {0}")]
-    Closing(String),
+    Securing(String),
     /// The number of nodes is out of range.
     #[error(
         "invalid node count {nodes}, with {later} starting later: expected 1 to {max}, with at least one starting \
          immediately",
         max = crate::cluster::NODES_MAX
     )]
-    Nodes {
-        /// All of them.
+    NodeCount {
+        /// The total number of nodes.
         nodes: usize,
         /// Those that start later.
         later: usize,
     },
-    /// The folder or a file in it cannot be made.
+    /// The cluster's directory, or a file in it, cannot be created.
     #[error("{path}: {source}")]
     File {
-        /// Which one.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
     /// There is no port left.
     #[error(transparent)]
-    Port(#[from] NoPort),
-    /// The shell that ends the nodes when this process cannot.
+    Port(#[from] NoFreePortError),
+    /// The guardian cannot be started: the shell that kills the nodes if this process dies.
     #[error("cannot start the shell that cleans up the node processes: {0}")]
     Guardian(#[source] io::Error),
     /// A relay cannot listen.
@@ -45,48 +45,48 @@ pub enum StartError {
     Relay {
         /// Its address.
         address: SocketAddr,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
     /// A node did not start.
     #[error(transparent)]
-    Node(#[from] NodeError),
-    /// `baton cluster init` failed or its answer is unknown.
+    Node(#[from] LocalNodeError),
+    /// `baton cluster init` failed, or its outcome is unknown.
     #[error(
-        "cannot initialise the cluster: `baton cluster init` {said}\nthe cluster directory was kept: {}",
-        folder.display()
+        "cannot initialise the cluster: `baton cluster init` {detail}\nthe cluster directory was kept: {}",
+        directory.display()
     )]
-    Birth {
-        /// What it said.
-        said: String,
+    Bootstrap {
+        /// How the command failed.
+        detail: String,
         /// Where the logs are.
-        folder: PathBuf,
+        directory: PathBuf,
     },
 }
 
-/// Why a node does not do what it is asked.
+/// Why an operation on a node failed.
 #[derive(Debug, thiserror::Error)]
-pub enum NodeError {
+pub enum LocalNodeError {
     /// It was killed or stopped, or has ended by itself.
     #[error("node {number} is not running: restart it first")]
     NotRunning {
-        /// Which one.
+        /// The node's number.
         number: usize,
     },
-    /// The system refused.
-    #[error("node {number} cannot be {done}: {source}")]
+    /// A system call failed.
+    #[error("node {number} cannot be {action}: {source}")]
     System {
-        /// Which one.
+        /// The node's number.
         number: usize,
-        /// What was to be done to it: `started`, `killed` …
-        done: &'static str,
-        /// What the system said.
+        /// The operation as a participle, such as `started` or `killed`.
+        action: &'static str,
+        /// The I/O error.
         source: io::Error,
     },
-    /// It ended while it was waited for.
+    /// The node exited while the caller was waiting for it.
     #[error("node {number} exited with {status}; last lines of {}:\n{tail}", log.display())]
-    Ended {
-        /// Which one.
+    Exited {
+        /// The node's number.
         number: usize,
         /// How it ended.
         status: ExitStatus,
@@ -95,21 +95,21 @@ pub enum NodeError {
         /// The end of its log.
         tail: String,
     },
-    /// It runs, but is not what was waited for.
+    /// The node is running, but did not reach the awaited state in time.
     #[error(
-        "node {number} is not {awaited} after {} s: {said}; last lines of {}:\n{tail}",
+        "node {number} is not {awaited} after {} s: {detail}; last lines of {}:\n{tail}",
         waited.as_secs(),
         log.display()
     )]
-    Waited {
-        /// Which one.
+    TimedOut {
+        /// The node's number.
         number: usize,
         /// What was waited for: `ready`, `stopped` …
         awaited: &'static str,
         /// For how long.
         waited: Duration,
-        /// The last thing it said.
-        said: String,
+        /// The last response or state that was observed.
+        detail: String,
         /// Its log.
         log: PathBuf,
         /// The end of its log.

@@ -1,8 +1,8 @@
-//! Ends the nodes when this process cannot: a shell that reads from a pipe whose other end only this process holds.
+//! The guardian: a shell that kills the nodes if this process dies without stopping them.
 //!
-//! The pipe carries the process ids that are alive, all of them whenever one comes or goes. It closes when this process
-//! ends, however it ends; then the shell kills the last ids it was told. An id is told off before it can be used again,
-//! because a process that ended keeps its id until it is reaped, and reaping it is followed by the telling.
+//! This process writes the full list of live process ids to a pipe whenever the list changes. The pipe closes however
+//! this process ends, and the shell then kills the last list that it read. An id cannot be reused until its process is
+//! reaped, and it is removed from the list right after that.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -10,7 +10,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Signals of a terminal and of an orderly end are for this process; it ends the nodes in order.
+/// The guardian's script. It ignores termination signals, on which this process shuts the nodes down gracefully.
 const SCRIPT: &str = r#"
 trap '' HUP INT TERM
 alive=
@@ -21,13 +21,14 @@ while read -r line; do alive=$line; done
 #[derive(Debug)]
 pub(crate) struct Guardian {
     shell: Child,
-    told: Mutex<Told>,
+    watch_list: Mutex<WatchList>,
 }
 
+/// The ids of the live processes, and the pipe to the shell.
 #[derive(Debug)]
-struct Told {
+struct WatchList {
     alive: BTreeSet<u32>,
-    /// Gone when the guardian is dropped.
+    /// `None` once the guardian is being dropped.
     pipe: Option<ChildStdin>,
 }
 
@@ -35,44 +36,44 @@ impl Guardian {
     pub(crate) fn start() -> io::Result<Self> {
         let mut command = Command::new("sh");
         command.args(["-c", SCRIPT]).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        // In a group of its own: what ends the group of this process must not end the guardian first.
+        // Its own process group protects the guardian from signals to this process's group.
         let mut shell = command.process_group(0).spawn()?;
         let pipe = shell.stdin.take();
-        Ok(Self { shell, told: Mutex::new(Told { alive: BTreeSet::new(), pipe }) })
+        Ok(Self { shell, watch_list: Mutex::new(WatchList { alive: BTreeSet::new(), pipe }) })
     }
 
-    /// From now on the process ends with this one.
+    /// Registers a process to be killed when this one ends.
     pub(crate) fn watch(&self, id: u32) -> io::Result<()> {
-        let mut told = self.told();
-        told.alive.insert(id);
-        told.tell()
+        let mut watch_list = self.watch_list();
+        watch_list.alive.insert(id);
+        watch_list.send()
     }
 
-    /// The process was reaped.
+    /// Unregisters a process that has been reaped.
     pub(crate) fn forget(&self, id: u32) {
-        let mut told = self.told();
-        if told.alive.remove(&id) {
-            // Without a guardian nobody kills the wrong process either.
-            let _ = told.tell();
+        let mut watch_list = self.watch_list();
+        if watch_list.alive.remove(&id) {
+            // If the shell is gone, it cannot kill the wrong process either.
+            let _ = watch_list.send();
         }
     }
 
-    fn told(&self) -> MutexGuard<'_, Told> {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner)
+    fn watch_list(&self) -> MutexGuard<'_, WatchList> {
+        self.watch_list.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for Guardian {
     fn drop(&mut self) {
-        drop(self.told().pipe.take());
-        // It has read the end and so ends; there is nothing to do if it was killed before.
+        drop(self.watch_list().pipe.take());
+        // The shell exits at the end of its input. It does not matter if it was killed earlier.
         let _ = self.shell.wait();
     }
 }
 
-impl Told {
-    /// One line, written at once: far below what a pipe takes in one piece.
-    fn tell(&mut self) -> io::Result<()> {
+impl WatchList {
+    /// Writes the ids as one line, which is short enough for an atomic pipe write.
+    fn send(&mut self) -> io::Result<()> {
         let Some(pipe) = &mut self.pipe else { return Ok(()) };
         let ids: Vec<String> = self.alive.iter().map(u32::to_string).collect();
         pipe.write_all(format!("{}\n", ids.join(" ")).as_bytes())

@@ -15,12 +15,12 @@
 //! This crate depends on no other Baton crate. It controls a node as a user does: through the command line, the
 //! configuration file, HTTP and signals.
 
-mod birth;
-mod closed;
+mod binary;
+mod bootstrap;
 mod cluster;
 mod config;
+mod directory;
 mod error;
-mod folder;
 mod guardian;
 mod links;
 mod node;
@@ -28,15 +28,15 @@ mod port;
 mod probe;
 mod process;
 mod relay;
+mod secured;
 mod settings;
-mod sources;
 
+pub use binary::{BINARY_VARIABLE, LocateBinaryError, binary_under_test, sibling_binary};
 pub use cluster::LocalCluster;
-pub use config::{Config, Elections, NodeOptions};
-pub use error::{NodeError, StartError};
-pub use links::Links;
-pub use node::Node;
-pub use port::{NoPort, Port};
-pub use probe::{Answer, get};
-pub use relay::{Counts, Direction, Flow, Mode, Relay};
-pub use sources::{BUILT, NoBinary, binary_beside, binary_of_sources};
+pub use config::{ElectionTimeouts, LocalClusterConfig, NodeOptions};
+pub use error::{ClusterStartError, LocalNodeError};
+pub use links::ClusterLinks;
+pub use node::LocalNode;
+pub use port::{NoFreePortError, ReservedPort};
+pub use probe::{ProbeResponse, get};
+pub use relay::{FlowCounts, RelayCounts, RelayDirection, RelayMode, TcpRelay};

@@ -1,32 +1,29 @@
-//! The network between the nodes: one relay for each ordered pair of them, and the faults a network has.
+//! Injects network faults between nodes, through one TCP relay for each ordered pair.
 //!
-//! ```text
-//!   separate(1, 2)   1 ✕✕ 2     both relays between them refuse: a cable that is pulled, and both notice
-//!   silence(1, 2)    1 ✕▶ 2     what 1 says to 2 is lost, what 2 says to 1 arrives: an asymmetric cut nobody is told of
-//!                      ◀─
-//! ```
+//! * `separate(1, 2)` closes and refuses connections in both directions, and both nodes notice.
+//! * `silence(1, 2)` drops traffic from 1 to 2 but not from 2 to 1, and neither node gets an error.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 
-use crate::error::StartError;
-use crate::relay::{Direction, Flow, Mode, Relay};
+use crate::error::ClusterStartError;
+use crate::relay::{FlowCounts, RelayDirection, RelayMode, TcpRelay};
 
-/// The relays between the nodes of a cluster that was started with [`relays`](crate::Config::relays); without, none.
+/// The relays between a cluster's nodes. Empty unless the configuration enables `relays`.
 #[derive(Debug)]
-pub struct Links {
-    /// By the node that opens the connections and the node that takes them.
-    relays: BTreeMap<(usize, usize), Relay>,
+pub struct ClusterLinks {
+    /// Keyed by the connecting node and the accepting node.
+    relays: BTreeMap<(usize, usize), TcpRelay>,
 }
 
-impl Links {
+impl ClusterLinks {
     /// One relay for each ordered pair of `peers`, which are the addresses of nodes 1, 2 …
-    pub(crate) fn start(peers: &[SocketAddr]) -> Result<Self, StartError> {
+    pub(crate) fn start(peers: &[SocketAddr]) -> Result<Self, ClusterStartError> {
         let mut relays = BTreeMap::new();
         for from in 1..=peers.len() {
             for (to, target) in (1..).zip(peers).filter(|(to, _)| *to != from) {
-                relays.insert((from, to), Relay::start(*target)?);
+                relays.insert((from, to), TcpRelay::start(*target)?);
             }
         }
         Ok(Self { relays })
@@ -40,13 +37,13 @@ impl Links {
     ///
     /// # Panics
     /// If there is none: the cluster was started without relays, or has no such nodes.
-    pub fn relay(&self, from: usize, to: usize) -> &Relay {
+    pub fn relay(&self, from: usize, to: usize) -> &TcpRelay {
         let relay = self.relays.get(&(from, to));
         relay.unwrap_or_else(|| panic!("no relay from node {from} to node {to}: start the cluster with relays"))
     }
 
-    /// All relays, by the node that opens the connections and the node that takes them.
-    pub fn relays(&self) -> impl Iterator<Item = (usize, usize, &Relay)> {
+    /// Returns each relay with its connecting node and its accepting node.
+    pub fn relays(&self) -> impl Iterator<Item = (usize, usize, &TcpRelay)> {
         self.relays.iter().map(|((from, to), relay)| (*from, *to, relay))
     }
 
@@ -64,33 +61,35 @@ impl Links {
         }
     }
 
-    /// The relays through which the others open connections to a node. Cutting them is a firewall in front of its peer port.
-    pub fn towards(&self, node: usize) -> impl Iterator<Item = &Relay> {
+    /// The relays through which the others open connections to a node. Cutting them is a firewall in front of its peer
+    /// port.
+    pub fn towards(&self, node: usize) -> impl Iterator<Item = &TcpRelay> {
         self.relays().filter(move |(_, to, _)| *to == node).map(|(_, _, relay)| relay)
     }
 
-    /// Whatever `from` says to `to` is treated like this, on the connections of either; what `to` says is not touched.
-    pub fn one_way(&self, from: usize, to: usize, mode: Mode) {
-        self.relay(from, to).set(Direction::Forth, mode);
-        self.relay(to, from).set(Direction::Back, mode);
+    /// Applies `mode` to traffic from `from` to `to`, whichever opened the connection. The other direction is
+    /// unaffected.
+    pub fn one_way(&self, from: usize, to: usize, mode: RelayMode) {
+        self.relay(from, to).set(RelayDirection::Forth, mode);
+        self.relay(to, from).set(RelayDirection::Back, mode);
     }
 
-    /// Nothing that `from` says reaches `to` any more, while what `to` says arrives. Neither is told.
+    /// Silently drops traffic from `from` to `to`. The other direction is unaffected.
     pub fn silence(&self, from: usize, to: usize) {
-        self.one_way(from, to, Mode::Drop);
+        self.one_way(from, to, RelayMode::Drop);
     }
 
-    /// What happened so far to what `from` said to `to`, on the connections of either.
-    pub fn one_way_flow(&self, from: usize, to: usize) -> Flow {
+    /// Returns the byte counts of traffic from `from` to `to`, whichever opened the connection.
+    pub fn one_way_flow(&self, from: usize, to: usize) -> FlowCounts {
         self.relay(from, to).counts().forth + self.relay(to, from).counts().back
     }
 
     /// Ends all faults. Connections that lost bytes are closed, and those that were cut can be opened again.
     pub fn heal(&self) -> io::Result<()> {
-        self.relays.values().try_for_each(Relay::heal)
+        self.relays.values().try_for_each(TcpRelay::heal)
     }
 
-    /// What a node dials instead of the address of each peer.
+    /// Maps each peer's address to that of the relay which `from` dials instead.
     pub(crate) fn dial(&self, from: usize, peers: &[SocketAddr]) -> BTreeMap<SocketAddr, SocketAddr> {
         let to = |(number, peer): (usize, &SocketAddr)| Some((*peer, self.relays.get(&(from, number))?.address()));
         (1..).zip(peers).filter_map(to).collect()

@@ -1,4 +1,4 @@
-//! One node: its process, its addresses, its log. Addresses, folder and configuration stay the same over restarts.
+//! Controls the process of one node. Its addresses, directory and configuration stay the same across restarts.
 
 use std::fs::OpenOptions;
 use std::io;
@@ -10,23 +10,24 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::error::NodeError;
+use crate::error::LocalNodeError;
 use crate::guardian::Guardian;
-use crate::port::Port;
+use crate::port::ReservedPort;
 use crate::probe;
-use crate::process::Process;
+use crate::process::ChildProcess;
 
-/// How long an orderly end may take: checkpoints of all shards on a busy disk.
+/// The timeout for a graceful shutdown, which checkpoints all shards on a possibly busy disk.
 const STOP_MAX: Duration = Duration::from_secs(30);
 
 /// How much of a log an error shows. The rest is in the file.
 const TAIL_LINES_MAX: usize = 20;
 
-/// Of which at most so much is read.
+/// The most bytes read from the end of the log.
 const TAIL_BYTES_MAX: usize = 8 * 1024;
 
-/// Variables that would win over what the launcher writes into the file of each node, and be the same for all.
-const DECIDED_HERE: [&str; 12] = [
+/// Environment variables that nodes must not inherit, because they would override each node's generated settings with
+/// the same value.
+const REMOVED_VARIABLES: [&str; 12] = [
     "BATON__CLUSTER__ID",
     "BATON__CLUSTER__JOIN_TOKEN",
     "BATON__CLUSTER__SEEDS",
@@ -43,19 +44,19 @@ const DECIDED_HERE: [&str; 12] = [
 
 /// A node of a [`LocalCluster`](crate::LocalCluster). Dropped, its process is killed.
 #[derive(Debug)]
-pub struct Node {
+pub struct LocalNode {
     number: usize,
-    grpc: Port,
-    http: Port,
-    peer: Port,
-    launch: Launch,
+    grpc: ReservedPort,
+    http: ReservedPort,
+    peer: ReservedPort,
+    launch: LaunchSpec,
     guardian: Arc<Guardian>,
-    process: Option<Process>,
+    process: Option<ChildProcess>,
 }
 
-/// How its process is started, each time.
+/// How to start a node's process.
 #[derive(Debug)]
-pub(crate) struct Launch {
+pub(crate) struct LaunchSpec {
     pub(crate) binary: PathBuf,
     pub(crate) arguments: Vec<String>,
     pub(crate) environment: Vec<(String, String)>,
@@ -66,39 +67,39 @@ pub(crate) struct Launch {
 
 /// The ports of a node.
 #[derive(Debug)]
-pub(crate) struct Ports {
-    pub(crate) grpc: Port,
-    pub(crate) http: Port,
-    pub(crate) peer: Port,
+pub(crate) struct NodePorts {
+    pub(crate) grpc: ReservedPort,
+    pub(crate) http: ReservedPort,
+    pub(crate) peer: ReservedPort,
 }
 
-impl Node {
-    pub(crate) fn new(number: usize, ports: Ports, launch: Launch, guardian: Arc<Guardian>) -> Self {
-        let Ports { grpc, http, peer } = ports;
+impl LocalNode {
+    pub(crate) fn new(number: usize, ports: NodePorts, launch: LaunchSpec, guardian: Arc<Guardian>) -> Self {
+        let NodePorts { grpc, http, peer } = ports;
         Self { number, grpc, http, peer, launch, guardian, process: None }
     }
 
-    /// From 1.
+    /// Returns the node's number, counted from 1.
     pub fn number(&self) -> usize {
         self.number
     }
 
-    /// Where services and operators call.
+    /// Returns the address of the gRPC API.
     pub fn grpc(&self) -> SocketAddr {
         self.grpc.address()
     }
 
-    /// The same as a URL, as `--endpoint` wants it.
+    /// Returns the gRPC URL for `--endpoint`.
     pub fn endpoint(&self) -> String {
         format!("{}://{}", if self.launch.has_tls { "https" } else { "http" }, self.grpc())
     }
 
-    /// Its socket, as `--endpoint` wants it.
+    /// Returns the admin socket's address for `--endpoint`.
     pub fn socket(&self) -> String {
         format!("unix:{}", self.home().join("data/admin.sock").display())
     }
 
-    /// Where health and metrics are asked for.
+    /// Returns the address that serves health checks and metrics.
     pub fn http(&self) -> SocketAddr {
         self.http.address()
     }
@@ -108,7 +109,7 @@ impl Node {
         self.peer.address()
     }
 
-    /// The folder it was started in; its data is in `data`.
+    /// Returns the node's working directory, which contains `data`.
     pub fn home(&self) -> &Path {
         &self.launch.home
     }
@@ -128,146 +129,146 @@ impl Node {
 
     /// The id of its process, while it runs.
     pub fn process_id(&mut self) -> Option<u32> {
-        self.is_running().then(|| self.process.as_ref().map(Process::id))?
+        self.is_running().then(|| self.process.as_ref().map(ChildProcess::id))?
     }
 
-    /// Whether its process is there; a paused one is.
+    /// Returns whether the process is alive, even if paused.
     pub fn is_running(&mut self) -> bool {
-        self.process.as_mut().is_some_and(|process| matches!(process.ended(), Ok(None)))
+        self.process.as_mut().is_some_and(|process| matches!(process.exit_status(), Ok(None)))
     }
 
-    /// Starts its process, on what an earlier one left. Does nothing if it runs. Does not wait until it is ready.
-    pub fn start(&mut self) -> Result<(), NodeError> {
+    /// Starts the process on its existing data, unless it is running. Does not wait until it is ready.
+    pub fn start(&mut self) -> Result<(), LocalNodeError> {
         if !self.is_running() {
-            self.process = Some(self.spawn().map_err(|source| self.refused("started", source))?);
+            self.process = Some(self.spawn().map_err(|source| self.system_error("started", source))?);
         }
         Ok(())
     }
 
     /// `kill -9`, as a crash of the machine would end it. Returns when it is gone.
-    pub async fn kill(&mut self) -> Result<(), NodeError> {
+    pub async fn kill(&mut self) -> Result<(), LocalNodeError> {
         let process = self.running()?;
         let killed = match process.kill() {
             Ok(()) => process.wait().await.map(drop),
             error => error,
         };
-        killed.map_err(|source| self.refused("killed", source))?;
+        killed.map_err(|source| self.system_error("killed", source))?;
         self.process = None;
         Ok(())
     }
 
-    /// Asks it to end in order (SIGTERM) and waits. A paused node is resumed, or it would not hear.
-    pub async fn stop(&mut self) -> Result<ExitStatus, NodeError> {
-        self.ask_to_stop()?;
+    /// Shuts the node down gracefully (SIGTERM) and waits. A paused node is resumed so that it can handle the signal.
+    pub async fn stop(&mut self) -> Result<ExitStatus, LocalNodeError> {
+        self.request_stop()?;
         self.wait_until_stopped().await
     }
 
-    /// Stops its time (SIGSTOP): it answers nobody, its connections stay open. Returns when it stands still.
-    pub async fn pause(&mut self) -> Result<(), NodeError> {
+    /// Suspends the process (SIGSTOP) and waits until it has stopped. Its connections stay open.
+    pub async fn pause(&mut self) -> Result<(), LocalNodeError> {
         let paused = self.running()?.pause().await;
-        paused.map_err(|source| self.refused("paused", source))
+        paused.map_err(|source| self.system_error("paused", source))
     }
 
-    /// Resumes it (SIGCONT), as if no time had passed for it.
-    pub fn resume(&mut self) -> Result<(), NodeError> {
+    /// Resumes the process (SIGCONT).
+    pub fn resume(&mut self) -> Result<(), LocalNodeError> {
         let resumed = self.running()?.signal(Signal::CONT);
-        resumed.map_err(|source| self.refused("resumed", source))
+        resumed.map_err(|source| self.system_error("resumed", source))
     }
 
     /// Kills it if it runs, and starts it again. Does not wait until it is ready.
-    pub async fn restart(&mut self) -> Result<(), NodeError> {
+    pub async fn restart(&mut self) -> Result<(), LocalNodeError> {
         if self.is_running() {
             self.kill().await?;
         }
         self.start()
     }
 
-    /// Whether `/readyz` says yes, asked once. A paused node says nothing for a second, which is no.
+    /// Requests `/readyz` once. No response within a second, as from a paused node, counts as not ready.
     pub async fn is_ready(&self) -> bool {
-        matches!(probe::get_soon(self.http(), "/readyz").await, Ok(answer) if answer.status == 200)
+        matches!(probe::get_with_timeout(self.http(), "/readyz").await, Ok(response) if response.status == 200)
     }
 
-    /// Waits until `/readyz` says yes.
-    pub async fn wait_until_ready(&mut self, max: Duration) -> Result<(), NodeError> {
+    /// Waits until `/readyz` succeeds.
+    pub async fn wait_until_ready(&mut self, max: Duration) -> Result<(), LocalNodeError> {
         self.wait_for("/readyz", "ready", max).await
     }
 
-    /// Returns before it ends.
-    pub(crate) fn ask_to_stop(&mut self) -> Result<(), NodeError> {
+    /// Starts a graceful shutdown without waiting for it.
+    pub(crate) fn request_stop(&mut self) -> Result<(), LocalNodeError> {
         let process = self.running()?;
-        let asked = process.signal(Signal::TERM).and_then(|()| process.signal(Signal::CONT));
-        asked.map_err(|source| self.refused("stopped", source))
+        let result = process.signal(Signal::TERM).and_then(|()| process.signal(Signal::CONT));
+        result.map_err(|source| self.system_error("stopped", source))
     }
 
-    /// After it was asked to.
-    pub(crate) async fn wait_until_stopped(&mut self) -> Result<ExitStatus, NodeError> {
-        let process = self.process.as_mut().ok_or(NodeError::NotRunning { number: self.number })?;
+    /// Waits for the process to exit after `request_stop`.
+    pub(crate) async fn wait_until_stopped(&mut self) -> Result<ExitStatus, LocalNodeError> {
+        let process = self.process.as_mut().ok_or(LocalNodeError::NotRunning { number: self.number })?;
         let Ok(ended) = tokio::time::timeout(STOP_MAX, process.wait()).await else {
-            return Err(self.waited("stopped", STOP_MAX, "it is still running after SIGTERM".to_owned()));
+            return Err(self.timeout_error("stopped", STOP_MAX, "it is still running after SIGTERM".to_owned()));
         };
-        let status = ended.map_err(|source| self.refused("stopped", source))?;
+        let status = ended.map_err(|source| self.system_error("stopped", source))?;
         self.process = None;
         Ok(status)
     }
 
     /// Waits until `/livez` answers, ready or not.
-    pub(crate) async fn wait_until_alive(&mut self, max: Duration) -> Result<(), NodeError> {
+    pub(crate) async fn wait_until_alive(&mut self, max: Duration) -> Result<(), LocalNodeError> {
         self.wait_for("/livez", "alive", max).await
     }
 
-    async fn wait_for(&mut self, path: &str, awaited: &'static str, max: Duration) -> Result<(), NodeError> {
-        let mut said = "no response".to_owned();
-        let asked = tokio::time::timeout(max, self.ask_until(path, &mut said)).await;
-        asked.unwrap_or_else(|_| Err(self.waited(awaited, max, said)))
+    async fn wait_for(&mut self, path: &str, awaited: &'static str, max: Duration) -> Result<(), LocalNodeError> {
+        let mut detail = "no response".to_owned();
+        let result = tokio::time::timeout(max, self.poll_until_ok(path, &mut detail)).await;
+        result.unwrap_or_else(|_| Err(self.timeout_error(awaited, max, detail)))
     }
 
-    async fn ask_until(&mut self, path: &str, said: &mut String) -> Result<(), NodeError> {
+    async fn poll_until_ok(&mut self, path: &str, detail: &mut String) -> Result<(), LocalNodeError> {
         loop {
-            let process = self.process.as_mut().ok_or(NodeError::NotRunning { number: self.number })?;
-            if let Ok(Some(status)) = process.ended() {
+            let process = self.process.as_mut().ok_or(LocalNodeError::NotRunning { number: self.number })?;
+            if let Ok(Some(status)) = process.exit_status() {
                 self.process = None;
                 let number = self.number;
                 let log = self.log().to_path_buf();
                 let tail = self.log_tail();
-                return Err(NodeError::Ended { number, status, log, tail });
+                return Err(LocalNodeError::Exited { number, status, log, tail });
             }
-            match probe::get_soon(self.http(), path).await {
-                Ok(answer) if answer.status == 200 => return Ok(()),
-                Ok(answer) => *said = format!("{path} returned {} {}", answer.status, answer.body),
-                Err(error) => *said = format!("{path}: {error}"),
+            match probe::get_with_timeout(self.http(), path).await {
+                Ok(response) if response.status == 200 => return Ok(()),
+                Ok(response) => *detail = format!("{path} returned {} {}", response.status, response.body),
+                Err(error) => *detail = format!("{path}: {error}"),
             }
-            tokio::time::sleep(probe::ASK_EVERY).await;
+            tokio::time::sleep(probe::POLL_INTERVAL).await;
         }
     }
 
-    fn running(&mut self) -> Result<&mut Process, NodeError> {
+    fn running(&mut self) -> Result<&mut ChildProcess, LocalNodeError> {
         let number = self.number;
         let is_running = self.is_running();
-        self.process.as_mut().filter(|_| is_running).ok_or(NodeError::NotRunning { number })
+        self.process.as_mut().filter(|_| is_running).ok_or(LocalNodeError::NotRunning { number })
     }
 
-    fn spawn(&self) -> io::Result<Process> {
+    fn spawn(&self) -> io::Result<ChildProcess> {
         let launch = &self.launch;
         std::fs::create_dir_all(&launch.home)?;
         let log = OpenOptions::new().create(true).append(true).open(&launch.log)?;
         let mut command = Command::new(&launch.binary);
         command.args(&launch.arguments).current_dir(&launch.home);
-        for variable in DECIDED_HERE {
+        for variable in REMOVED_VARIABLES {
             command.env_remove(variable);
         }
         command.envs(launch.environment.iter().cloned());
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-        Process::start(command, &self.guardian)
+        ChildProcess::start(command, &self.guardian)
     }
 
-    fn refused(&self, done: &'static str, source: io::Error) -> NodeError {
-        NodeError::System { number: self.number, done, source }
+    fn system_error(&self, action: &'static str, source: io::Error) -> LocalNodeError {
+        LocalNodeError::System { number: self.number, action, source }
     }
 
-    fn waited(&self, awaited: &'static str, waited: Duration, said: String) -> NodeError {
+    fn timeout_error(&self, awaited: &'static str, waited: Duration, detail: String) -> LocalNodeError {
         let number = self.number;
         let log = self.log().to_path_buf();
         let tail = self.log_tail();
-        NodeError::Waited { number, awaited, waited, said, log, tail }
+        LocalNodeError::TimedOut { number, awaited, waited, detail, log, tail }
     }
 }

@@ -1,4 +1,4 @@
-//! Health and metrics of a node, asked over HTTP as a load balancer would.
+//! A minimal HTTP client for a node's health checks and metrics.
 
 use std::io;
 use std::net::SocketAddr;
@@ -7,41 +7,40 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// How long a question about health may take: a paused node takes the connection and never answers.
-const ANSWER_MAX: Duration = Duration::from_secs(1);
+/// Health checks need a timeout, because a paused node accepts connections and never responds.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Between two questions.
-pub(crate) const ASK_EVERY: Duration = Duration::from_millis(20);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// More than any answer of these paths has. The rest is not read.
-const ANSWER_BYTES_MAX: u64 = 4 << 20;
+/// Larger than any expected response. Further bytes are not read.
+const RESPONSE_BYTES_MAX: u64 = 4 << 20;
 
-/// Of HTTP.
+/// An HTTP response.
 #[derive(Debug)]
-pub struct Answer {
-    /// 200 if all is well.
+pub struct ProbeResponse {
+    /// The status code.
     pub status: u16,
-    /// What it says, without the space around it.
+    /// The body, without surrounding whitespace.
     pub body: String,
 }
 
-/// The same as [`get`], for health.
-pub(crate) async fn get_soon(address: SocketAddr, path: &str) -> io::Result<Answer> {
-    tokio::time::timeout(ANSWER_MAX, get(address, path)).await?
+/// Like [`get`], with the timeout for health checks.
+pub(crate) async fn get_with_timeout(address: SocketAddr, path: &str) -> io::Result<ProbeResponse> {
+    tokio::time::timeout(HEALTH_TIMEOUT, get(address, path)).await?
 }
 
-/// Asks a node, or whoever else is at that address, and waits for as long as it takes.
-pub async fn get(address: SocketAddr, path: &str) -> io::Result<Answer> {
+/// Sends a GET request, without a timeout.
+pub async fn get(address: SocketAddr, path: &str) -> io::Result<ProbeResponse> {
     let mut stream = TcpStream::connect(address).await?;
     let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
     let mut text = String::new();
-    stream.take(ANSWER_BYTES_MAX).read_to_string(&mut text).await?;
+    stream.take(RESPONSE_BYTES_MAX).read_to_string(&mut text).await?;
     parse(&text).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, format!("not an HTTP response: {text:?}")))
 }
 
-fn parse(text: &str) -> Option<Answer> {
+fn parse(text: &str) -> Option<ProbeResponse> {
     let (head, body) = text.split_once("\r\n\r\n")?;
     let status = head.split(' ').nth(1)?.parse().ok()?;
-    Some(Answer { status, body: body.trim().to_owned() })
+    Some(ProbeResponse { status, body: body.trim().to_owned() })
 }

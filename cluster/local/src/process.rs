@@ -1,4 +1,5 @@
-//! A child process that never outlives its owner. Its id is used only until it was reaped, so a signal hits nobody else.
+//! A child process that never outlives its owner. Its id is not used after it is reaped, so no signal reaches another
+//! process.
 
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -10,16 +11,16 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use crate::guardian::Guardian;
 
-/// Between two looks whether the process has ended or stands still.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+/// How often to check whether the process has exited or stopped.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 #[derive(Debug)]
-pub(crate) struct Process {
+pub(crate) struct ChildProcess {
     child: Child,
     guardian: Arc<Guardian>,
 }
 
-impl Process {
+impl ChildProcess {
     /// Starts it in a process group of its own: Ctrl-C of a terminal reaches the launcher alone.
     pub(crate) fn start(mut command: Command, guardian: &Arc<Guardian>) -> io::Result<Self> {
         let child = command.process_group(0).spawn()?;
@@ -32,8 +33,8 @@ impl Process {
         self.child.id()
     }
 
-    /// How it ended, if it did.
-    pub(crate) fn ended(&mut self) -> io::Result<Option<ExitStatus>> {
+    /// Returns `None` while the process is running.
+    pub(crate) fn exit_status(&mut self) -> io::Result<Option<ExitStatus>> {
         let ended = self.child.try_wait()?;
         if ended.is_some() {
             self.guardian.forget(self.id());
@@ -43,10 +44,10 @@ impl Process {
 
     pub(crate) async fn wait(&mut self) -> io::Result<ExitStatus> {
         loop {
-            if let Some(status) = self.ended()? {
+            if let Some(status) = self.exit_status()? {
                 return Ok(status);
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -55,28 +56,28 @@ impl Process {
         self.child.kill()
     }
 
-    /// Nothing happens if it has ended.
+    /// Sends a signal, unless the process has exited.
     pub(crate) fn signal(&mut self, signal: Signal) -> io::Result<()> {
-        if self.ended()?.is_none() {
+        if self.exit_status()?.is_none() {
             kill_process(Pid::from_child(&self.child), signal)?;
         }
         Ok(())
     }
 
-    /// Stops its time. Returns when its last thread stands still: the signal only asks for it, and on a busy machine a
-    /// thread runs on for a while.
+    /// Suspends the process and waits until all its threads have stopped. On a busy machine, they keep running for a
+    /// while after the signal.
     pub(crate) async fn pause(&mut self) -> io::Result<()> {
         self.signal(Signal::STOP)?;
-        // It stays known that the process stands still, so pausing it twice does not wait for ever.
+        // `NOWAIT` leaves the stopped state observable, so a second pause does not wait for ever.
         let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        while self.ended()?.is_none() && waitid(WaitId::Pid(Pid::from_child(&self.child)), options)?.is_none() {
-            tokio::time::sleep(LOOK_EVERY).await;
+        while self.exit_status()?.is_none() && waitid(WaitId::Pid(Pid::from_child(&self.child)), options)?.is_none() {
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 }
 
-impl Drop for Process {
+impl Drop for ChildProcess {
     /// Waits until it is gone, so that its files and ports are free.
     fn drop(&mut self) {
         // Both fail only when it was reaped before.

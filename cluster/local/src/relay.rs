@@ -1,26 +1,21 @@
-//! A TCP relay on the way from one node to another, which can break that way while connections use it.
+//! A TCP relay from one node to another, which injects faults into live connections.
 //!
-//! ```text
-//!   node a ──opens──▶ [ relay a→b ] ──opens──▶ node b
-//!            forth: what a says on connections that a opened    ──▶
-//!            back:  what b says on connections that a opened    ◀──
-//! ```
+//! The relay a→b carries the connections that node a opens to node b. On these, *forth* is the data from a, and *back*
+//! the data from b. Traffic from a to b therefore travels forth through a→b and back through b→a.
+//! [`ClusterLinks::silence`](crate::ClusterLinks::silence) drops exactly these two.
 //!
-//! TCP carries both directions on one connection, so "a cannot reach b" is more than one relay: what a says to b travels
-//! forth through a→b and back through b→a. [`Links::silence`](crate::Links::silence) breaks exactly these two.
+//! Each direction has its own [`RelayMode`], whereas [`TcpRelay::cut`] closes whole connections. A change also applies
+//! to bytes that are queued in the relay, but not to those already forwarded.
 //!
-//! Each direction has a [`Mode`] of its own; [`Relay::cut`] is about the connections as a whole. A change holds for bytes
-//! that wait in the relay, too; what it has passed on before may still be on its way.
-//!
-//! A stream with a hole never continues: a connection that lost bytes is closed as soon as its mode lets bytes pass again.
-//! What happened is counted, so that a test can prove that its fault was one.
+//! A stream never continues after a gap: a connection that lost bytes is closed as soon as its mode forwards bytes
+//! again. The relay counts what it does, so that a test can prove that its fault had an effect.
 
 mod accept;
 mod connection;
 mod counts;
 mod stream;
 
-pub use counts::{Counts, Flow};
+pub use counts::{FlowCounts, RelayCounts};
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -30,20 +25,21 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::error::StartError;
-use crate::port::Port;
-use counts::Counters;
+use crate::error::ClusterStartError;
+use crate::port::ReservedPort;
+use counts::RelayCounters;
 
 /// What happens to the bytes of one direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Mode {
-    /// They pass.
+pub enum RelayMode {
+    /// Forwards the bytes.
     #[default]
     Pass,
-    /// They are lost, also the end of a stream; connections stay open and new ones are taken. A partition of which nobody is told.
+    /// Discards the bytes and the end of the stream, as a silent partition does. Connections stay open, and new ones
+    /// are accepted.
     Drop,
-    /// They wait, up to 16 MiB of a connection, and pass in order once this ends: what TCP makes of a network that loses
-    /// packets for a while. Old messages arrive late.
+    /// Buffers up to 16 MiB per connection, and forwards it in order when the mode changes. This resembles temporary
+    /// packet loss, after which old messages arrive late.
     Hold,
     /// They pass this much later; more bytes may be sent meanwhile, up to 16 MiB of a connection.
     Delay(Duration),
@@ -56,39 +52,39 @@ pub enum Mode {
 
 /// The direction of bytes, as seen by the node that opens the connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Direction {
+pub enum RelayDirection {
     /// From the node that opened the connection.
     Forth,
-    /// To it.
+    /// To the node that opened the connection.
     Back,
 }
 
-/// The relay on the way from one node to another. Its methods must be called within a tokio runtime.
+/// A relay from one node to another. Its methods must be called within a tokio runtime.
 #[derive(Debug)]
-pub struct Relay {
-    port: Port,
+pub struct TcpRelay {
+    port: ReservedPort,
     target: SocketAddr,
-    settings: watch::Sender<Settings>,
-    counters: Arc<Counters>,
+    settings: watch::Sender<RelaySettings>,
+    counters: Arc<RelayCounters>,
     /// `None` while it is cut.
     accepting: Mutex<Option<JoinHandle<()>>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-struct Settings {
-    forth: Mode,
-    back: Mode,
+struct RelaySettings {
+    forth: RelayMode,
+    back: RelayMode,
     is_cut: bool,
 }
 
-impl Relay {
+impl TcpRelay {
     /// A relay to `target` that passes everything.
-    pub fn start(target: SocketAddr) -> Result<Self, StartError> {
-        let (settings, _) = watch::channel(Settings::default());
-        let port = Port::reserve()?;
+    pub fn start(target: SocketAddr) -> Result<Self, ClusterStartError> {
+        let (settings, _) = watch::channel(RelaySettings::default());
+        let port = ReservedPort::reserve()?;
         let accepting = Mutex::new(None);
         let relay = Self { port, target, settings, counters: Arc::default(), accepting };
-        relay.listen().map_err(|source| StartError::Relay { address: relay.address(), source })?;
+        relay.listen().map_err(|source| ClusterStartError::Relay { address: relay.address(), source })?;
         Ok(relay)
     }
 
@@ -97,18 +93,18 @@ impl Relay {
         self.port.address()
     }
 
-    /// What happens to the bytes of one direction from now on, on open connections and on new ones.
-    pub fn set(&self, direction: Direction, mode: Mode) {
+    /// Sets the mode of one direction, for open and future connections.
+    pub fn set(&self, direction: RelayDirection, mode: RelayMode) {
         self.settings.send_modify(|settings| match direction {
-            Direction::Forth => settings.forth = mode,
-            Direction::Back => settings.back = mode,
+            RelayDirection::Forth => settings.forth = mode,
+            RelayDirection::Back => settings.back = mode,
         });
     }
 
     /// The same for both directions.
-    pub fn set_both(&self, mode: Mode) {
-        self.set(Direction::Forth, mode);
-        self.set(Direction::Back, mode);
+    pub fn set_both(&self, mode: RelayMode) {
+        self.set(RelayDirection::Forth, mode);
+        self.set(RelayDirection::Back, mode);
     }
 
     /// Closes all connections; new ones are refused as by a machine where nothing listens. Returns when that is so.
@@ -123,12 +119,12 @@ impl Relay {
 
     /// Passes everything again, and listens if it was cut.
     pub fn heal(&self) -> io::Result<()> {
-        self.set_both(Mode::Pass);
+        self.set_both(RelayMode::Pass);
         self.listen()
     }
 
-    /// What happened so far.
-    pub fn counts(&self) -> Counts {
+    /// Returns the traffic counts since the relay started.
+    pub fn counts(&self) -> RelayCounts {
         self.counters.read()
     }
 
@@ -147,11 +143,11 @@ impl Relay {
     }
 }
 
-impl Settings {
-    fn mode(&self, direction: Direction) -> Mode {
+impl RelaySettings {
+    fn mode(&self, direction: RelayDirection) -> RelayMode {
         match direction {
-            Direction::Forth => self.forth,
-            Direction::Back => self.back,
+            RelayDirection::Forth => self.forth,
+            RelayDirection::Back => self.back,
         }
     }
 }

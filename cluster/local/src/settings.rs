@@ -6,59 +6,59 @@ use std::path::Path;
 
 use toml::{Table, Value};
 
-use crate::config::{Config, NodeOptions};
+use crate::config::{LocalClusterConfig, NodeOptions};
 
-/// What the file of one node says about the cluster around it.
+/// The inputs from which one node's configuration is generated.
 #[derive(Debug)]
-pub(crate) struct Place<'a> {
+pub(crate) struct LocalNodeContext<'a> {
     pub(crate) number: usize,
     pub(crate) grpc: SocketAddr,
     pub(crate) http: SocketAddr,
-    /// Its folder.
+    /// The node's working directory.
     pub(crate) home: &'a Path,
     /// How it and its peers find each other.
-    pub(crate) peers: Peers,
+    pub(crate) peers: PeerSettings,
     /// The id, if it is known.
     pub(crate) cluster_id: Option<&'a str>,
-    /// Lets it join.
+    /// The token with which the node joins the cluster.
     pub(crate) join_token: Option<&'a str>,
 }
 
 /// How a node and its peers find each other.
 #[derive(Debug)]
-pub(crate) struct Peers {
+pub(crate) struct PeerSettings {
     /// Where it listens for them.
     pub(crate) listen: SocketAddr,
-    /// Where they listen. Empty for the node on which the cluster is born: it joins nobody.
+    /// The addresses through which to join. Empty for the node that initialises the cluster.
     pub(crate) seeds: Vec<SocketAddr>,
     /// What it dials instead of a peer's own address.
     pub(crate) dial: BTreeMap<SocketAddr, SocketAddr>,
 }
 
-/// The whole file: what the launcher decides, then what all nodes get, then what this one gets.
-pub(crate) fn file(config: &Config, place: &Place<'_>) -> Table {
-    let mut file = decided(config, place);
-    for options in options(config, place.number) {
+/// Builds a node's configuration from the generated settings, then the options for all nodes, then its own.
+pub(crate) fn file(config: &LocalClusterConfig, context: &LocalNodeContext<'_>) -> Table {
+    let mut file = generated_settings(config, context);
+    for options in options(config, context.number) {
         merge(&mut file, &options.settings);
     }
     file
 }
 
-/// The options that hold for a node, in the order in which they win.
-pub(crate) fn options(config: &Config, number: usize) -> impl Iterator<Item = &NodeOptions> {
-    std::iter::once(&config.every_node).chain(config.one_node.get(&number))
+/// Returns the options that apply to a node. Later ones take precedence.
+pub(crate) fn options(config: &LocalClusterConfig, number: usize) -> impl Iterator<Item = &NodeOptions> {
+    std::iter::once(&config.every_node).chain(config.per_node.get(&number))
 }
 
-fn decided(config: &Config, place: &Place<'_>) -> Table {
+fn generated_settings(config: &LocalClusterConfig, context: &LocalNodeContext<'_>) -> Table {
     let mut node = Table::new();
-    node.insert("zone".to_owned(), Value::String(format!("zone-{}", place.number)));
-    node.insert("grpc".to_owned(), text(&place.grpc));
-    node.insert("http".to_owned(), text(&place.http));
+    node.insert("zone".to_owned(), Value::String(format!("zone-{}", context.number)));
+    node.insert("grpc".to_owned(), text(&context.grpc));
+    node.insert("http".to_owned(), text(&context.http));
     let mut cluster = Table::new();
     cluster.insert("shard_count".to_owned(), Value::Integer(config.shard_count.into()));
-    let known = [("id", place.cluster_id), ("join_token", place.join_token)];
+    let known = [("id", context.cluster_id), ("join_token", context.join_token)];
     cluster.extend(known.into_iter().filter_map(|(key, value)| Some((key.to_owned(), text(&value?)))));
-    let peers = &place.peers;
+    let peers = &context.peers;
     node.insert("peer".to_owned(), text(&peers.listen));
     node.insert("advertise_peer".to_owned(), text(&peers.listen));
     if !peers.dial.is_empty() {
@@ -81,7 +81,7 @@ fn decided(config: &Config, place: &Place<'_>) -> Table {
         let raft = milliseconds.into_iter().map(|(key, value)| (key.to_owned(), integer(value)));
         file.insert("raft".to_owned(), Value::Table(raft.collect()));
     }
-    let dir = place.home.join("data").display().to_string();
+    let dir = context.home.join("data").display().to_string();
     file.insert("storage".to_owned(), Value::Table(Table::from_iter([("dir".to_owned(), Value::String(dir))])));
     file
 }

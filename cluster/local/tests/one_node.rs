@@ -1,4 +1,4 @@
-//! One real node: how it starts, dies, stands still, comes back, and leaves nothing behind.
+//! Tests starting, killing, pausing, restarting and cleaning up one real node.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -7,21 +7,24 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use baton_local_cluster::{BUILT, Config, Elections, LocalCluster, Node, NodeError, StartError, binary_of_sources};
+use baton_local_cluster::{
+    BINARY_VARIABLE, ClusterStartError, ElectionTimeouts, LocalCluster, LocalClusterConfig, LocalNode, LocalNodeError,
+    binary_under_test,
+};
 
-/// Far longer than anything takes that is to happen.
-const LONG: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Long enough for a node that can answer to do so.
 const SHORT: Duration = Duration::from_millis(1_500);
 
-fn config() -> Config {
+fn config() -> LocalClusterConfig {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
-    let binary = BINARY
-        .get_or_init(|| binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref()).unwrap());
-    let mut config = Config::new(binary, 1);
+    let binary = BINARY.get_or_init(|| {
+        binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref()).unwrap()
+    });
+    let mut config = LocalClusterConfig::new(binary, 1);
     config.shard_count = 2;
-    config.elections = Some(Elections { heartbeat_ms: 50, election_min_ms: 150, election_max_ms: 250 });
+    config.elections = Some(ElectionTimeouts { heartbeat_ms: 50, election_min_ms: 150, election_max_ms: 250 });
     config
 }
 
@@ -29,8 +32,8 @@ async fn start() -> LocalCluster {
     LocalCluster::start(config()).await.unwrap()
 }
 
-/// Whether something listens where services call.
-fn listens(node: &Node) -> bool {
+/// Returns whether the node's gRPC port accepts connections.
+fn listens(node: &LocalNode) -> bool {
     TcpStream::connect(node.grpc()).is_ok()
 }
 
@@ -40,7 +43,7 @@ fn exists(process: u32) -> bool {
 }
 
 /// Whether no thread of a process runs or sleeps: all are stopped.
-fn stands_still(process: u32) -> bool {
+fn is_suspended(process: u32) -> bool {
     let threads = std::fs::read_dir(format!("/proc/{process}/task")).unwrap();
     let states: Vec<String> =
         threads.map(|it| std::fs::read_to_string(it.unwrap().path().join("stat")).unwrap()).collect();
@@ -58,29 +61,29 @@ async fn a_killed_node_comes_back_at_the_same_addresses_with_its_data() {
     assert!(listens(node));
     node.kill().await.unwrap();
     assert!(!node.is_running() && !exists(first) && !listens(node));
-    assert!(matches!(node.kill().await, Err(NodeError::NotRunning { number: 1 })));
+    assert!(matches!(node.kill().await, Err(LocalNodeError::NotRunning { number: 1 })));
     node.restart().await.unwrap();
-    node.wait_until_ready(LONG).await.unwrap();
+    node.wait_until_ready(TIMEOUT).await.unwrap();
     assert_ne!(node.process_id().unwrap(), first);
     assert_eq!((node.grpc(), node.http()), addresses);
     assert_eq!(std::fs::read(node.home().join("data/node.json")).unwrap(), identity);
 }
 
-/// A fault that was planned must not be taken for one that happened by itself.
+/// An unexpected crash must not be mistaken for an injected one.
 #[tokio::test]
 async fn a_node_that_died_by_itself_cannot_be_killed() {
     let mut cluster = start().await;
     let node = cluster.node_mut(1);
     let script = format!("kill -KILL {}", node.process_id().unwrap());
     assert!(std::process::Command::new("sh").args(["-c", &script]).status().unwrap().success());
-    let error = node.wait_until_ready(LONG).await;
+    let error = node.wait_until_ready(TIMEOUT).await;
     // It may have answered once more before it died.
-    assert!(matches!(error, Ok(()) | Err(NodeError::Ended { number: 1, .. })), "{error:?}");
+    assert!(matches!(error, Ok(()) | Err(LocalNodeError::Exited { number: 1, .. })), "{error:?}");
     while node.is_running() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     for error in [node.kill().await.unwrap_err(), node.pause().await.unwrap_err(), node.stop().await.unwrap_err()] {
-        assert!(matches!(error, NodeError::NotRunning { number: 1 }), "{error}");
+        assert!(matches!(error, LocalNodeError::NotRunning { number: 1 }), "{error}");
     }
 }
 
@@ -90,17 +93,17 @@ async fn a_paused_node_takes_connections_and_answers_once_it_is_resumed() {
     let node = cluster.node_mut(1);
     for _ in 0..2 {
         node.pause().await.unwrap();
-        assert!(stands_still(node.process_id().unwrap()));
+        assert!(is_suspended(node.process_id().unwrap()));
     }
     assert!(node.is_running() && listens(node));
     let error = node.wait_until_ready(SHORT).await.unwrap_err();
-    assert!(matches!(error, NodeError::Waited { awaited: "ready", .. }), "{error}");
+    assert!(matches!(error, LocalNodeError::TimedOut { awaited: "ready", .. }), "{error}");
     node.resume().unwrap();
-    node.wait_until_ready(LONG).await.unwrap();
+    node.wait_until_ready(TIMEOUT).await.unwrap();
 }
 
 #[tokio::test]
-async fn a_node_ends_in_order_when_asked_also_when_it_is_paused() {
+async fn node_stops_gracefully_even_when_paused() {
     let mut cluster = start().await;
     let node = cluster.node_mut(1);
     node.pause().await.unwrap();
@@ -108,56 +111,56 @@ async fn a_node_ends_in_order_when_asked_also_when_it_is_paused() {
     assert!(status.success(), "{status}");
     assert!(!node.is_running() && !listens(node));
     node.start().unwrap();
-    node.wait_until_ready(LONG).await.unwrap();
+    node.wait_until_ready(TIMEOUT).await.unwrap();
     cluster.stop().await.unwrap();
 }
 
 #[tokio::test]
 async fn nothing_is_left_behind() {
     let mut cluster = start().await;
-    let folder = cluster.folder().to_path_buf();
+    let directory = cluster.directory().to_path_buf();
     let node = cluster.node_mut(1);
     let process = node.process_id().unwrap();
     let grpc = node.grpc();
     node.pause().await.unwrap();
     drop(cluster);
-    assert!(!exists(process) && !folder.exists());
+    assert!(!exists(process) && !directory.exists());
     assert!(TcpStream::connect(grpc).is_err());
 }
 
 #[tokio::test]
-async fn a_folder_is_kept_on_request_and_not_used_twice() {
+async fn directory_is_kept_on_request_and_not_reused() {
     let mut cluster = start().await;
-    let folder = cluster.folder().to_path_buf();
+    let directory = cluster.directory().to_path_buf();
     cluster.keep();
     drop(cluster);
-    assert!(folder.join("node-1.toml").is_file() && folder.join("node-1.log").is_file());
+    assert!(directory.join("node-1.toml").is_file() && directory.join("node-1.log").is_file());
     let mut again = config();
-    again.folder = Some(folder.clone());
+    again.directory = Some(directory.clone());
     let error = LocalCluster::start(again).await.unwrap_err();
-    assert!(matches!(error, StartError::File { .. }), "{error}");
-    std::fs::remove_dir_all(folder).unwrap();
+    assert!(matches!(error, ClusterStartError::File { .. }), "{error}");
+    std::fs::remove_dir_all(directory).unwrap();
 }
 
 #[tokio::test]
-async fn a_folder_is_kept_when_a_test_fails() {
+async fn directory_is_kept_when_a_test_fails() {
     let kept = tokio::spawn(async {
         let mut cluster = start().await;
         let process = cluster.node_mut(1).process_id().unwrap();
-        std::panic::panic_any((cluster.folder().to_path_buf(), process));
+        std::panic::panic_any((cluster.directory().to_path_buf(), process));
     });
-    let (folder, process) = *kept.await.unwrap_err().into_panic().downcast::<(PathBuf, u32)>().unwrap();
-    assert!(folder.join("node-1.log").is_file());
+    let (directory, process) = *kept.await.unwrap_err().into_panic().downcast::<(PathBuf, u32)>().unwrap();
+    assert!(directory.join("node-1.log").is_file());
     assert!(!exists(process));
-    std::fs::remove_dir_all(folder).unwrap();
+    std::fs::remove_dir_all(directory).unwrap();
 }
 
 #[tokio::test]
 async fn a_node_that_refuses_to_start_says_why_and_keeps_its_log() {
     let mut config = config();
     config.every_node.settings = toml::from_str("cluster.fallback_time_zone = 'Mars/Base'").unwrap();
-    let Err(StartError::Node(error)) = LocalCluster::start(config).await else { panic!("it started") };
-    let NodeError::Ended { log, tail, .. } = &error else { panic!("{error}") };
+    let Err(ClusterStartError::Node(error)) = LocalCluster::start(config).await else { panic!("it started") };
+    let LocalNodeError::Exited { log, tail, .. } = &error else { panic!("{error}") };
     assert!(tail.contains("cluster.fallback_time_zone"), "{error}");
     assert!(log.is_file());
     std::fs::remove_dir_all(log.parent().unwrap()).unwrap();

@@ -1,4 +1,4 @@
-//! The program: what it shows, what it obeys, and that no node outlives it, however it ends.
+//! Tests the `baton-local-cluster` binary: its output, its commands, and that no node outlives it.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -8,33 +8,33 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use baton_local_cluster::{BUILT, binary_of_sources};
+use baton_local_cluster::{BINARY_VARIABLE, binary_under_test};
 use serde_json::Value;
 
-/// Far longer than anything takes that is to happen.
-const LONG: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 struct Program {
     child: Child,
     stdin: ChildStdin,
     stdout: BufReader<ChildStdout>,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Program {
-    /// One node; what the program shows at first is the answer.
+    /// Starts the program with one node, and also returns the status that it prints first.
     fn start() -> (Self, Value) {
         static BINARY: OnceLock<PathBuf> = OnceLock::new();
-        let binary = BINARY
-            .get_or_init(|| binary_of_sources(std::env::var_os(BUILT), std::env::var_os("CARGO").as_deref()).unwrap());
-        let folder = tempfile::tempdir().unwrap();
+        let binary = BINARY.get_or_init(|| {
+            binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref()).unwrap()
+        });
+        let directory = tempfile::tempdir().unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_baton-local-cluster"));
-        command.args(["--nodes", "1", "--shards", "2", "-o", "json", "--keep"]).arg(folder.path());
+        command.args(["--nodes", "1", "--shards", "2", "-o", "json", "--keep"]).arg(directory.path());
         command.arg("--baton").arg(binary).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
         let stdin = child.stdin.take().unwrap();
         let stdout = BufReader::new(child.stdout.take().unwrap());
-        let mut program = Self { child, stdin, stdout, folder };
+        let mut program = Self { child, stdin, stdout, directory };
         let shown = program.read();
         (program, shown)
     }
@@ -45,7 +45,7 @@ impl Program {
         serde_json::from_str(&line).unwrap_or_else(|error| panic!("{error}: {line:?}"))
     }
 
-    fn ask(&mut self, line: &str) -> Value {
+    fn execute(&mut self, line: &str) -> Value {
         writeln!(self.stdin, "{line}").unwrap();
         self.read()
     }
@@ -69,13 +69,13 @@ fn process(view: &Value) -> Option<u64> {
 }
 
 fn exists(process: u64) -> bool {
-    // A process that was adopted by nobody who reaps it stays as a zombie, which holds nothing.
+    // An orphan that is never reaped remains as a zombie, which counts as gone.
     let stat = std::fs::read_to_string(Path::new("/proc").join(process.to_string()).join("stat")).unwrap_or_default();
     stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with('Z'))
 }
 
 fn is_soon_gone(process: u64) -> bool {
-    let end = Instant::now() + LONG;
+    let end = Instant::now() + TIMEOUT;
     while exists(process) && Instant::now() < end {
         std::thread::sleep(Duration::from_millis(5));
     }
@@ -83,7 +83,7 @@ fn is_soon_gone(process: u64) -> bool {
 }
 
 #[test]
-fn it_obeys_what_is_typed() {
+fn commands_from_stdin_are_executed() {
     let (mut program, shown) = Program::start();
     let first = process(&shown).unwrap();
     assert!(exists(first));
@@ -98,23 +98,23 @@ fn it_obeys_what_is_typed() {
         ("dance", false, "unknown command `dance`: type `help` for a list"),
     ];
     for (line, is_done, said) in table {
-        let answer = program.ask(line);
+        let answer = program.execute(line);
         assert_eq!((answer["done"].as_bool(), answer["said"].as_str()), (Some(is_done), Some(said)), "{line}");
     }
-    let status = program.ask("status");
+    let status = program.execute("status");
     assert_eq!((process(&status), &status["nodes"][0]["is_ready"]), (None, &Value::Bool(false)));
-    assert_eq!(program.ask("restart 1")["said"], "done");
-    let status = program.ask("status");
+    assert_eq!(program.execute("restart 1")["said"], "done");
+    let status = program.execute("status");
     let second = process(&status).unwrap();
     assert!(second != first && exists(second) && status["nodes"][0]["is_ready"] == true, "{status}");
     writeln!(program.stdin, "quit").unwrap();
     assert!(program.child.wait().unwrap().success());
     assert!(!exists(second));
-    assert!(program.folder.path().join("node-1.log").is_file());
+    assert!(program.directory.path().join("node-1.log").is_file());
 }
 
 #[test]
-fn a_signal_ends_it_and_its_node_in_order() {
+fn signal_shuts_the_node_down_gracefully() {
     for name in ["INT", "TERM"] {
         let (mut program, shown) = Program::start();
         program.signal(name);
@@ -129,7 +129,7 @@ fn a_program_that_is_killed_leaves_no_node() {
     for paused in [false, true] {
         let (mut program, shown) = Program::start();
         if paused {
-            program.ask("pause 1");
+            program.execute("pause 1");
         }
         program.signal("KILL");
         program.child.wait().unwrap();

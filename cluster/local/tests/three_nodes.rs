@@ -23,7 +23,7 @@ fn value<'a>(file: &'a Table, key: &str) -> &'a Value {
 }
 
 #[test]
-fn each_node_seeks_the_two_others() {
+fn each_node_has_the_other_two_as_seeds() {
     let files = files();
     let advertised = |file: &Table| value(file, "node.advertise_peer").as_str().unwrap().to_owned();
     for (number, file) in &files {

@@ -59,17 +59,17 @@ impl TemporaryCluster {
         closed: bool,
     ) -> anyhow::Result<Self> {
         let binary = std::env::current_exe().context("cannot find the path of this executable")?;
-        let mut local = baton_local_cluster::Config::new(binary, count);
-        local.folder = Some(directory.join(Self::PROCESSES_DIR));
+        let mut local = baton_local_cluster::LocalClusterConfig::new(binary, count);
+        local.directory = Some(directory.join(Self::PROCESSES_DIR));
         local.cluster_id = (!config.cluster.id.is_empty()).then(|| config.cluster.id.clone());
-        local.closed = closed;
+        local.secured = closed;
         local.shard_count = config.cluster.shard_count;
         local.every_node.settings = settings(config, secrets)?;
         if let Some(address) = config.public.listen {
             // One public listener is enough, because any node can serve any link.
             let listen = Value::Table(Table::from_iter([("listen".to_owned(), Value::String(address.to_string()))]));
             let settings = Table::from_iter([("public".to_owned(), listen)]);
-            local.one_node.insert(1, NodeOptions { settings, ..NodeOptions::default() });
+            local.per_node.insert(1, NodeOptions { settings, ..NodeOptions::default() });
         }
         let cluster = LocalCluster::start(local).await.context("cannot start the nodes")?;
         Ok(Self::Processes(Box::new(Mutex::new(cluster))))
@@ -98,7 +98,7 @@ impl TemporaryCluster {
         let Self::Processes(cluster) = self else { return open };
         let cluster = cluster.lock().await;
         ClientConfig {
-            authority: cluster.authority(),
+            authority: cluster.ca_certificate(),
             key: cluster.admin_key().and_then(|key| key.parse().ok()),
             ..open
         }
@@ -109,7 +109,7 @@ impl TemporaryCluster {
         match self {
             Self::InProcess(node) => vec![node.http()],
             Self::Processes(cluster) => {
-                cluster.lock().await.nodes().iter().map(baton_local_cluster::Node::http).collect()
+                cluster.lock().await.nodes().iter().map(baton_local_cluster::LocalNode::http).collect()
             }
         }
     }
@@ -117,7 +117,7 @@ impl TemporaryCluster {
     /// Returns the ids of the running child processes.
     pub(crate) async fn process_ids(&self) -> Vec<u32> {
         let Self::Processes(cluster) = self else { return Vec::new() };
-        cluster.lock().await.nodes_mut().iter_mut().filter_map(baton_local_cluster::Node::process_id).collect()
+        cluster.lock().await.nodes_mut().iter_mut().filter_map(baton_local_cluster::LocalNode::process_id).collect()
     }
 
     /// Kills the node that leads the most shards, as a crash would, and starts it again. Returns which it was.
@@ -131,7 +131,7 @@ impl TemporaryCluster {
         let mut cluster = cluster.lock().await;
         let number = cluster.nodes().iter().find(|node| node.grpc().to_string() == most.address);
         let number =
-            number.map(baton_local_cluster::Node::number).context("the leader is not one of the local nodes")?;
+            number.map(baton_local_cluster::LocalNode::number).context("the leader is not one of the local nodes")?;
         let node = cluster.node_mut(number);
         node.kill().await?;
         node.start()?;

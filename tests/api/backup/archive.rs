@@ -4,19 +4,19 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::waiting::now;
 
 use super::encryption::{IDENTITIES, RECIPIENTS};
 use super::{DOCUMENTS, mode, refusal, run, visit};
-use crate::harness::{FILE_SINK, Node, apply, eventually, life, result, track};
+use crate::harness::{FILE_SINK, NodeProcess, apply, eventually, read_timeline, result, track};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_encrypted_archive_brings_settings_keys_and_names_to_an_empty_node() {
-    let folder = tempfile::tempdir().unwrap();
-    let location = folder.path().to_str().unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let location = directory.path().to_str().unwrap();
     let encrypted = format!("recipients = ['{}']", RECIPIENTS[0]);
-    let mut old = archiving(folder.path(), &encrypted).await;
+    let mut old = archiving(directory.path(), &encrypted).await;
     for command in [
         "cluster settings --history-days 99 --silent-days 700 --erase-days 3 --merge on --merge-blocked-ids kiosk",
         "key create leaked --role ingest",
@@ -24,7 +24,7 @@ async fn an_encrypted_archive_brings_settings_keys_and_names_to_an_empty_node() 
         "key revoke leaked",
         "cluster kill-switch --everything --reason incident",
     ] {
-        operator(&old).does(command).await;
+        operator(&old).run(command).await;
     }
     visit(&old, "ada", 1).await;
     // This stores the counted names.
@@ -37,7 +37,7 @@ async fn an_encrypted_archive_brings_settings_keys_and_names_to_an_empty_node() 
             .all(|file| !String::from_utf8_lossy(&fs::read(file).unwrap()).contains("kiosk"))
     );
 
-    let new = empty(folder.path(), &encrypted).await;
+    let new = empty(directory.path(), &encrypted).await;
     assert!(
         format!("{:?}", result(new.connection(), track("ben", "early", "Visited", &json!({}))).await)
             .contains("no_documents")
@@ -50,28 +50,28 @@ async fn an_encrypted_archive_brings_settings_keys_and_names_to_an_empty_node() 
         json!({"nightly": "nightly"})
     );
     assert_eq!(run(&new, &["cluster", "settings"]).await, run(&old, &["cluster", "settings"]).await);
-    assert!(operator(&new).does("event names").await.contains("Visited"));
+    assert!(operator(&new).run("event names").await.contains("Visited"));
     assert_eq!(visits(&new).await, 1);
 
     operator(&old).until_archived().await;
     old.kill().await;
     let release = format!("cluster release --failed-at {}", now());
-    assert!(operator(&new).does(&release).await.contains("has grown since the restore"));
-    assert!(operator(&new).tries(&format!("{release} --yes")).await.unwrap_err().contains("--force"));
-    operator(&new).does(&format!("{release} --yes --force")).await;
-    assert!(operator(&new).does("cluster kill-switch").await.contains("incident"));
+    assert!(operator(&new).run(&release).await.contains("has grown since the restore"));
+    assert!(operator(&new).try_run(&format!("{release} --yes")).await.unwrap_err().contains("--force"));
+    operator(&new).run(&format!("{release} --yes --force")).await;
+    assert!(operator(&new).run("cluster kill-switch").await.contains("incident"));
     assert_ne!(operator(&new).until_archived().await, archive);
     assert!(refusal(&new, &["restore", location]).await.contains(&archive));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_file_is_named_and_later_opt_outs_are_still_restored() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut old = archiving(folder.path(), "").await;
+    let directory = tempfile::tempdir().unwrap();
+    let mut old = archiving(directory.path(), "").await;
     visit(&old, "ada", 1).await;
     visit(&old, "ben", 1).await;
     let archive = operator(&old).until_archived().await;
-    operator(&old).does("key create leaked --role ingest").await;
+    operator(&old).run("key create leaked --role ingest").await;
     operator(&old).until_archived().await;
     let manifest = files(archive.as_ref(), ".json").pop().unwrap();
     visit(&old, "ada", 2).await;
@@ -83,12 +83,12 @@ async fn a_damaged_file_is_named_and_later_opt_outs_are_still_restored() {
     for command in
         ["suppression add ada@example.org --reason asked", "customer erase ben --reason asked", "key revoke leaked"]
     {
-        operator(&old).does(command).await;
+        operator(&old).run(command).await;
     }
     operator(&old).until_archived().await;
     old.kill().await;
 
-    let new = Node::start().await;
+    let new = NodeProcess::start().await;
     let [log, other] = files(archive.as_ref(), ".rows").last_chunk().cloned().unwrap();
     for file in [&log, &manifest] {
         let intact = fs::read(file).unwrap();
@@ -108,25 +108,25 @@ async fn a_damaged_file_is_named_and_later_opt_outs_are_still_restored() {
     fs::remove_file(manifest).unwrap();
     let restored = run(&new, &["restore", &archive, "--skip-damaged"]).await.1;
     assert_eq!((&restored["erased"], &restored["keys"], visits(&new).await), (&json!(1), &json!({}), 1));
-    assert!(operator(&new).does("suppression list").await.contains("ada@example.org"));
+    assert!(operator(&new).run("suppression list").await.contains("ada@example.org"));
     operator(&new).release().await;
-    assert!(life(new.connection(), "cleo").await.message_ids().eq(["no"]));
+    assert!(read_timeline(new.connection(), "cleo").await.message_ids().eq(["no"]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_scrub_overrides_an_unreachable_archive_and_the_gap_gets_a_base() {
-    let folder = tempfile::tempdir().unwrap();
-    let location = folder.path().join("mount");
+    let directory = tempfile::tempdir().unwrap();
+    let location = directory.path().join("mount");
     let old = archiving(&location, "keep_days = 0").await;
     visit(&old, "ben", 1).await;
     let archive = operator(&old).until_archived().await;
     let bases = || files(&Path::new(&archive).join("base"), ".rows");
     let first_bases = bases();
-    let unmounted = folder.path().join("unmounted");
+    let unmounted = directory.path().join("unmounted");
     while_paused(&old, || fs::rename(&location, &unmounted).and_then(|()| fs::write(&location, "")));
     visit(&old, "ada", 1).await;
-    operator(&old).does("customer erase ben --reason asked").await;
-    operator(&old).does("cluster scrub --wait=120s").await;
+    operator(&old).run("customer erase ben --reason asked").await;
+    operator(&old).run("cluster scrub --wait=120s").await;
     let health: Value = run(&old, &["cluster", "health"]).await.1;
     assert!(
         health["findings"].to_string().contains("archive") && health["archive"]["age_seconds"].as_u64() > Some(10),
@@ -137,26 +137,26 @@ async fn a_scrub_overrides_an_unreachable_archive_and_the_gap_gets_a_base() {
     while_paused(&old, || fs::remove_file(&location).and_then(|()| fs::rename(&unmounted, &location)));
     assert_eq!(operator(&old).until_archived().await, archive);
     assert!(old.log().contains("purged before it was archived"));
-    let new = Node::start().await;
-    operator(&old).does("cluster archive --new-base").await;
+    let new = NodeProcess::start().await;
+    operator(&old).run("cluster archive --new-base").await;
     eventually("the first bases expire", async || first_bases.iter().all(|base| !base.exists()).then_some(())).await;
     drop(old);
-    operator(&new).does(&format!("restore {archive}")).await;
+    operator(&new).run(&format!("restore {archive}")).await;
     assert_eq!(visits(&new).await, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_of_the_cluster_begins_its_own_archive() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = archiving(folder.path(), "").await;
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = archiving(directory.path(), "").await;
     node.stop().await;
-    let copy = Node::folder();
+    let copy = NodeProcess::directory();
     let mut command = std::process::Command::new("cp");
     command.arg("-a").args(["data", "node.toml"].map(|name| node.sink().with_file_name(name))).arg(copy.path());
     assert!(command.status().unwrap().success());
     node.start_again().await;
     let archive = operator(&node).until_archived().await;
-    let copy = Node::open(copy).await;
+    let copy = NodeProcess::open(copy).await;
     assert_ne!(operator(&copy).until_archived().await, archive);
     assert_eq!(operator(&node).until_archived().await, archive);
     assert_eq!(run(&node, &["backup", "verify", &archive]).await.0, 0);
@@ -164,23 +164,23 @@ async fn a_copy_of_the_cluster_begins_its_own_archive() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_backup_role_takes_a_backup_whose_restore_warns_without_the_kill_switch() {
-    let folder = tempfile::tempdir().unwrap();
-    let backups = folder.path().to_str().unwrap();
-    let (_cluster, admin) = crate::harness::closed("").await;
-    admin.applies(DOCUMENTS).await;
+    let directory = tempfile::tempdir().unwrap();
+    let backups = directory.path().to_str().unwrap();
+    let (_cluster, admin) = crate::harness::start_secured("").await;
+    admin.apply(DOCUMENTS).await;
     let job = admin.with_key("create nightly --role backup").await;
-    job.does(&format!("backup {backups}")).await;
-    job.does(&format!("backup {backups} --supplement")).await;
-    assert!(job.tries("key list").await.is_err());
-    let restored = Node::start().await.command(&["restore", backups]).await;
+    job.run(&format!("backup {backups}")).await;
+    job.run(&format!("backup {backups} --supplement")).await;
+    assert!(job.try_run("key list").await.is_err());
+    let restored = NodeProcess::start().await.command(&["restore", backups]).await;
     assert!(
         restored.status.success() && restored.stderr.starts_with(b"warning: the kill switch is off"),
         "{restored:?}"
     );
 }
 
-async fn empty(location: &Path, settings: &str) -> Node {
-    Node::start_with(&format!(
+async fn empty(location: &Path, settings: &str) -> NodeProcess {
+    NodeProcess::start_with(&format!(
         "{FILE_SINK}\n[archive]\nlocation = '{}'\ninterval_seconds = 1\n{settings}",
         location.display()
     ))
@@ -188,23 +188,23 @@ async fn empty(location: &Path, settings: &str) -> Node {
 }
 
 /// A node whose archive has its first base, so that all further changes are in the log.
-async fn archiving(location: &Path, settings: &str) -> Node {
+async fn archiving(location: &Path, settings: &str) -> NodeProcess {
     let node = empty(location, settings).await;
     apply(&node, DOCUMENTS).await;
     operator(&node).until_archived().await;
     node
 }
 
-fn operator(node: &Node) -> Caller {
-    Caller::to(format!("unix:{}", node.sink().with_file_name("data/admin.sock").display()))
+fn operator(node: &NodeProcess) -> TestCaller {
+    TestCaller::new(format!("unix:{}", node.sink().with_file_name("data/admin.sock").display()))
 }
 
-async fn visits(node: &Node) -> usize {
-    life(node.connection(), "ada").await.message_ids().count()
+async fn visits(node: &NodeProcess) -> usize {
+    read_timeline(node.connection(), "ada").await.message_ids().count()
 }
 
 /// Changes the location in one step, as the node sees it.
-fn while_paused(node: &Node, change: impl FnOnce() -> std::io::Result<()>) {
+fn while_paused(node: &NodeProcess, change: impl FnOnce() -> std::io::Result<()>) {
     let signal = |name| {
         let command = format!("kill -{name} {}", node.process_id());
         assert!(std::process::Command::new("sh").args(["-c", &command]).status().unwrap().success());
@@ -215,8 +215,8 @@ fn while_paused(node: &Node, change: impl FnOnce() -> std::io::Result<()>) {
 }
 
 /// The complete files below a directory whose names have that ending, in order.
-fn files(folder: &Path, ending: &str) -> Vec<PathBuf> {
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+fn files(directory: &Path, ending: &str) -> Vec<PathBuf> {
+    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let mut all: Vec<_> =
         paths.flat_map(|path| if path.is_dir() { files(&path, ending) } else { vec![path] }).collect();
     all.retain(|path| path.to_str().is_some_and(|name| name.ends_with(ending) && !name.contains('#')));

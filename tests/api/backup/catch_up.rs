@@ -1,7 +1,7 @@
-//! A cluster that is restored under the kill switch catches up: resent events and overdue timers are applied in time order, and nothing is
-//! sent until the operator finishes.
+//! A cluster that is restored under the kill switch catches up: resent events and overdue timers are applied in time
+//! order, and nothing is sent until the operator finishes.
 
-mod holds;
+mod kill_switches;
 mod refusals;
 
 use std::path::PathBuf;
@@ -9,12 +9,12 @@ use std::path::PathBuf;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::curl::{curl, public_address};
-use tests::stand_in::{StandIn, Told};
+use tests::fake_http::{FakeHttpServer, FakeResponse};
 
 use super::{back_up, refusal, run};
-use crate::harness::{Node, accepted, apply, eventually, identify, ingest, life, track};
+use crate::harness::{NodeProcess, accepted, apply, eventually, identify, ingest, read_timeline, track};
 
 const DOCUMENTS: &str = r#"
 {kind: Channel, id: app, type: email}
@@ -110,7 +110,7 @@ async fn resent_events_are_applied_in_time_order_before_anything_is_sent() {
 
     finish(&new, &[]).await;
     assert_eq!(sent(&new), ["ben: You forgot your cart", "cleo: Hello", "finn: Paid 11:00", "finn: Paid 12:00"]);
-    let ids: Vec<String> = life(new.connection(), "finn").await.message_ids().map(str::to_owned).collect();
+    let ids: Vec<String> = read_timeline(new.connection(), "finn").await.message_ids().map(str::to_owned).collect();
     assert_eq!(ids, ["known", "Paid 11:00", "Paid 12:00"]);
     assert_eq!(texts(&new, "finn").await, ["Paid 12:00", "Paid 11:00"]);
     assert_eq!((run(&new, &["cluster", "check"]).await.0, run(&new, &["cluster", "health"]).await.0), (0, 0));
@@ -182,13 +182,14 @@ async fn an_overdue_message_keeps_its_place_under_a_cap_and_yields_to_an_opt_out
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_call_is_made_after_the_catch_up_instead_of_timing_out() {
-    let crm = StandIn::start(|_| Told { status: 200, body: "{}".to_owned(), ..Told::default() }).await;
+    let crm =
+        FakeHttpServer::start(|_| FakeResponse { status: 200, body: "{}".to_owned(), ..FakeResponse::default() }).await;
     let provider = format!(
         "[delivery.providers.crm]\ntype = 'call'\nhosts = ['{}']\n[delivery.channels.call]\nproviders = ['crm']",
         crm.origin()
     );
     let old = with_carts(&[]).await;
-    let new = Node::with_test_clock(1, RESTORE, &provider).await;
+    let new = NodeProcess::with_test_clock(1, RESTORE, &provider).await;
     restore_held(&old, &new).await;
     let call = format!("{{id: ask, call: {{url: '{}/paid', timeout: 1m, on_timeout: done}}}}", crm.origin());
     let steps = format!("[{call}, {{id: tell, message: {{channel: app, template: hello}}}}, {{id: done, exit: done}}]");
@@ -241,26 +242,26 @@ async fn a_plain_restore_acts_at_once() {
 }
 
 /// A node of a cluster of its own, whose test clock starts at that time.
-pub(super) async fn node(shard_count: u32, now: &str) -> Node {
-    Node::with_test_clock(shard_count, now, "").await
+pub(super) async fn node(shard_count: u32, now: &str) -> NodeProcess {
+    NodeProcess::with_test_clock(shard_count, now, "").await
 }
 
-pub(super) fn backups(node: &Node) -> PathBuf {
+pub(super) fn backups(node: &NodeProcess) -> PathBuf {
     node.sink().with_file_name("backups")
 }
 
-pub(super) async fn advance(node: &Node, to: &str) {
+pub(super) async fn advance(node: &NodeProcess, to: &str) {
     assert_eq!(run(node, &["cluster", "advance-clock", to]).await.0, 0);
 }
 
 /// What the file provider has received.
-pub(super) fn deliveries(node: &Node) -> Vec<Value> {
+pub(super) fn deliveries(node: &NodeProcess) -> Vec<Value> {
     let lines = std::fs::read_to_string(node.sink()).unwrap_or_default();
     lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
 }
 
 /// The texts of a customer's messages as `baton message show` prints them, the newest first.
-pub(super) async fn texts(node: &Node, customer: &str) -> Vec<String> {
+pub(super) async fn texts(node: &NodeProcess, customer: &str) -> Vec<String> {
     let listed = run(node, &["message", "list", "--customer", customer]).await.1;
     let mut texts = Vec::new();
     for message in listed["messages"].as_array().unwrap() {
@@ -271,7 +272,7 @@ pub(super) async fn texts(node: &Node, customer: &str) -> Vec<String> {
 }
 
 /// A node with a backup in which these customers have a cart.
-async fn with_carts(customers: &[&str]) -> Node {
+async fn with_carts(customers: &[&str]) -> NodeProcess {
     let old = node(2, BACKUP).await;
     apply(&old, DOCUMENTS).await;
     for some in customers.chunks(200) {
@@ -283,26 +284,26 @@ async fn with_carts(customers: &[&str]) -> Node {
 }
 
 /// That node, and one that has restored its backup under the kill switch.
-async fn restored(customers: &[&str]) -> (Node, Node) {
+async fn restored(customers: &[&str]) -> (NodeProcess, NodeProcess) {
     let old = with_carts(customers).await;
     let new = node(3, RESTORE).await;
     restore_held(&old, &new).await;
     (old, new)
 }
 
-async fn restore_held(old: &Node, new: &Node) {
+async fn restore_held(old: &NodeProcess, new: &NodeProcess) {
     assert_eq!(run(new, &["cluster", "kill-switch", "--everything", "--reason", "restored"]).await.0, 0);
     assert_eq!(run(new, &["restore", backups(old).to_str().unwrap()]).await.1["catching_up"], true);
 }
 
 /// Finishes the catch-up, and waits until everything is delivered.
-async fn finish(node: &Node, options: &[&str]) {
+async fn finish(node: &NodeProcess, options: &[&str]) {
     assert_eq!(run(node, &[&["cluster", "kill-switch", "--everything", "--off"], options].concat()).await.0, 0);
     advance(node, "2026-01-02T14:00:00Z").await;
 }
 
 /// Journey, step, and how many messages would be sent and dropped.
-async fn preview(node: &Node, options: &[&str]) -> Value {
+async fn preview(node: &NodeProcess, options: &[&str]) -> Value {
     let preview = run(node, &[&["cluster", "catch-up"], options].concat()).await.1;
     let count = |count: &Value| count.as_u64().unwrap_or(0);
     let row = |of: &Value| json!([of["journey"], of["step"], count(&of["send"]), count(&of["drop"])]);
@@ -310,9 +311,9 @@ async fn preview(node: &Node, options: &[&str]) -> Value {
 }
 
 /// A source finds the customer by an address that only a stored event has.
-async fn order_at_the_till(node: &Node, email: &str) {
-    let operator = Caller::to(format!("unix:{}", node.sink().with_file_name("data/admin.sock").display()));
-    let key = format!("authorization: Bearer {}", operator.does("key create till --role ingest").await);
+async fn order_at_the_till(node: &NodeProcess, email: &str) {
+    let operator = TestCaller::new(format!("unix:{}", node.sink().with_file_name("data/admin.sock").display()));
+    let key = format!("authorization: Bearer {}", operator.run("key create till --role ingest").await);
     let url = format!("http://{}/in/till", public_address(&node.sink().with_file_name("node.log")));
     let body = json!({"email": email, "id": "o1", "at": "2026-01-01T11:00:00Z"}).to_string();
     let post = async || {
@@ -321,7 +322,7 @@ async fn order_at_the_till(node: &Node, email: &str) {
     assert_eq!(eventually("the webhook is answered", post).await.json()["events"], 1);
 }
 
-fn sent(node: &Node) -> Vec<String> {
+fn sent(node: &NodeProcess) -> Vec<String> {
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     let line = |sent: &Value| format!("{}: {}", text(&sent["customer_id"]), text(&sent["message"]["text"]));
     let mut sent: Vec<String> = deliveries(node).iter().map(line).collect();

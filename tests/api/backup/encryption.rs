@@ -4,8 +4,8 @@ use std::fs;
 
 use serde_json::json;
 
-use super::{SHARDS, back_up, node, place, refusal, run};
-use crate::harness::Node;
+use super::{SHARDS, back_up, backup_path, node, refusal, run};
+use crate::harness::NodeProcess;
 
 /// Two key pairs from `age-keygen`, made for this test.
 pub(super) const RECIPIENTS: [&str; 2] = [
@@ -34,13 +34,13 @@ async fn files_are_reused_only_for_the_same_recipients() {
         let (_, listed) = run(&node, &["backup", "list", backups.to_str().unwrap()]).await;
         let encrypted: Vec<_> = listed["backups"].as_array().unwrap().iter().map(|one| &one["encrypted"]).collect();
         assert_eq!(encrypted, [!flags.is_empty()]);
-        for file in fs::read_dir(place(&backup)).unwrap().map(|entry| entry.unwrap().path()) {
+        for file in fs::read_dir(backup_path(&backup)).unwrap().map(|entry| entry.unwrap().path()) {
             let is_age = fs::read(&file).unwrap().starts_with(b"age-encryption.org/v1\n");
             assert_eq!(is_age, !flags.is_empty() && !file.ends_with("manifest.json"), "{}", file.display());
         }
     }
-    let said = refusal(&node, &["backup", backups.to_str().unwrap(), "--recipient", IDENTITIES[0]]).await;
-    assert!(said.contains("is not an age public key") && !said.contains(IDENTITIES[0]), "{said}");
+    let output = refusal(&node, &["backup", backups.to_str().unwrap(), "--recipient", IDENTITIES[0]]).await;
+    assert!(output.contains("is not an age public key") && !output.contains(IDENTITIES[0]), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -52,7 +52,7 @@ async fn only_the_right_identity_restores() {
         fs::write(&file, format!("# a comment\n{identity}\n")).unwrap();
         file.to_str().unwrap().to_owned()
     });
-    let target = Node::start().await;
+    let target = NodeProcess::start().await;
     let all = backups.to_str().unwrap();
     assert_eq!(run(&node, &["backup", "verify", all]).await.0, 0);
     assert_eq!(run(&node, &["backup", "verify", all, "--identity", &right]).await.0, 0);
@@ -62,14 +62,14 @@ async fn only_the_right_identity_restores() {
         (&["backup", "verify", all, "--identity", &wrong], "does not decrypt this backup"),
         (&["restore", all, "--identity", IDENTITIES[0]], "is not an age identity file"),
     ] {
-        let said = refusal(&target, words).await;
-        assert!(said.contains(expected) && !said.contains(IDENTITIES[0]), "{words:?}: {said}");
+        let output = refusal(&target, words).await;
+        assert!(output.contains(expected) && !output.contains(IDENTITIES[0]), "{words:?}: {output}");
     }
     let (code, restored) = run(&target, &["restore", all, "--identity", &right, "--keys"]).await;
     assert_eq!((code, &restored["decides"]), (0, &json!(true)));
     assert_eq!(run(&target, &["customer", "get", "ada"]).await, run(&node, &["customer", "get", "ada"]).await);
 
-    let file = place(&backup).join("documents.rows.age");
+    let file = backup_path(&backup).join("documents.rows.age");
     let mut bytes = fs::read(&file).unwrap();
     *bytes.last_mut().unwrap() ^= 1;
     fs::write(&file, bytes).unwrap();

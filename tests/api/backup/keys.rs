@@ -1,45 +1,45 @@
 //! Keys are restored on request, beside the keys that the new cluster already has.
 
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::curl::public_address;
 
-use crate::harness::closed;
+use crate::harness::start_secured;
 
 const SETTINGS: &str = "telemetry.json = true\npublic.listen = '127.0.0.1:0'";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn services_and_apps_keep_their_keys() {
-    let (old, old_admin) = closed(SETTINGS).await;
-    old_admin.applies("{kind: Channel, id: bell, type: inbox}").await;
+    let (old, old_admin) = start_secured(SETTINGS).await;
+    old_admin.apply("{kind: Channel, id: bell, type: inbox}").await;
     let shop = old_admin.with_key("create shop --role ingest,read").await;
     let leaked = old_admin.with_key("create leaked --role admin").await;
     let revoked = old_admin.with_key("create revoked --role read").await;
-    old_admin.does("key revoke revoked").await;
-    let site: Value = old_admin.does("key create site --browser -o json").await.parse().unwrap();
+    old_admin.run("key revoke revoked").await;
+    let site: Value = old_admin.run("key create site --browser -o json").await.parse().unwrap();
     let inbox = shop.post("/baton.v1.InboxService/CreateKey", r#"{"customer_id": "ada"}"#).await.json();
-    let [with, without] = ["with", "without"].map(|name| old.folder().join(name).display().to_string());
-    old_admin.does(&format!("backup {with}")).await;
-    old_admin.does(&format!("backup {without} --without-keys")).await;
+    let [with, without] = ["with", "without"].map(|name| old.directory().join(name).display().to_string());
+    old_admin.run(&format!("backup {with}")).await;
+    old_admin.run(&format!("backup {without} --without-keys")).await;
 
-    let (new, admin) = closed(SETTINGS).await;
-    let moved = |caller: &Caller| Caller { key: caller.key.clone(), ..admin.clone() };
-    let works = async |caller: &Caller| moved(caller).tries("cluster status").await.is_ok();
-    let said = admin.tries(&format!("restore {without} --keys")).await.unwrap_err();
-    assert!(said.contains("the backup has no API keys"), "{said}");
-    let said = admin.does(&format!("restore {with}")).await;
-    assert!(said.contains("--only-keys") && !works(&shop).await, "{said}");
+    let (new, admin) = start_secured(SETTINGS).await;
+    let moved = |caller: &TestCaller| TestCaller { key: caller.key.clone(), ..admin.clone() };
+    let works = async |caller: &TestCaller| moved(caller).try_run("cluster status").await.is_ok();
+    let output = admin.try_run(&format!("restore {without} --keys")).await.unwrap_err();
+    assert!(output.contains("the backup has no API keys"), "{output}");
+    let output = admin.run(&format!("restore {with}")).await;
+    assert!(output.contains("--only-keys") && !works(&shop).await, "{output}");
 
     for _ in 0..2 {
         let restored: Value =
-            admin.does(&format!("restore {with} --only-keys --except-key leaked -o json")).await.parse().unwrap();
+            admin.run(&format!("restore {with} --only-keys --except-key leaked -o json")).await.parse().unwrap();
         assert_eq!(restored["keys"], json!({"admin": "admin-restored", "shop": "shop", "site": "site"}));
     }
     for (caller, expected) in [(&admin, true), (&old_admin, true), (&shop, true), (&leaked, false), (&revoked, false)] {
         assert_eq!(works(caller).await, expected, "{caller:?}");
     }
     let public = format!("https://{}", public_address(new.node(1).log()));
-    let app = Caller { key: inbox["inbox_key"].as_str().map(str::to_owned), ..admin.clone() };
+    let app = TestCaller { key: inbox["inbox_key"].as_str().map(str::to_owned), ..admin.clone() };
     assert_eq!(app.curl(&format!("{public}/inbox"), &[]).await.status, 200);
 
     // An address is accepted only with a valid signature.
@@ -49,7 +49,7 @@ async fn services_and_apps_keep_their_keys() {
         "writeKey": site["secret"], "userId": "ada", "traits": {"email": "ada@example.com"},
         "context": {"userHash": hash.concat()},
     });
-    let page = Caller { key: None, ..admin.clone() };
+    let page = TestCaller { key: None, ..admin.clone() };
     assert_eq!(page.curl(&format!("{public}/v1/identify"), &["--json", &call.to_string()]).await.status, 200);
-    assert!(admin.does("customer find ada@example.com").await.contains("ada"));
+    assert!(admin.run("customer find ada@example.com").await.contains("ada"));
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::catch_up::{advance, backups, deliveries, node, texts};
 use super::{back_up, run};
-use crate::harness::{Node, accepted, apply, eventually, track};
+use crate::harness::{NodeProcess, accepted, apply, eventually, track};
 
 const DOCUMENTS: &str = r#"
 {kind: Channel, id: app, type: webhook}
@@ -45,15 +45,15 @@ async fn a_repeated_message_has_the_same_id_after_each_restore() {
 /// A restore below format 8 gives later messages ids of another lineage.
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_of_an_earlier_lineage_keep_their_values() {
-    let first = Node::with_test_clock(1, START, "cluster.format_max = 7").await;
+    let first = NodeProcess::with_test_clock(1, START, "cluster.format_max = 7").await;
     order(&first).await;
     back_up(&first, &backups(&first), &[]).await;
-    let second = restore(&first, Node::with_test_clock(1, START, "cluster.format_max = 7").await).await;
+    let second = restore(&first, NodeProcess::with_test_clock(1, START, "cluster.format_max = 7").await).await;
     back_up(&second, &backups(&second), &[]).await;
     shows_and_resends(&restore(&second, node(1, START).await).await).await;
 }
 
-async fn order(node: &Node) {
+async fn order(node: &NodeProcess) {
     apply(node, DOCUMENTS).await;
     for (name, total, then) in [("Ordered", 100, "2026-01-01T10:00:00Z"), ("Shipped", 60, "2026-01-01T11:00:00Z")] {
         accepted(node.connection(), vec![track("ada", name, name, &json!({"total": total}))]).await;
@@ -61,14 +61,14 @@ async fn order(node: &Node) {
     }
 }
 
-async fn restore(old: &Node, new: Node) -> Node {
+async fn restore(old: &NodeProcess, new: NodeProcess) -> NodeProcess {
     advance(&new, "2026-01-01T12:00:00Z").await;
     assert_eq!(run(&new, &["restore", backups(old).to_str().unwrap()]).await.0, 0);
     new
 }
 
 /// The bill has the total that the wait captured, not that of the entry.
-async fn shows_and_resends(node: &Node) {
+async fn shows_and_resends(node: &NodeProcess) {
     assert!(texts(node, "ada").await.ends_with(&["Due: 60".to_owned(), "Due: 100".to_owned()]));
     let listed = run(node, &["message", "list", "--customer", "ada"]).await.1;
     let bill = listed["messages"].as_array().unwrap().iter().rev().nth(1).unwrap()["id"].as_str().unwrap();

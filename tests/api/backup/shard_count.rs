@@ -5,7 +5,7 @@ use baton_wire::pb::v1::event_result::Result as Answer;
 use serde_json::{Value, json};
 
 use super::{back_up, refusal, run};
-use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, identify, ingest, track};
+use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, eventually, identify, ingest, track};
 
 const CUSTOMERS: usize = 80;
 
@@ -66,14 +66,14 @@ async fn a_backup_goes_into_any_number_of_shards() {
     }
 }
 
-async fn node(shard_count: u32) -> Node {
-    let folder = Node::folder();
+async fn node(shard_count: u32) -> NodeProcess {
+    let directory = NodeProcess::directory();
     let config = format!(
         "node = {{grpc = '127.0.0.1:0', peer = '127.0.0.1:0', http = '127.0.0.1:0'}}\ntelemetry.json = true\nstorage.dir = 'data'\n\
          cluster.shard_count = {shard_count}\nclock.test_start = '2024-01-01T09:00:00Z'\n{FILE_SINK}"
     );
-    std::fs::write(folder.path().join("node.toml"), config).unwrap();
-    Node::open(folder).await
+    std::fs::write(directory.path().join("node.toml"), config).unwrap();
+    NodeProcess::open(directory).await
 }
 
 fn with_plan(number: usize, plan: &str) -> pb::Event {
@@ -84,18 +84,18 @@ fn signed_up(number: usize) -> pb::Event {
     track(&format!("c{number}"), "signed-up", "Signed Up", &json!({}))
 }
 
-async fn advance(node: &Node, to: &str) {
+async fn advance(node: &NodeProcess, to: &str) {
     assert_eq!(run(node, &["cluster", "advance-clock", to]).await.0, 0);
 }
 
 /// Half of the customers leave the segment, and all timers fire.
-async fn carry_on(node: &Node) {
+async fn carry_on(node: &NodeProcess) {
     accepted(node.connection(), (0..CUSTOMERS / 2).map(|number| with_plan(number, "free")).collect()).await;
     advance(node, "2024-01-02T10:00:00Z").await;
 }
 
 /// Everything that is summed over shards.
-async fn summary(node: &Node) -> Value {
+async fn summary(node: &NodeProcess) -> Value {
     let stats = async || {
         Some(run(node, &["journey", "stats", "--by", "step,day"]).await.1).filter(|stats| stats["is_partial"] == false)
     };

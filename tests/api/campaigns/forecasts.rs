@@ -9,7 +9,7 @@ use serde_json::json;
 use tests::events::{identify, track};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::{Shop, consent, journey};
+use super::{CampaignFixture, consent, journey};
 use crate::harness::{accepted, files};
 
 const CUSTOMERS: u64 = 48;
@@ -38,7 +38,7 @@ fn pick<T: Copy>(seed: u64, name: &str, options: &[T]) -> T {
     options[usize::try_from(xxh3_64_with_seed(name.as_bytes(), seed) % options.len() as u64).unwrap()]
 }
 
-async fn add_customer(shop: &Shop, seed: u64) {
+async fn add_customer(shop: &CampaignFixture, seed: u64) {
     let id = &format!("c{seed}");
     let usually = |name| pick(seed, name, &[true, true, true, true, false]);
     let traits = json!({
@@ -51,7 +51,7 @@ async fn add_customer(shop: &Shop, seed: u64) {
         "timezone": pick(seed, "zone", &["UTC", "Asia/Tokyo", "America/Lima"]),
     });
     if !usually("unlisted") {
-        shop.caller.does(&format!("suppression add {id}@example.org --scope marketing --reason asked --by sam")).await;
+        shop.caller.run(&format!("suppression add {id}@example.org --scope marketing --reason asked --by sam")).await;
     }
     let mut events = vec![identify(id, "joined", &traits)];
     events.extend(usually("consent").then(|| consent(id)));
@@ -108,7 +108,7 @@ fn broadcast(seed: u64, today: jiff::civil::Date) -> String {
     )
 }
 
-async fn forecast(shop: &Shop, id: &str, text: &str) -> BTreeMap<String, u64> {
+async fn forecast(shop: &CampaignFixture, id: &str, text: &str) -> BTreeMap<String, u64> {
     let mut request = pb::GetAudienceRequest { journey: id.to_owned(), files: files(text), ..Default::default() };
     let audience = loop {
         let page = shop.node.connection().journeys().get_audience(request.clone()).await.unwrap().into_inner();
@@ -123,7 +123,7 @@ async fn forecast(shop: &Shop, id: &str, text: &str) -> BTreeMap<String, u64> {
     audience.not_sent.into_iter().map(|it| (it.name, it.count)).chain(totals).filter(|(_, count)| *count > 0).collect()
 }
 
-async fn outcomes(shop: &Shop, id: &str) -> BTreeMap<String, u64> {
+async fn outcomes(shop: &CampaignFixture, id: &str) -> BTreeMap<String, u64> {
     let connection = shop.node.connection();
     let request = pb::ListMessagesRequest { journey: id.to_owned(), page_size: 1_000, ..Default::default() };
     let mut messages = connection.messages().list(request).await.unwrap().into_inner().messages;
@@ -159,7 +159,7 @@ fn without_reasons(counts: &BTreeMap<String, u64>) -> BTreeMap<String, u64> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_complete_check_counts_what_then_happens() {
-    let shop = Shop::start().await;
+    let shop = CampaignFixture::start().await;
     let rival = journey("rival", "entry: {schedule: {cron: '0 10 * * wed', audience: {segment: pro}}}");
     shop.apply(&format!("{SHARED}---\n{rival}")).await;
     for seed in 0..CUSTOMERS {
@@ -179,7 +179,7 @@ async fn the_complete_check_counts_what_then_happens() {
         let mut expected = forecast(&shop, &id, &text).await;
         shop.apply(&text).await;
         today += 8.days();
-        shop.caller.does(&format!("cluster advance-clock {today}T09:00:00Z")).await;
+        shop.caller.run(&format!("cluster advance-clock {today}T09:00:00Z")).await;
         let mut actual = outcomes(&shop, &id).await;
         seen.extend(expected.clone());
         if text.contains("budget") {
@@ -195,7 +195,7 @@ async fn the_complete_check_counts_what_then_happens() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn earlier_steps_use_the_budget_first() {
-    let shop = Shop::start().await;
+    let shop = CampaignFixture::start().await;
     for id in ["ada", "bob", "cy"] {
         shop.join(id, json!({})).await;
     }
@@ -207,7 +207,7 @@ async fn earlier_steps_use_the_budget_first() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_earlier_message_that_fails_leaves_no_gap_to_wait_for() {
-    let shop = Shop::start().await;
+    let shop = CampaignFixture::start().await;
     let rival = journey("rival", "entry: {schedule: {at: '2026-03-02T10:00:00Z'}}").replace("note", "personal");
     shop.apply(&format!("{SHARED}---\n{rival}")).await;
     shop.join("ada", json!({"name": "Ada"})).await;

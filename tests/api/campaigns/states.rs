@@ -3,24 +3,24 @@
 use serde_json::{Value, json};
 use tests::waiting::eventually;
 
-use super::{QUIET, Shop, journey, message, note};
+use super::{CampaignFixture, QUIET, journey, message, note};
 
 fn sale(at: &str) -> String {
     journey("sale", &format!("entry: {{schedule: {{at: '{at}'}}}}"))
 }
 
 /// Waits for the broadcast's state, and for its numbers of sent, waiting and unsent messages.
-async fn expect_progress(shop: &Shop, expected: &str) {
+async fn expect_progress(shop: &CampaignFixture, expected: &str) {
     let is_shown = async || {
-        let list = shop.caller.does("broadcast list sale").await;
+        let list = shop.caller.run("broadcast list sale").await;
         list.split_whitespace().collect::<Vec<_>>().join(" ").contains(expected).then_some(())
     };
     eventually(expected, is_shown).await;
 }
 
 /// Ken is outside the quiet hours at the start, and the others are not.
-async fn shop() -> Shop {
-    let shop = Shop::start().await;
+async fn shop() -> CampaignFixture {
+    let shop = CampaignFixture::start().await;
     shop.apply(QUIET).await;
     shop.join("ada", json!({"name": "Ada"})).await;
     shop.join("bob", json!({})).await;
@@ -35,7 +35,7 @@ async fn waiting_messages_use_the_correction_or_are_listed_for_retry() {
     expect_progress(&shop, "scheduled 0 0 0").await;
     assert_eq!(shop.sent_by("02T10:30").await, ["ken Old"]);
     expect_progress(&shop, "sending 1 2 0").await;
-    shop.caller.does("broadcast pause sale --reason typo --by mara").await;
+    shop.caller.run("broadcast pause sale --reason typo --by mara").await;
     let correction = note("Hi {{ customer.name }}");
     let forecast = shop.run("diff", &correction).await;
     assert!(forecast.contains("`customer.name` has no valid value for 1 customer, such as bob"), "{forecast}");
@@ -45,11 +45,11 @@ async fn waiting_messages_use_the_correction_or_are_listed_for_retry() {
     assert_eq!(shop.sent_by("09T13:00").await, ["ken Old"]);
     expect_progress(&shop, "paused 1 2 0").await;
 
-    shop.caller.does("broadcast resume sale").await;
+    shop.caller.run("broadcast resume sale").await;
     expect_progress(&shop, "finished 2 0 1").await;
     assert_eq!(shop.sent_by("09T14:00").await, ["ada Hi Ada", "ken Old"]);
     shop.apply(&note("Hi")).await;
-    shop.caller.does("message retry --journey sale --by mara").await;
+    shop.caller.run("message retry --journey sale --by mara").await;
     assert_eq!(shop.sent_by("09T15:00").await, ["ada Hi Ada", "bob Hi", "ken Old"]);
     let stats: Value = shop.caller.post("/baton.v1.JourneyService/GetStats", "{}").await.json();
     assert!(
@@ -60,9 +60,9 @@ async fn waiting_messages_use_the_correction_or_are_listed_for_retry() {
             .all(|it| it["pending_message_count"].to_string().trim_matches('"') == "0"),
         "{stats}"
     );
-    assert!(shop.caller.tries("broadcast cancel sale").await.unwrap_err().contains("has finished"));
-    shop.caller.does("delete journey sale").await;
-    assert!(shop.caller.tries("broadcast resume sale").await.unwrap_err().contains("baton get --version"));
+    assert!(shop.caller.try_run("broadcast cancel sale").await.unwrap_err().contains("has finished"));
+    shop.caller.run("delete journey sale").await;
+    assert!(shop.caller.try_run("broadcast resume sale").await.unwrap_err().contains("baton get --version"));
     expect_progress(&shop, "finished 3 0").await;
 }
 
@@ -76,7 +76,7 @@ async fn a_cancelled_broadcast_restarts_only_on_purpose_and_reaches_the_rest_onc
         let mut shop = shop().await;
         shop.apply(&sale("now")).await;
         assert_eq!(shop.sent_by("02T10:00").await, ["ken Old"]);
-        shop.caller.does(cancel).await;
+        shop.caller.run(cancel).await;
         shop.crash().await;
         assert_ne!(message(&shop.apply(&sale("now")).await, "broadcast_cancelled"), "");
         assert_eq!(shop.sent_by("09T13:00").await, ["ken Old"], "{cancel}");
@@ -85,7 +85,7 @@ async fn a_cancelled_broadcast_restarts_only_on_purpose_and_reaches_the_rest_onc
         if let Some(at) = new_time {
             shop.apply(&sale(at)).await;
         } else {
-            shop.caller.does("broadcast resume sale").await;
+            shop.caller.run("broadcast resume sale").await;
         }
         assert_eq!(shop.sent_by("12T13:00").await, ["ada Old", "bob Old", "ken Old"], "{cancel}");
         expect_progress(&shop, "finished 3 0 0").await;
@@ -97,16 +97,16 @@ async fn other_journeys_take_a_correction_only_if_they_follow() {
     let shop = shop().await;
     shop.apply(&journey("pinned", "entry: {event: Pinned}")).await;
     shop.apply(&journey("following", "entry: {event: Following}, running: {policy: follow}")).await;
-    shop.caller.does("event send ada Pinned").await;
-    shop.caller.does("event send bob Following").await;
+    shop.caller.run("event send ada Pinned").await;
+    shop.caller.run("event send bob Following").await;
     let warnings = shop.apply(&note("New")).await;
     assert!(
         message(&warnings, "old_text").starts_with("1 waiting message and 1 enrolment of `pinned`"),
         "{warnings:?}"
     );
     assert_eq!(shop.sent_by("02T13:00").await, ["ada Old", "bob New"]);
-    assert!(shop.caller.tries("broadcast cancel pinned").await.unwrap_err().contains("is not a broadcast"));
-    assert!(shop.caller.tries("broadcast resume pined").await.unwrap_err().contains("did you mean"));
+    assert!(shop.caller.try_run("broadcast cancel pinned").await.unwrap_err().contains("is not a broadcast"));
+    assert!(shop.caller.try_run("broadcast resume pined").await.unwrap_err().contains("did you mean"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -128,10 +128,10 @@ async fn a_cancellation_ends_what_a_deletion_let_finish_and_outlasts_another_spe
     let shop = shop().await;
     shop.apply(&sale("2026-03-02T10:00:00Z")).await;
     shop.sent_by("02T10:30").await;
-    shop.caller.does("delete journey sale --running finish").await;
+    shop.caller.run("delete journey sale --running finish").await;
     shop.apply(&sale("2026-03-02T11:00:00.000+01:00")).await;
     expect_progress(&shop, "cancelled 1 2 0").await;
-    shop.caller.does("broadcast cancel sale").await;
+    shop.caller.run("broadcast cancel sale").await;
     assert_eq!(shop.sent_by("03T13:00").await, ["ken Old"]);
 }
 

@@ -4,11 +4,11 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::waiting::eventually;
 
-use super::{Shop, journey, note};
+use super::{CampaignFixture, journey, note};
 use crate::harness::files;
 
 /// The code of each error and warning, with the word at its position.
-async fn findings(shop: &Shop, text: &str) -> Vec<String> {
+async fn findings(shop: &CampaignFixture, text: &str) -> Vec<String> {
     let request = pb::ValidateRequest { workspace: 0, files: files(text), detailed: true };
     let response = shop.node.connection().definitions().validate(request).await.unwrap().into_inner();
     assert_eq!(response.warnings.len(), response.warning_details.len());
@@ -22,7 +22,7 @@ async fn findings(shop: &Shop, text: &str) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_mistake_has_its_code_and_position() {
-    let shop = Shop::start().await;
+    let shop = CampaignFixture::start().await;
     shop.join("ada", json!({"name": "Ada"})).await;
     let misspelt = note("Hi {{ customer.traits.nmae }}");
     eventually("names are known", async || {
@@ -58,6 +58,6 @@ async fn each_mistake_has_its_code_and_position() {
     for words in ["2 documents published", "also affects the journey `offer`", "merge tag", "no unsubscribe link"] {
         assert!(applied.contains(words), "{applied}");
     }
-    let audience = shop.caller.does("journey audience other").await;
+    let audience = shop.caller.run("journey audience other").await;
     assert!(audience.contains("merge tag") && audience.contains("`customer.city` has no valid value"), "{audience}");
 }

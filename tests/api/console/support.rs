@@ -1,12 +1,12 @@
 //! The calls behind the pages for support and integrations, at every node of a cluster.
 
 use serde_json::{Value, json};
-use tests::caller::Caller;
-use tests::troubles::Troubles;
+use tests::caller::TestCaller;
+use tests::console_fixture::ConsoleFixture;
 
 use crate::harness::eventually;
 
-async fn call(caller: &Caller, method: &str, request: &Value) -> (u16, Value) {
+async fn call(caller: &TestCaller, method: &str, request: &Value) -> (u16, Value) {
     let path = format!("/baton.v1.{method}");
     let reply = eventually("a leader", async || {
         Some(caller.post(&path, &request.to_string()).await).filter(|it| it.status < 500)
@@ -17,13 +17,13 @@ async fn call(caller: &Caller, method: &str, request: &Value) -> (u16, Value) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn support_actions_are_checked_audited_and_safe_to_repeat() {
-    let troubles = Troubles::start(3).await;
-    troubles.admin.until_settled().await;
+    let fixture = ConsoleFixture::start(3).await;
+    fixture.admin.until_settled().await;
     let update = async |node, mut request: Value| {
         for (name, usual) in [("customer_id", "ada"), ("by", "Sam"), ("reason", "Ticket 7"), ("request_id", "1")] {
             request.as_object_mut().unwrap().entry(name).or_insert(usual.into());
         }
-        call(&Caller::admin(&troubles.cluster, node), "CustomerService/UpdateContact", &request).await.0
+        call(&TestCaller::admin(&fixture.cluster, node), "CustomerService/UpdateContact", &request).await.0
     };
     for wrong in [
         json!({}),
@@ -37,7 +37,7 @@ async fn support_actions_are_checked_audited_and_safe_to_repeat() {
         assert_eq!(update(1, wrong.clone()).await, 400, "{wrong}");
     }
     assert_eq!(update(1, json!({"unsubscribe": "*", "customer_id": "nobody"})).await, 404);
-    assert!(!troubles.admin.does("cluster audit").await.contains("Ticket 7"));
+    assert!(!fixture.admin.run("cluster audit").await.contains("Ticket 7"));
 
     for (node, id) in [(1, "1"), (2, "2"), (3, "1")] {
         assert_eq!(update(node, json!({"email": format!("new{id}@example.org"), "request_id": id})).await, 200);
@@ -48,16 +48,15 @@ async fn support_actions_are_checked_audited_and_safe_to_repeat() {
         assert_eq!(update(node, json!({"unsubscribe": "*", "customer_id": customer})).await, 200);
     }
     let (_, export) =
-        call(&troubles.admin, "CustomerService/StartExport", &json!({"customer_id": "ada", "reason": "Ticket 8"}))
-            .await;
+        call(&fixture.admin, "CustomerService/StartExport", &json!({"customer_id": "ada", "reason": "Ticket 8"})).await;
     let found = ["/customer/traits/email", "/customer/subscriptions/0/value", "/suppressions/0/scope"]
         .map(|at| export.pointer(at));
     assert_eq!(json!(found), json!(["new2@example.org", "unsubscribed", "marketing"]));
-    let (_, dead) = call(&troubles.admin, "MessageService/List", &json!({"customer_id": "ben", "state": "dead"})).await;
+    let (_, dead) = call(&fixture.admin, "MessageService/List", &json!({"customer_id": "ben", "state": "dead"})).await;
     let retry = json!({"customer_id": "ben", "message_id": dead["messages"][0]["id"], "reason": "Ticket 9"});
-    assert_eq!(call(&troubles.admin, "MessageService/Retry", &retry).await.0, 200);
+    assert_eq!(call(&fixture.admin, "MessageService/Retry", &retry).await.0, 200);
 
-    let audit = troubles.admin.does("cluster audit -o json").await;
+    let audit = fixture.admin.run("cluster audit -o json").await;
     for expected in
         ["Sam (key ", "customer correct email", "customer unsubscribe *", "Ticket 7", "Ticket 8", "Ticket 9"]
     {
@@ -68,8 +67,8 @@ async fn support_actions_are_checked_audited_and_safe_to_repeat() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn providers_report_their_errors_and_latency() {
-    let troubles = Troubles::start(1).await;
-    let (_, listed) = call(&troubles.admin, "MessageService/ListProviders", &json!({})).await;
+    let fixture = ConsoleFixture::start(1).await;
+    let (_, listed) = call(&fixture.admin, "MessageService/ListProviders", &json!({})).await;
     let app = &listed["providers"][0];
     assert_eq!((&app["name"], app["errors"].as_array().unwrap().len()), (&json!("app"), 2));
     assert!(

@@ -1,4 +1,4 @@
-//! What reached the sinks, whichever channel it came by.
+//! Collects the messages that reached the file, webhook and email sinks during a crash test.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,36 +6,36 @@ use baton_providers::file;
 use baton_providers::sink::SinkReceipts;
 use serde_json::Value;
 
-use crate::harness::{Node, Sinks};
+use crate::harness::{NodeProcess, TestSinks};
 
 /// One message, known by its send id.
-pub(super) struct Arrival {
-    /// To whom it went, where the channel tells.
+pub(super) struct SinkMessage {
+    /// The recipient, if the channel includes it.
     pub(super) customer: Option<String>,
-    /// What it says: the message id of the event that led to it.
+    /// The text, which is the message id of the triggering event.
     pub(super) note: String,
 }
 
 /// Every message of every sink.
-pub(super) struct Arrivals {
-    pub(super) by_send: BTreeMap<String, Arrival>,
-    /// How often they were delivered.
+pub(super) struct SinkMessages {
+    pub(super) by_send: BTreeMap<String, SinkMessage>,
+    /// The total number of deliveries, including repeats.
     pub(super) attempts: u64,
 }
 
-impl Arrivals {
+impl SinkMessages {
     /// Reads all three sinks. Each must have got something.
-    pub(super) fn read(node: &Node, sinks: &Sinks) -> Self {
+    pub(super) fn read(node: &NodeProcess, sinks: &TestSinks) -> Self {
         let mut arrivals = Self { by_send: BTreeMap::new(), attempts: 0 };
         arrivals.add_file(&file::read(&node.sink()).unwrap());
-        arrivals.add(sinks.hook.receipts(), |body| {
+        arrivals.add(sinks.webhook.receipts(), |body| {
             let body: Value = serde_json::from_slice(body).unwrap();
             arrival(body["data"]["customer_id"].as_str(), &body["data"]["message"]["body"])
         });
-        arrivals.add(sinks.mail.receipts(), |mail| {
+        arrivals.add(sinks.email.receipts(), |mail| {
             let mail = String::from_utf8_lossy(mail);
             let (_, text) = mail.split_once("\r\n\r\n").unwrap();
-            Arrival { customer: None, note: text.trim().to_owned() }
+            SinkMessage { customer: None, note: text.trim().to_owned() }
         });
         arrivals
     }
@@ -53,7 +53,7 @@ impl Arrivals {
         self.attempts += sink.attempts.len() as u64;
     }
 
-    fn add(&mut self, receipts: &SinkReceipts, read: impl Fn(&[u8]) -> Arrival) {
+    fn add(&mut self, receipts: &SinkReceipts, read: impl Fn(&[u8]) -> SinkMessage) {
         assert!(receipts.sends() > 0, "nothing came to the sink");
         assert_eq!(receipts.rejected(), 0, "everything that came was in order");
         for send in receipts.send_ids() {
@@ -64,6 +64,6 @@ impl Arrivals {
     }
 }
 
-fn arrival(customer: Option<&str>, note: &Value) -> Arrival {
-    Arrival { customer: customer.map(str::to_owned), note: note.as_str().unwrap().to_owned() }
+fn arrival(customer: Option<&str>, note: &Value) -> SinkMessage {
+    SinkMessage { customer: customer.map(str::to_owned), note: note.as_str().unwrap().to_owned() }
 }

@@ -5,15 +5,15 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;
 use tonic::Status;
 
-use super::client::{Client, PAUSE};
+use super::client::{CrashClient, PAUSE};
 use crate::harness::ingest;
 
 /// Sends until the connection is gone.
-pub(super) async fn run(client: &mut Client, connection: &ClusterConnection, another: &ClusterConnection) {
+pub(super) async fn run(client: &mut CrashClient, connection: &ClusterConnection, another: &ClusterConnection) {
     loop {
         let batch = client.batch();
         // Two tries in flight at once: whichever is acknowledged, the events must be there once.
-        let answers = if client.choices.once_in(3) {
+        let answers = if client.rng.once_in(3) {
             tokio::join!(ingest(connection, batch.clone()), ingest(another, batch.clone()))
         } else {
             (ingest(connection, batch.clone()).await, Ok(Vec::new()))
@@ -30,7 +30,7 @@ pub(super) async fn run(client: &mut Client, connection: &ClusterConnection, ano
     }
 }
 
-fn remember(client: &mut Client, batch: &[pb::Event], answers: Result<Vec<Answer>, Status>) {
+fn remember(client: &mut CrashClient, batch: &[pb::Event], answers: Result<Vec<Answer>, Status>) {
     for (event, answer) in batch.iter().zip(answers.unwrap_or_default()) {
         match answer {
             Answer::Accepted(_) | Answer::Duplicate(_) => client.acknowledge(event),
@@ -41,10 +41,10 @@ fn remember(client: &mut Client, batch: &[pb::Event], answers: Result<Vec<Answer
 }
 
 /// Half of what was not acknowledged is sent again.
-fn keep_for_later(client: &mut Client, batch: Vec<pb::Event>) {
+fn keep_for_later(client: &mut CrashClient, batch: Vec<pb::Event>) {
     for event in batch {
-        if !client.is_acknowledged(&event.message_id) && client.choices.once_in(2) {
-            client.again.push_back(event);
+        if !client.is_acknowledged(&event.message_id) && client.rng.once_in(2) {
+            client.retry_queue.push_back(event);
         }
     }
 }

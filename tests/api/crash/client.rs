@@ -1,4 +1,4 @@
-//! A client that lives through crashes: what it sent, what it was told, and what it will send again.
+//! A client for crash tests, which records the events that it sent, those that were acknowledged, and those to resend.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub(super) const INTRODUCTION: &str = "introduction";
 
 /// How a client sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Way {
+pub(super) enum SendMode {
     /// Batches. Part is sent twice at once; part of what was not acknowledged is never sent again.
     Batches,
     /// A stream, over which everything is sent until it is acknowledged, each customer's events in order.
@@ -33,35 +33,35 @@ pub(super) enum Way {
 }
 
 /// One client with its own customers. It numbers its events from 1.
-pub(super) struct Client {
+pub(super) struct CrashClient {
     name: String,
-    pub(super) way: Way,
-    pub(super) choices: SimRng,
+    pub(super) mode: SendMode,
+    pub(super) rng: SimRng,
     last: usize,
-    /// By customer, the events that may be there, in the order in which they were first sent.
+    /// The numbers of each customer's events that the node may have stored, in the order of their first attempts.
     pub(super) sent: BTreeMap<String, Vec<usize>>,
     /// The message ids that were answered `accepted` or `duplicate`.
     acknowledged: BTreeSet<String>,
     /// What to send again, before anything new.
-    pub(super) again: VecDeque<pb::Event>,
+    pub(super) retry_queue: VecDeque<pb::Event>,
 }
 
-impl Client {
-    pub(super) fn new(number: usize, way: Way, seed: usize) -> Self {
+impl CrashClient {
+    pub(super) fn new(number: usize, mode: SendMode, seed: usize) -> Self {
         let name = format!("client-{number}");
         let customers = (0..CUSTOMERS).map(|customer| (format!("{name}-customer-{customer}"), Vec::new())).collect();
         Self {
             name,
-            way,
-            choices: SimRng::new(u64::try_from(seed + number + 1).unwrap()),
+            mode,
+            rng: SimRng::new(u64::try_from(seed + number + 1).unwrap()),
             last: 0,
             sent: customers,
             acknowledged: BTreeSet::new(),
-            again: VecDeque::new(),
+            retry_queue: VecDeque::new(),
         }
     }
 
-    /// Tells where each customer can be reached.
+    /// Returns the events that give each customer an address.
     pub(super) fn introductions(&self) -> Vec<pb::Event> {
         let introduce =
             |customer: &String| identify(customer, INTRODUCTION, &json!({"email": format!("{customer}@shop.example")}));
@@ -70,23 +70,23 @@ impl Client {
 
     /// Sends until the connection is gone.
     pub(super) async fn run(mut self, connection: ClusterConnection, another: ClusterConnection) -> Self {
-        match self.way {
-            Way::Batches => batches::run(&mut self, &connection, &another).await,
-            Way::Stream => streams::run(&mut self, &connection).await,
+        match self.mode {
+            SendMode::Batches => batches::run(&mut self, &connection, &another).await,
+            SendMode::Stream => streams::run(&mut self, &connection).await,
         }
         self
     }
 
-    /// Ends its work on a node that nobody kills any more.
+    /// Finishes sending, after the last kill.
     pub(super) async fn finish(&mut self, connection: &ClusterConnection) {
-        match self.way {
-            Way::Batches => {}
-            Way::Stream => streams::finish(self, connection).await,
+        match self.mode {
+            SendMode::Batches => {}
+            SendMode::Stream => streams::finish(self, connection).await,
         }
     }
 
-    /// The event of a number. What it is called says over which channel it leads to a message, and its message id is what
-    /// that message says.
+    /// Builds the event with this number. Its name selects the channel of the resulting message, and its message id
+    /// becomes the text.
     pub(super) fn event(&self, customer: &str, number: usize) -> pb::Event {
         let message_id = self.message_id(number);
         let note = json!({"note": message_id});
@@ -97,12 +97,12 @@ impl Client {
         format!("{}-event-{number}", self.name)
     }
 
-    /// What is to be sent again, filled up with new events.
+    /// Returns the next batch: retries first, then new events.
     pub(super) fn batch(&mut self) -> Vec<pb::Event> {
-        let mut batch: Vec<pb::Event> = self.again.drain(..self.again.len().min(BATCH)).collect();
+        let mut batch: Vec<pb::Event> = self.retry_queue.drain(..self.retry_queue.len().min(BATCH)).collect();
         while batch.len() < BATCH {
             self.last += 1;
-            let customer = format!("{}-customer-{}", self.name, self.choices.below(CUSTOMERS));
+            let customer = format!("{}-customer-{}", self.name, self.rng.below(CUSTOMERS));
             batch.push(self.event(&customer, self.last));
             self.sent.entry(customer).or_default().push(self.last);
         }

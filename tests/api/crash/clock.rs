@@ -1,7 +1,7 @@
-//! `kill -9` while customer time is being stepped: after the restart the walk goes on where it was, every timer fires once,
-//! and every message has one id.
+//! Kills a node while its test clock advances. After the restart the advance resumes, every timer fires once, and every
+//! message has one id.
 //!
-//! The lives of the customers must be the same, to the millisecond, as on a node that nobody kills.
+//! The customers' timelines must equal those on an undisturbed node, to the millisecond.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,16 +14,16 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 use tonic::Status;
 
-use super::kills::Kills;
-use crate::harness::{FILE_SINK, Node, accepted, apply, life, track};
+use super::kills::KillSchedule;
+use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, read_timeline, track};
 
-/// The kills of a run that says nothing else.
+/// The default number of kills.
 const ROUNDS: usize = 5;
 
-/// The longest part of a walk before a kill.
+/// The longest time that the clock advances before a kill.
 const ROUND_MAX: Duration = Duration::from_millis(500);
 
-/// The kills that must have met a walk; a run with fewer shows nothing.
+/// The minimum number of kills that must interrupt an advance for a run to be meaningful.
 const INTERRUPTED_MIN: usize = 2;
 
 /// When customer time begins.
@@ -61,18 +61,18 @@ steps:
   - {id: again, goto: day}
 ";
 
-/// The life of each customer in words, without permits: a crash may repeat them.
-type Lives = BTreeMap<String, Vec<String>>;
+/// Each customer's timeline as text. Delivery permits are omitted, because a crash may repeat them.
+type Timelines = BTreeMap<String, Vec<String>>;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kills_while_time_is_stepped_change_nothing_that_is_decided() {
-    let mut kills = Kills::planned("kills_while_time", ROUNDS);
-    println!("{}", kills.again);
+    let mut kills = KillSchedule::planned("kills_while_time", ROUNDS);
+    println!("{}", kills.replay_hint);
     let mut node = populated().await;
     let mut interrupted = 0;
     for _ in 0..kills.rounds {
         let walk = tokio::spawn(step_to_the_end(node.another_connection().await));
-        kills.next(ROUND_MAX).await;
+        kills.wait_for_next(ROUND_MAX).await;
         node.kill().await;
         interrupted += usize::from(walk.await.unwrap().is_err());
         node.start_again().await;
@@ -81,10 +81,10 @@ async fn kills_while_time_is_stepped_change_nothing_that_is_decided() {
     step_to_the_end(node.connection().clone()).await.unwrap();
     let undisturbed = populated().await;
     step_to_the_end(undisturbed.connection().clone()).await.unwrap();
-    let lives = judge(&node).await;
-    let expected = judge(&undisturbed).await;
-    for (customer, life) in &expected {
-        assert_eq!(&lives[customer], life, "{customer}");
+    let timelines = verify(&node).await;
+    let expected = verify(&undisturbed).await;
+    for (customer, timeline) in &expected {
+        assert_eq!(&timelines[customer], timeline, "{customer}");
     }
     let checked = node.command(&["cluster", "check"]).await;
     assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stdout));
@@ -99,8 +99,8 @@ fn start() -> Timestamp {
 }
 
 /// A node with all customers at the beginning of their journeys.
-async fn populated() -> Node {
-    let node = Node::start_with(&format!("{FILE_SINK}[clock]\ntest_start = \"{START}\"\n")).await;
+async fn populated() -> NodeProcess {
+    let node = NodeProcess::start_with(&format!("{FILE_SINK}[clock]\ntest_start = \"{START}\"\n")).await;
     apply(&node, DOCUMENTS).await;
     for group in 0..GROUPS {
         step(node.connection(), start() + GROUP_EVERY * i32::try_from(group).unwrap()).await.unwrap();
@@ -120,23 +120,23 @@ async fn step_to_the_end(connection: ClusterConnection) -> Result<(), Status> {
     step(&connection, start() + SignedDuration::from_hours(24 * 30)).await
 }
 
-/// Each message was decided once, arrived under its id, and under no other; gives the lives.
-async fn judge(node: &Node) -> Lives {
-    let mut lives = Lives::new();
+/// Asserts that each message was decided once and arrived only under its own id. Returns the timelines.
+async fn verify(node: &NodeProcess) -> Timelines {
+    let mut timelines = Timelines::new();
     let mut sends = BTreeSet::new();
     for customer in (0..GROUPS).flat_map(customers) {
-        let life = life(node.connection(), &customer).await;
-        for released in life.fates("released") {
+        let timeline = read_timeline(node.connection(), &customer).await;
+        for released in timeline.send_outcomes("released") {
             assert!(sends.insert(released.send.clone()), "{customer}: send {} was decided twice", released.send);
         }
-        assert_eq!(life.fates("accepted").len(), MESSAGES, "{customer}: every message is accepted once");
-        let words = life.records().filter(|record| record.fate != "permitted").map(|record| {
+        assert_eq!(timeline.send_outcomes("accepted").len(), MESSAGES, "{customer}: every message is accepted once");
+        let words = timeline.records().filter(|record| record.fate != "permitted").map(|record| {
             let at = instant::from_pb(record.at.unwrap()).unwrap();
             format!("{at} {} {} {} {}", record.verdict, record.step, record.visit, record.fate)
         });
-        lives.insert(customer, words.collect());
+        timelines.insert(customer, words.collect());
     }
     let received: BTreeSet<String> = read(&node.sink()).unwrap().send_ids().iter().map(ToString::to_string).collect();
     assert_eq!(received, sends, "the sends that arrived are those that were decided");
-    lives
+    timelines
 }

@@ -1,7 +1,8 @@
-//! A client that streams: it numbers its events, keeps to its credits, and first sends again, in order, what was not taken.
+//! The streaming client of the crash test. It numbers its events, respects flow-control credits, and resends unaccepted
+//! events first, in order.
 //!
-//! Now and then it sends events again that are not answered yet: a second time on the same stream, or on a new one after it
-//! gave the first one up in the middle. So a retry meets its first attempt while that is under way.
+//! Sometimes it resends events that are still in flight, on the same stream or after abandoning it, so that a retry
+//! races with its first attempt.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -14,16 +15,16 @@ use futures::channel::mpsc;
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
-use super::client::{Client, PAUSE};
+use super::client::{CrashClient, PAUSE};
 
 /// The most batches of one stream, so that some streams end before a kill and others with it.
 const BATCHES_MAX: usize = 30;
 
 /// Longer than a node may take to answer every event that it received.
-const ANSWERS_MAX: Duration = Duration::from_secs(15);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The server is gone.
-struct Gone;
+struct Disconnected;
 
 /// One stream.
 struct Session {
@@ -35,23 +36,23 @@ struct Session {
     acknowledged: u64,
     /// Events up to this number may be sent.
     granted: u64,
-    /// What is sent and not answered, in order.
-    under_way: VecDeque<pb::Event>,
-    /// What was answered and not taken, in order.
+    /// Events without a response yet, in order.
+    in_flight: VecDeque<pb::Event>,
+    /// Events that the node did not accept, in order.
     refused: Vec<pb::Event>,
 }
 
 /// Streams until the connection is gone.
-pub(super) async fn run(client: &mut Client, connection: &ClusterConnection) {
+pub(super) async fn run(client: &mut CrashClient, connection: &ClusterConnection) {
     while let Ok(mut session) = Session::open(connection).await {
-        let batches = 1 + client.choices.below(BATCHES_MAX);
+        let batches = 1 + client.rng.below(BATCHES_MAX);
         let sent = session.send(client, batches).await;
         let sent = match sent {
-            Ok(()) if client.choices.once_in(2) => session.close(client).await,
+            Ok(()) if client.rng.once_in(2) => session.close(client).await,
             // The stream is given up in the middle.
             sent => sent,
         };
-        session.give_back(client);
+        session.requeue(client);
         if sent.is_err() {
             return;
         }
@@ -59,16 +60,16 @@ pub(super) async fn run(client: &mut Client, connection: &ClusterConnection) {
 }
 
 /// Streams what is left until all of it is acknowledged.
-pub(super) async fn finish(client: &mut Client, connection: &ClusterConnection) {
+pub(super) async fn finish(client: &mut CrashClient, connection: &ClusterConnection) {
     let finishing = async {
-        while !client.again.is_empty() {
+        while !client.retry_queue.is_empty() {
             let mut session = Session::open(connection).await.unwrap();
             let sent = session.send(client, 1).await;
             assert!(sent.is_ok() && session.close(client).await.is_ok(), "nobody killed the node");
-            session.give_back(client);
+            session.requeue(client);
         }
     };
-    timeout(ANSWERS_MAX, finishing).await.expect("a node that lives takes everything");
+    timeout(RESPONSE_TIMEOUT, finishing).await.expect("a node that lives takes everything");
 }
 
 impl Session {
@@ -78,19 +79,19 @@ impl Session {
         let responses = connection.events().ingest_stream(stream).await?.into_inner();
         let under_way = VecDeque::new();
         let refused = Vec::new();
-        Ok(Self { requests, responses, sent: 0, acknowledged: 0, granted: 0, under_way, refused })
+        Ok(Self { requests, responses, sent: 0, acknowledged: 0, granted: 0, in_flight: under_way, refused })
     }
 
-    async fn send(&mut self, client: &mut Client, batches: usize) -> Result<(), Gone> {
+    async fn send(&mut self, client: &mut CrashClient, batches: usize) -> Result<(), Disconnected> {
         for _ in 0..batches {
             // New events must not overtake what is to be sent again.
             if !self.refused.is_empty() {
-                self.all_answered(client).await?;
-                self.give_back(client);
+                self.wait_for_responses(client).await?;
+                self.requeue(client);
             }
             let batch = client.batch();
             self.send_batch(client, &batch).await?;
-            if client.choices.once_in(4) {
+            if client.rng.once_in(4) {
                 self.send_batch(client, &batch).await?;
             }
             if let Ok(gone) = timeout(PAUSE, self.listen(client)).await {
@@ -100,64 +101,64 @@ impl Session {
         Ok(())
     }
 
-    async fn send_batch(&mut self, client: &mut Client, batch: &[pb::Event]) -> Result<(), Gone> {
+    async fn send_batch(&mut self, client: &mut CrashClient, batch: &[pb::Event]) -> Result<(), Disconnected> {
         let last = self.sent + batch.len() as u64;
-        // Whatever becomes of the stream from here on, these may have been taken.
-        self.under_way.extend(batch.iter().cloned());
+        // From here on, the node may have accepted these even if the stream fails.
+        self.in_flight.extend(batch.iter().cloned());
         while self.granted < last {
-            self.hear(client).await?;
+            self.receive(client).await?;
         }
         let request = pb::IngestStreamRequest { workspace: 0, first_sequence: self.sent + 1, events: batch.to_vec() };
         self.sent = last;
-        self.requests.send(request).await.map_err(|_| Gone)
+        self.requests.send(request).await.map_err(|_| Disconnected)
     }
 
-    /// Takes answers until there are none any more.
-    async fn listen(&mut self, client: &mut Client) -> Gone {
+    /// Handles responses until the stream ends.
+    async fn listen(&mut self, client: &mut CrashClient) -> Disconnected {
         loop {
-            if let Err(gone) = self.hear(client).await {
+            if let Err(gone) = self.receive(client).await {
                 return gone;
             }
         }
     }
 
-    async fn all_answered(&mut self, client: &mut Client) -> Result<(), Gone> {
+    async fn wait_for_responses(&mut self, client: &mut CrashClient) -> Result<(), Disconnected> {
         while self.acknowledged < self.sent {
-            self.hear(client).await?;
+            self.receive(client).await?;
         }
         Ok(())
     }
 
-    /// Ends the stream in order: then every event is answered.
-    async fn close(&mut self, client: &mut Client) -> Result<(), Gone> {
+    /// Closes the stream gracefully, so that every event gets a response.
+    async fn close(&mut self, client: &mut CrashClient) -> Result<(), Disconnected> {
         self.requests.close_channel();
-        self.all_answered(client).await?;
+        self.wait_for_responses(client).await?;
         match self.responses.message().await {
             Ok(None) => Ok(()),
             Ok(Some(response)) => panic!("everything was answered, and then came {response:?}"),
-            Err(_) => Err(Gone),
+            Err(_) => Err(Disconnected),
         }
     }
 
     /// Waits for one response.
-    async fn hear(&mut self, client: &mut Client) -> Result<(), Gone> {
-        match timeout(ANSWERS_MAX, self.responses.message()).await.expect("every event is answered in time") {
+    async fn receive(&mut self, client: &mut CrashClient) -> Result<(), Disconnected> {
+        match timeout(RESPONSE_TIMEOUT, self.responses.message()).await.expect("every event is answered in time") {
             Ok(Some(response)) => {
-                self.note(response, client);
+                self.handle_response(response, client);
                 Ok(())
             }
-            Ok(None) | Err(_) => Err(Gone),
+            Ok(None) | Err(_) => Err(Disconnected),
         }
     }
 
-    fn note(&mut self, response: pb::IngestStreamResponse, client: &mut Client) {
+    fn handle_response(&mut self, response: pb::IngestStreamResponse, client: &mut CrashClient) {
         let pb::IngestStreamResponse { acknowledged_sequence, not_accepted, credits, hints: _, warned: _ } = response;
         let answered = self.acknowledged + 1..=acknowledged_sequence;
         assert!(acknowledged_sequence <= self.sent, "{acknowledged_sequence} is answered and was not sent");
         let mut not_accepted: BTreeMap<u64, Answer> =
             not_accepted.into_iter().map(|told| (told.sequence, told.result.unwrap().result.unwrap())).collect();
         for number in answered {
-            let event = self.under_way.pop_front().unwrap();
+            let event = self.in_flight.pop_front().unwrap();
             match not_accepted.remove(&number) {
                 None | Some(Answer::Duplicate(_)) => client.acknowledge(&event),
                 Some(Answer::Retry(_) | Answer::Unknown(_)) => self.refused.push(event),
@@ -169,11 +170,11 @@ impl Session {
         self.granted = acknowledged_sequence + u64::from(credits);
     }
 
-    /// What was not taken, or may not have been, is what the client sends first from now on.
-    fn give_back(&mut self, client: &mut Client) {
-        let left: Vec<pb::Event> = self.refused.drain(..).chain(self.under_way.drain(..)).collect();
+    /// Puts refused and in-flight events at the front of the client's retry queue.
+    fn requeue(&mut self, client: &mut CrashClient) {
+        let left: Vec<pb::Event> = self.refused.drain(..).chain(self.in_flight.drain(..)).collect();
         for event in left.into_iter().rev() {
-            client.again.push_front(event);
+            client.retry_queue.push_front(event);
         }
     }
 }

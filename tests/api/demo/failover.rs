@@ -1,4 +1,4 @@
-//! The main job with a killed node or a split halfway: the decisions are those of an undisturbed node.
+//! Tests that killing a node or splitting a shard during `baton demo` changes no decision.
 
 use std::process::Command;
 
@@ -8,7 +8,7 @@ use tests::binary::baton;
 /// Few enough for seconds, and enough that every journey of the examples is entered.
 const CUSTOMERS: &str = "12";
 
-/// What may differ: machine time, and the story, which names epochs and places in the log.
+/// Report fields that may differ: timings, and `story`, which contains epochs and log positions.
 const MAY_DIFFER: [&str; 3] = ["seconds", "events_per_second", "story"];
 
 fn demo(more: &[&str]) -> Value {

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use serde_json::{Value, json};
 
-use super::{Stage, TUESDAY, columns, did, items, known, subscription, text};
+use super::{CustomerFixture, TUESDAY, columns, did, items, subscription, text, with_default_email};
 use crate::harness::{apply, identify, track};
 
 /// More than a page of an export has: 25 messages, and 100 timeline entries.
@@ -48,19 +48,19 @@ fn sorted<'v>(list: &'v Value, field: &str) -> Vec<&'v str> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_export_has_every_section_and_every_page() {
-    let stage = Stage::start().await;
-    apply(&stage.node, DOCUMENTS).await;
-    stage.ingest([known("finn"), track("finn", "looked", "Looked", &json!({"shelf": "tea"}))]).await;
+    let fixture = CustomerFixture::start().await;
+    apply(&fixture.node, DOCUMENTS).await;
+    fixture.ingest([with_default_email("finn"), track("finn", "looked", "Looked", &json!({"shelf": "tea"}))]).await;
     let order = |number| track("finn", &format!("order-{number}"), "Ordered", &json!({"order": format!("o-{number}")}));
     let visit = |number| track("finn", &format!("visit-{number}"), "Visited", &json!({}));
-    stage.ingest((0..ORDERS).map(order).chain((0..VISITS).map(visit))).await;
-    stage.ingest([known("gwen"), did("gwen", "Joined")]).await;
+    fixture.ingest((0..ORDERS).map(order).chain((0..VISITS).map(visit))).await;
+    fixture.ingest([with_default_email("gwen"), did("gwen", "Joined")]).await;
     for customer in ["finn", "gwen"] {
-        stage.does(&format!("suppression add {customer}@example.org --cause unsubscribe")).await;
+        fixture.run(&format!("suppression add {customer}@example.org --cause unsubscribe")).await;
     }
 
-    let file = stage.file("finn.json");
-    let written = stage.json(&format!("customer export finn {file}")).await;
+    let file = fixture.file("finn.json");
+    let written = fixture.json(&format!("customer export finn {file}")).await;
     assert_eq!(json!([written["events"], written["messages"]]), json!([2 + ORDERS + VISITS, 1 + ORDERS]));
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
     let contents = fs::read_to_string(&file).unwrap();
@@ -75,48 +75,50 @@ async fn an_export_has_every_section_and_every_page() {
     assert_eq!(items(&export["entry_counts"]).len(), 1 + ORDERS);
     assert_eq!(export["assignments"][0]["experiment"], "tone");
     assert_eq!(columns(&export["inbox"], &["title"]), json!([["Hello"]]));
-    assert_eq!(export["timeline"], stage.json("customer timeline finn --limit 0").await["entries"]);
-    let listed = stage.json("message list --customer finn").await;
+    assert_eq!(export["timeline"], fixture.json("customer timeline finn --limit 0").await["entries"]);
+    let listed = fixture.json("message list --customer finn").await;
     assert_eq!(sorted(&export["messages"], "id"), sorted(&listed["messages"], "id"));
     let is_email = |stored: &&Value| stored["values"]["to"] == "finn@example.org";
     assert_eq!(items(&export["message_values"]).iter().filter(is_email).count(), ORDERS);
 
-    stage.erase("finn").await;
+    fixture.erase("finn").await;
     for customer in ["finn", "unknown"] {
-        let file = stage.file("nothing.json");
-        assert_eq!(stage.lookup(&format!("customer export {customer} {file}")).await, None);
+        let file = fixture.file("nothing.json");
+        assert_eq!(fixture.lookup(&format!("customer export {customer} {file}")).await, None);
         assert!(!fs::exists(file).unwrap(), "{customer}");
     }
 }
 
 /// Exports Finn's events, and returns the path and the contents of the file.
-async fn export_events(stage: &Stage, name: &str) -> (String, String) {
-    let file = stage.file(name);
-    stage.does(&format!("customer export finn {file} --events")).await;
+async fn export_events(fixture: &CustomerFixture, name: &str) -> (String, String) {
+    let file = fixture.file(name);
+    fixture.run(&format!("customer export finn {file} --events")).await;
     let contents = fs::read_to_string(&file).unwrap();
     (file, contents)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn exported_events_are_imported_again_without_starting_journeys() {
-    let stage = Stage::start().await;
-    stage.ingest([known("finn"), did("finn", "Joined"), subscription("finn", "offers", "unsubscribed")]).await;
-    stage.advance(TUESDAY).await;
+    let fixture = CustomerFixture::start().await;
+    fixture
+        .ingest([with_default_email("finn"), did("finn", "Joined"), subscription("finn", "offers", "unsubscribed")])
+        .await;
+    fixture.advance(TUESDAY).await;
     let browsed = track("finn", "browsed", "Browsed", &json!({"cart": {"items": ["tea"], "total": 9.5}}));
-    stage.ingest([browsed, identify("finn", "upgraded", &json!({"plan": "pro"}))]).await;
-    let (file, events) = export_events(&stage, "events.jsonl").await;
-    let history = stage.history("finn").await;
+    fixture.ingest([browsed, identify("finn", "upgraded", &json!({"plan": "pro"}))]).await;
+    let (file, events) = export_events(&fixture, "events.jsonl").await;
+    let history = fixture.history("finn").await;
     assert_eq!((events.lines().count(), history.len()), (5, 5));
 
-    stage.erase("finn").await;
-    let refusal = stage.refusal(&format!("event import {file}")).await;
+    fixture.erase("finn").await;
+    let refusal = fixture.refusal(&format!("event import {file}")).await;
     assert!(refusal.contains("erased"), "{refusal}");
-    stage.does("customer allow finn").await;
-    let other = Stage::start().await;
+    fixture.run("customer allow finn").await;
+    let other = CustomerFixture::start().await;
     other.advance(TUESDAY).await;
 
-    for (target, sent) in [(&stage, &["finn: Hello"][..]), (&other, &[])] {
-        target.does(&format!("event import {file}")).await;
+    for (target, sent) in [(&fixture, &["finn: Hello"][..]), (&other, &[])] {
+        target.run(&format!("event import {file}")).await;
         assert_eq!(target.history("finn").await, history);
         assert_eq!(export_events(target, "again.jsonl").await.1, events);
         let finn = target.json("customer get finn").await;

@@ -4,41 +4,43 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::{FRIDAY, Stage, THURSDAY, TUESDAY, columns, did, known, subscription, text, with_email};
+use super::{
+    CustomerFixture, FRIDAY, THURSDAY, TUESDAY, columns, did, subscription, text, with_default_email, with_email,
+};
 
 /// Takes a backup next to the earlier ones, and returns its path.
-async fn back_up(stage: &Stage) -> String {
-    text(&stage.json(&format!("backup {}", stage.file("backups"))).await["place"]).to_owned()
+async fn back_up(fixture: &CustomerFixture) -> String {
+    text(&fixture.json(&format!("backup {}", fixture.file("backups"))).await["place"]).to_owned()
 }
 
 /// A cluster on Tuesday, and its backup from Monday. Gwen and these customers have a reminder due on Friday.
-async fn with_mondays_backup(customers: &[&str]) -> (Stage, String) {
-    let old = Stage::start().await;
-    old.ingest(customers.iter().chain(&["gwen"]).flat_map(|id| [known(id), did(id, "Browsed")])).await;
-    old.does("suppression add finn@example.org --cause unsubscribe --scope topic:news").await;
+async fn with_mondays_backup(customers: &[&str]) -> (CustomerFixture, String) {
+    let old = CustomerFixture::start().await;
+    old.ingest(customers.iter().chain(&["gwen"]).flat_map(|id| [with_default_email(id), did(id, "Browsed")])).await;
+    old.run("suppression add finn@example.org --cause unsubscribe --scope topic:news").await;
     let monday = back_up(&old).await;
     old.advance(TUESDAY).await;
     (old, monday)
 }
 
 /// Runs `baton restore`, and lets the overdue timers fire.
-async fn restore(new: &Stage, arguments: &str) -> Value {
+async fn restore(new: &CustomerFixture, arguments: &str) -> Value {
     let restored = new.json(&format!("restore {arguments}")).await;
     new.settle().await;
     restored
 }
 
 /// Checks that only Gwen exists, and that only she got her reminder.
-async fn assert_only_gwen(new: &Stage) {
+async fn assert_only_gwen(new: &CustomerFixture) {
     assert_eq!(new.sent(), ["gwen: Reminder"]);
     assert!(!new.exists("finn").await);
     assert_eq!(new.json("cluster check").await["customers"], 1);
-    let suppressions = new.does("suppression list").await;
+    let suppressions = new.run("suppression list").await;
     assert!(suppressions.contains("(erased)") && !suppressions.contains("finn"), "{suppressions}");
 }
 
-async fn erasures(stage: &Stage) -> Value {
-    columns(&stage.json("erasure list").await["erasures"], &["id", "erase_time", "by", "reason", "suppress_time"])
+async fn erasures(fixture: &CustomerFixture) -> Value {
+    columns(&fixture.json("erasure list").await["erasures"], &["id", "erase_time", "by", "reason", "suppress_time"])
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -54,7 +56,7 @@ async fn a_later_backup_supplies_the_erasures_for_any_number_of_shards() {
 
     // Thursday's backup has the tombstones themselves, which must go to the new shards of their customers.
     for (backup, shard_count, erased) in [(&monday, 2, json!(5)), (&monday, 3, json!(5)), (&thursday, 5, Value::Null)] {
-        let new = Stage::empty(shard_count, FRIDAY).await;
+        let new = CustomerFixture::empty(shard_count, FRIDAY).await;
         assert_eq!(restore(&new, backup).await["erased"], erased, "{shard_count} shards");
         assert_only_gwen(&new).await;
         assert_eq!(erasures(&new).await, erasures(&old).await, "{shard_count} shards");
@@ -68,13 +70,13 @@ async fn a_later_backup_supplies_the_erasures_for_any_number_of_shards() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_supplies_the_erasures_that_no_backup_has_unless_it_is_from_an_unrelated_cluster() {
     let (old, monday) = with_mondays_backup(&["finn"]).await;
-    let other = Stage::start().await;
-    let [own, unrelated] = [&old, &other].map(|stage| stage.file("erasures.jsonl"));
-    for (stage, file) in [(&old, &own), (&other, &unrelated)] {
-        stage.erase("finn").await;
-        stage.does(&format!("erasure export {file}")).await;
+    let other = CustomerFixture::start().await;
+    let [own, unrelated] = [&old, &other].map(|fixture| fixture.file("erasures.jsonl"));
+    for (fixture, file) in [(&old, &own), (&other, &unrelated)] {
+        fixture.erase("finn").await;
+        fixture.run(&format!("erasure export {file}")).await;
     }
-    let new = Stage::empty(2, FRIDAY).await;
+    let new = CustomerFixture::empty(2, FRIDAY).await;
     let invalid = old.file("invalid.jsonl");
     fs::write(&invalid, fs::read_to_string(&own).unwrap() + "finn\n").unwrap();
     for (file, expected) in [(&invalid, "line 2 of "), (&unrelated, "has the erasures of an unrelated cluster")] {
@@ -93,17 +95,17 @@ async fn a_customer_who_has_returned_loses_only_what_is_older_than_the_erasure()
     let (old, monday) = with_mondays_backup(&["finn"]).await;
     old.ingest([subscription("finn", "offers", "unsubscribed")]).await;
     old.erase("finn").await;
-    old.does("customer allow finn").await;
+    old.run("customer allow finn").await;
     old.advance(THURSDAY).await;
     old.ingest([with_email("finn", "new@example.org")]).await;
     let thursday = back_up(&old).await;
 
-    let from_monday = Stage::empty(2, FRIDAY).await;
+    let from_monday = CustomerFixture::empty(2, FRIDAY).await;
     assert_eq!(restore(&from_monday, &monday).await["erased"], 1);
     assert_only_gwen(&from_monday).await;
     from_monday.ingest([with_email("finn", "new@example.org")]).await;
 
-    let from_thursday = Stage::empty(2, FRIDAY).await;
+    let from_thursday = CustomerFixture::empty(2, FRIDAY).await;
     assert_eq!(restore(&from_thursday, &thursday).await["erased"], Value::Null);
     for new in [&from_monday, &from_thursday] {
         assert_eq!(new.history("finn").await, ["new@example.org"]);
@@ -125,7 +127,7 @@ async fn unreadable_erasures_stop_a_restore_until_the_operator_skips_them() {
     let verified = old.refusal(&format!("backup verify {later}")).await;
     assert!(verified.contains("erasures.rows is damaged"), "{verified}");
 
-    let new = Stage::empty(2, FRIDAY).await;
+    let new = CustomerFixture::empty(2, FRIDAY).await;
     let refusal = new.refusal(&format!("restore {monday}")).await;
     assert!(
         refusal.contains("erasures.rows is damaged") && refusal.contains("--skip-unreadable-erasures"),
@@ -133,7 +135,7 @@ async fn unreadable_erasures_stop_a_restore_until_the_operator_skips_them() {
     );
     assert!(!new.exists("gwen").await, "nothing was restored");
 
-    let restored = new.does(&format!("restore {monday} --skip-unreadable-erasures")).await;
+    let restored = new.run(&format!("restore {monday} --skip-unreadable-erasures")).await;
     assert!(restored.contains("skipped the erasures of a backup"), "{restored}");
     assert!(new.exists("finn").await);
 }

@@ -1,11 +1,11 @@
-//! Sending events and reading what became of them.
+//! Sends events and returns their ingestion results.
 
 use baton_ctl::ClusterConnection;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Answer;
 use tonic::Status;
 
-/// Sends a batch; one answer per event.
+/// Sends a batch, and returns one result per event.
 pub(crate) async fn ingest(connection: &ClusterConnection, events: Vec<pb::Event>) -> Result<Vec<Answer>, Status> {
     let count = events.len();
     let answered = connection
@@ -22,7 +22,7 @@ pub(crate) async fn result(connection: &ClusterConnection, event: pb::Event) -> 
     ingest(connection, vec![event]).await.unwrap().remove(0)
 }
 
-/// Sends events that must all be taken; returns where.
+/// Sends events that must all be accepted, and returns their shard positions.
 pub(crate) async fn accepted(connection: &ClusterConnection, events: Vec<pb::Event>) -> Vec<pb::ShardPosition> {
     let position = |answer| match answer {
         Answer::Accepted(accepted) => accepted.position.unwrap(),

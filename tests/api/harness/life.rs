@@ -1,9 +1,10 @@
-//! A customer's whole life, read through the API of one node.
+//! Reads a customer's complete timeline through one node's API.
 
 use baton_ctl::ClusterConnection;
-pub(crate) use tests::life::Life;
+pub(crate) use tests::timeline::FullTimeline;
 
-/// Reads the life of a customer.
-pub(crate) async fn life(connection: &ClusterConnection, customer: &str) -> Life {
-    Life::read(customer, async |request| connection.customers().timeline(request).await.unwrap().into_inner()).await
+/// Reads all pages of the customer's timeline.
+pub(crate) async fn read_timeline(connection: &ClusterConnection, customer: &str) -> FullTimeline {
+    FullTimeline::read(customer, async |request| connection.customers().timeline(request).await.unwrap().into_inner())
+        .await
 }

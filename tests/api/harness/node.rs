@@ -1,4 +1,4 @@
-//! `baton serve` as a child process, in a folder of its own, on free ports.
+//! Runs `baton serve` as a child process, in its own directory and on free ports.
 
 use std::ffi::OsStr;
 use std::fs::OpenOptions;
@@ -14,8 +14,8 @@ use tokio::process::{Child, Command};
 use super::{eventually, get};
 use tests::binary::baton;
 
-/// What every node of these tests is configured with: few shards and short elections, so that starting takes little, and
-/// checkpoints often enough to happen during a test.
+/// What every node of these tests is configured with: few shards and short elections, so that starting takes little,
+/// and checkpoints often enough to happen during a test.
 const CONFIG: &str = r#"
 [node]
 grpc = "127.0.0.1:0"
@@ -35,7 +35,7 @@ dir = "data"
 checkpoint_seconds = 2
 "#;
 
-/// Delivers the channel `app` into the file that [`Node::sink`] names.
+/// Delivers the channel `app` into the file that [`NodeProcess::sink`] names.
 pub(crate) const FILE_SINK: &str = r#"
 [delivery.providers.file]
 type = "file"
@@ -44,12 +44,12 @@ path = "sends.jsonl"
 providers = ["file"]
 "#;
 
-/// What a node logs to.
+/// The name of the log file.
 const LOG: &str = "node.log";
 
-/// A running node. Dropped in a test that fails, it leaves its folder behind.
-pub(crate) struct Node {
-    folder: TempDir,
+/// A running node. Its directory is kept if the test fails.
+pub(crate) struct NodeProcess {
+    directory: TempDir,
     launcher: Vec<String>,
     process: Process,
 }
@@ -61,51 +61,51 @@ struct Process {
     endpoint: String,
 }
 
-impl Node {
+impl NodeProcess {
     /// Starts a new node with the file sink.
     pub(crate) async fn start() -> Self {
         Self::start_with(FILE_SINK).await
     }
 
-    /// Starts a new node; `sections` of its configuration come on top of what all have, which ends with `[storage]`.
+    /// Starts a new node. `sections` is appended to the common configuration, which ends inside `[storage]`.
     pub(crate) async fn start_with(sections: &str) -> Self {
-        Self::start_in(Self::folder(), Vec::new(), sections).await
+        Self::start_in(Self::directory(), Vec::new(), sections).await
     }
 
     /// Starts a node of a cluster of its own, with the file sink, a public listener and a test clock that starts at
     /// `now`. `settings` are further lines of its configuration.
     pub(crate) async fn with_test_clock(shard_count: u32, now: &str, settings: &str) -> Self {
-        let folder = Self::folder();
+        let directory = Self::directory();
         let config = format!(
             "node = {{grpc = '127.0.0.1:0', peer = '127.0.0.1:0', http = '127.0.0.1:0'}}\n\
              public.listen = '127.0.0.1:0'\ntelemetry.json = true\nstorage.dir = 'data'\n\
              cluster.shard_count = {shard_count}\nclock.test_start = '{now}'\n{settings}\n{FILE_SINK}"
         );
-        std::fs::write(folder.path().join("node.toml"), config).unwrap();
-        Self::open(folder).await
+        std::fs::write(directory.path().join("node.toml"), config).unwrap();
+        Self::open(directory).await
     }
 
-    /// A folder for a node.
-    pub(crate) fn folder() -> TempDir {
+    /// Creates a temporary directory for a node.
+    pub(crate) fn directory() -> TempDir {
         tempfile::Builder::new().prefix("baton-api-").tempdir().unwrap()
     }
 
-    /// Starts a new node in `folder`, by the words of a command that runs another one in its own process; no words run it as
-    /// it is.
-    pub(crate) async fn start_in(folder: TempDir, launcher: Vec<String>, sections: &str) -> Self {
-        std::fs::write(folder.path().join("node.toml"), format!("{CONFIG}{sections}")).unwrap();
-        let process = Process::start(folder.path(), &launcher).await;
-        Self { folder, launcher, process }
+    /// Starts a new node in the given directory. `launcher` is a wrapper command that executes `baton` in its own
+    /// process, or empty for none.
+    pub(crate) async fn start_in(directory: TempDir, launcher: Vec<String>, sections: &str) -> Self {
+        std::fs::write(directory.path().join("node.toml"), format!("{CONFIG}{sections}")).unwrap();
+        let process = Process::start(directory.path(), &launcher).await;
+        Self { directory, launcher, process }
     }
 
-    /// Starts a new node in `folder` and kills it as soon as there are so many files and folders in its data folder. `false` if it served
-    /// before that.
-    pub(crate) async fn begin_in(folder: &TempDir, files: usize) -> bool {
-        std::fs::write(folder.path().join("node.toml"), format!("{CONFIG}{FILE_SINK}")).unwrap();
-        let data = folder.path().join("data");
-        let (mut child, log) = launch(folder.path(), &[]);
+    /// Starts a new node, and kills it once its data directory has `files` files and directories. Returns `false` if it
+    /// began serving first.
+    pub(crate) async fn start_and_kill(directory: &TempDir, files: usize) -> bool {
+        std::fs::write(directory.path().join("node.toml"), format!("{CONFIG}{FILE_SINK}")).unwrap();
+        let data = directory.path().join("data");
+        let (mut child, log) = launch(directory.path(), &[]);
         let killed = loop {
-            if count(&data) >= files {
+            if count_files(&data) >= files {
                 break true;
             }
             if std::fs::read_to_string(&log).unwrap().lines().any(|line| addresses(line).is_some()) {
@@ -116,10 +116,10 @@ impl Node {
         killed
     }
 
-    /// Starts a node in a folder that has its configuration, `node.toml`, and maybe its data.
-    pub(crate) async fn open(folder: TempDir) -> Self {
-        let process = Process::start(folder.path(), &[]).await;
-        Self { folder, launcher: Vec::new(), process }
+    /// Starts a node in a directory that has a `node.toml`, and possibly data.
+    pub(crate) async fn open(directory: TempDir) -> Self {
+        let process = Process::start(directory.path(), &[]).await;
+        Self { directory, launcher: Vec::new(), process }
     }
 
     /// A connection; clones share it.
@@ -144,12 +144,12 @@ impl Node {
 
     /// The file into which the file sink writes.
     pub(crate) fn sink(&self) -> PathBuf {
-        self.folder.path().join("sends.jsonl")
+        self.directory.path().join("sends.jsonl")
     }
 
     /// What it has logged, one JSON object a line.
     pub(crate) fn log(&self) -> String {
-        std::fs::read_to_string(self.folder.path().join(LOG)).unwrap()
+        std::fs::read_to_string(self.directory.path().join(LOG)).unwrap()
     }
 
     /// Kills the node as a power cut would kill its process: no handler runs.
@@ -163,11 +163,11 @@ impl Node {
     }
 
     /// Whether its process has ended, as one does whose disk failed.
-    pub(crate) fn has_ended(&mut self) -> bool {
+    pub(crate) fn has_exited(&mut self) -> bool {
         self.process.child.try_wait().unwrap().is_some()
     }
 
-    /// Asks the node to end and waits until it has; it must say that all went well.
+    /// Shuts the node down gracefully, and asserts that it exits successfully.
     pub(crate) async fn stop(&mut self) {
         // The shell's built-in command, because minimal systems have no `kill` program.
         let kill = format!("kill -TERM {}", self.process_id());
@@ -176,39 +176,39 @@ impl Node {
         assert!(status.success(), "the node ended with {status}");
     }
 
-    /// Starts the node again on what it left.
+    /// Restarts the node on its existing data.
     pub(crate) async fn start_again(&mut self) {
-        self.process = Process::start(self.folder.path(), &self.launcher).await;
+        self.process = Process::start(self.directory.path(), &self.launcher).await;
     }
 
-    /// Runs a verb of the command line against the node.
-    pub(crate) async fn command(&self, words: &[&str]) -> Output {
-        self.begin(words).wait_with_output().await.unwrap()
+    /// Runs a CLI command against the node.
+    pub(crate) async fn command(&self, args: &[&str]) -> Output {
+        self.spawn_command(args).wait_with_output().await.unwrap()
     }
 
-    /// Begins a verb of the command line against the node.
-    pub(crate) fn begin(&self, words: &[&str]) -> Child {
+    /// Starts a CLI command against the node, without waiting for it.
+    pub(crate) fn spawn_command(&self, args: &[&str]) -> Child {
         let mut command = Command::new(baton());
-        command.args(words).args(["--endpoint", &self.process.endpoint, "--output", "json"]);
+        command.args(args).args(["--endpoint", &self.process.endpoint, "--output", "json"]);
         command.stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap()
     }
 }
 
-impl Drop for Node {
+impl Drop for NodeProcess {
     #[expect(clippy::print_stderr, reason = "a failing test says where to look")]
     fn drop(&mut self) {
         if std::thread::panicking() {
-            self.folder.disable_cleanup(true);
-            eprintln!("the folder of the node is kept: {}", self.folder.path().display());
+            self.directory.disable_cleanup(true);
+            eprintln!("the folder of the node is kept: {}", self.directory.path().display());
         }
     }
 }
 
 impl Process {
     /// Starts the binary and waits until it is ready.
-    async fn start(folder: &Path, launcher: &[String]) -> Self {
-        let written = std::fs::read(folder.join(LOG)).map_or(0, |log| log.len());
-        let (mut child, log_path) = launch(folder, launcher);
+    async fn start(directory: &Path, launcher: &[String]) -> Self {
+        let written = std::fs::read(directory.join(LOG)).map_or(0, |log| log.len());
+        let (mut child, log_path) = launch(directory, launcher);
         let (grpc, http) = eventually("the node is listening", async || {
             let log = std::fs::read(&log_path).unwrap();
             let served = String::from_utf8_lossy(&log[written..]).lines().find_map(addresses);
@@ -226,28 +226,28 @@ impl Process {
     }
 }
 
-/// Starts the binary. What it logs comes after what the one before has logged.
-fn launch(folder: &Path, launcher: &[String]) -> (Child, PathBuf) {
-    let log_path = folder.join(LOG);
+/// Starts the binary, appending to the existing log.
+fn launch(directory: &Path, launcher: &[String]) -> (Child, PathBuf) {
+    let log_path = directory.join(LOG);
     let log = OpenOptions::new().create(true).append(true).open(&log_path).unwrap();
-    let words = launcher.iter().map(OsStr::new).chain([baton().as_os_str()]).collect::<Vec<_>>();
-    let mut command = Command::new(words[0]);
-    command.args(&words[1..]).args(["serve", "--init", "--config", "node.toml"]).current_dir(folder);
+    let args = launcher.iter().map(OsStr::new).chain([baton().as_os_str()]).collect::<Vec<_>>();
+    let mut command = Command::new(args[0]);
+    command.args(&args[1..]).args(["serve", "--init", "--config", "node.toml"]).current_dir(directory);
     let child = command.stdout(log.try_clone().unwrap()).stderr(log).kill_on_drop(true).spawn().unwrap();
     (child, log_path)
 }
 
-/// How many files and folders there are below a folder, however deep.
-fn count(folder: &Path) -> usize {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    entries.map(|entry| 1 + count(&entry.path())).sum()
+/// Counts files and directories recursively.
+fn count_files(directory: &Path) -> usize {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.map(|entry| 1 + count_files(&entry.path())).sum()
 }
 
 async fn connect(endpoint: &str) -> ClusterConnection {
     ClusterConnection::open(&Endpoints { urls: vec![endpoint.to_owned()] }).await.unwrap()
 }
 
-/// The addresses, if that is the line of the log that tells them.
+/// Parses the node's addresses from a log line, if it announces them.
 fn addresses(line: &str) -> Option<(SocketAddr, SocketAddr)> {
     let line: Value = serde_json::from_str(line).ok()?;
     let address = |field: &str| line[field].as_str()?.parse().ok();

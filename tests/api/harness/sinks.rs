@@ -1,27 +1,27 @@
-//! The other ends of the network: a webhook receiver and a mail catcher.
+//! A webhook receiver and an SMTP sink for nodes to deliver to.
 
 use std::net::SocketAddr;
 
 use baton_providers::Secret;
 use baton_providers::sink::{HttpSink, SmtpSink};
 
-/// What nodes sign with.
+/// The webhook signing secret.
 const SECRET: &str = "whsec_YmF0b24gdGVzdHMsIG5vdCBhIHNlY3JldCBhdCBhbGw=";
 
 /// Both sinks, running in the test itself: they outlive every node.
-pub(crate) struct Sinks {
-    pub(crate) hook: HttpSink,
-    pub(crate) mail: SmtpSink,
+pub(crate) struct TestSinks {
+    pub(crate) webhook: HttpSink,
+    pub(crate) email: SmtpSink,
 }
 
-impl Sinks {
+impl TestSinks {
     pub(crate) async fn start() -> Self {
         let address = SocketAddr::from(([127, 0, 0, 1], 0));
         let hook = HttpSink::start(address, &Secret::new(SECRET)).await.unwrap();
-        Self { hook, mail: SmtpSink::start(address).await.unwrap() }
+        Self { webhook: hook, email: SmtpSink::start(address).await.unwrap() }
     }
 
-    /// Has a node deliver the channel `hook_channel` to the webhook receiver and the channel `email` to the mail catcher.
+    /// Returns configuration that delivers `hook_channel` to the webhook receiver, and `email` to the SMTP sink.
     pub(crate) fn sections(&self, hook_channel: &str) -> String {
         format!(
             "
@@ -40,8 +40,8 @@ providers = [\"hook\"]
 [delivery.channels.email]
 providers = [\"relay\"]
 ",
-            self.hook.url(),
-            self.mail.address().port()
+            self.webhook.url(),
+            self.email.address().port()
         )
     }
 }

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
 use super::replay;
-use crate::figures::Shop;
 use crate::harness::{eventually, track};
+use crate::statistics::StatsFixture;
 
 const DOCUMENTS: &str = "
 kind: Classifier
@@ -39,17 +39,17 @@ fn examples(more: &str) -> NamedTempFile {
     file
 }
 
-async fn upload(shop: &Shop, more: &str) -> Result<String, String> {
+async fn upload(shop: &StatsFixture, more: &str) -> Result<String, String> {
     let file = examples(more);
-    shop.caller.tries(&format!("model upload tone {}", file.path().display())).await
+    shop.caller.try_run(&format!("model upload tone {}", file.path().display())).await
 }
 
 fn wrote(customer: &str, text: &str) -> pb::Event {
     track(customer, "wrote", "Wrote", &json!({"text": text}))
 }
 
-async fn recipients(shop: &Shop, by: &str) -> Vec<String> {
-    shop.at(by).await;
+async fn recipients(shop: &StatsFixture, by: &str) -> Vec<String> {
+    shop.advance_to(by).await;
     let mut ids: Vec<_> = shop.messages().await.into_iter().map(|message| message.customer_id).collect();
     ids.sort();
     ids
@@ -57,17 +57,17 @@ async fn recipients(shop: &Shop, by: &str) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn examples_improve_on_word_lists_and_earlier_decisions_stay() {
-    let shop = Shop::open(3, DOCUMENTS).await;
+    let shop = StatsFixture::open(3, DOCUMENTS).await;
     let own = |labels: Value| to_struct(json!({"classifiers": {"tone": {"labels": labels}}}).as_object().unwrap());
     let overruled = pb::Event { context: Some(own(json!([]))), ..wrote("cy", "useless") };
     let sent = pb::Event { context: Some(own(json!(["frustrated"]))), ..wrote("di", "fine") };
-    shop.sees([wrote("ada", "I am FED UP."), wrote("ben", &format!("{ANGRY} hat")), overruled, sent]).await;
+    shop.ingest([wrote("ada", "I am FED UP."), wrote("ben", &format!("{ANGRY} hat")), overruled, sent]).await;
     assert_eq!(recipients(&shop, "2024-01-01T19:00:00Z").await, ["ada", "di"]);
     let before = [replay(&shop, "ada").await, replay(&shop, "ben").await];
 
     assert!(upload(&shop, "").await.unwrap().contains("fit 1 is published"));
-    assert!(shop.caller.does("model show tone").await.contains("F1 of frustrated"));
-    shop.sees([wrote("eve", &format!("{ANGRY} hat, fix it asap")), wrote("fay", "Thanks, I like my hat")]).await;
+    assert!(shop.caller.run("model show tone").await.contains("F1 of frustrated"));
+    shop.ingest([wrote("eve", &format!("{ANGRY} hat, fix it asap")), wrote("fay", "Thanks, I like my hat")]).await;
     assert_eq!(recipients(&shop, "2024-01-01T19:00:01Z").await, ["ada", "di", "eve"]);
     let timeline = shop.json("customer timeline eve").await.to_string();
     assert!(
@@ -77,20 +77,20 @@ async fn examples_improve_on_word_lists_and_earlier_decisions_stay() {
     assert_eq!([replay(&shop, "ada").await, replay(&shop, "ben").await], before);
 
     let backups = tempfile::tempdir().unwrap();
-    shop.caller.does(&format!("backup {}", backups.path().display())).await;
-    let successor = Shop::empty(1).await;
-    successor.caller.does(&format!("restore {}", backups.path().display())).await;
-    let labels = async || successor.caller.tries("model classify tone chase").await.ok();
+    shop.caller.run(&format!("backup {}", backups.path().display())).await;
+    let successor = StatsFixture::empty(1).await;
+    successor.caller.run(&format!("restore {}", backups.path().display())).await;
+    let labels = async || successor.caller.try_run("model classify tone chase").await.ok();
     assert_eq!(
         eventually("the classifier is restored", labels).await,
-        shop.caller.does("model classify tone chase").await
+        shop.caller.run("model classify tone chase").await
     );
     assert_eq!(successor.json("model classify tone chase").await["fit"], 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bad_upload_names_its_line_and_old_tables_are_deleted() {
-    let shop = Shop::open(1, DOCUMENTS).await;
+    let shop = StatsFixture::open(1, DOCUMENTS).await;
     for (row, error) in [
         ("Oh no,frustated\n", "line 102: the classifier has no label `frustated`"),
         (",urgent\n", "line 102: the text is empty"),
@@ -99,24 +99,24 @@ async fn a_bad_upload_names_its_line_and_old_tables_are_deleted() {
         assert!(refusal.contains(error), "{refusal}");
     }
     assert!(upload(&shop, &"Hurry,urgent\n".repeat(10_001)).await.unwrap().contains("`urgent` has 1 and 100"));
-    assert!(shop.caller.does("model show tone").await.starts_with("Baton uses its word lists"));
+    assert!(shop.caller.run("model show tone").await.starts_with("Baton uses its word lists"));
     for number in 1..=5 {
         upload(&shop, &format!("Thanks for parcel {number},\n")).await.unwrap();
     }
-    assert!(shop.caller.tries("model restore tone 1").await.unwrap_err().contains("too old"));
+    assert!(shop.caller.try_run("model restore tone 1").await.unwrap_err().contains("too old"));
     assert_eq!(shop.json("model restore tone 3").await["number"], 6);
     assert_eq!(shop.json("model classify tone chase").await["fit"], 6);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_during_an_upload_leaves_a_whole_fit_in_effect() {
-    let mut shop = Shop::open(1, DOCUMENTS).await;
+    let mut shop = StatsFixture::open(1, DOCUMENTS).await;
     upload(&shop, "").await.unwrap();
     let many: Vec<_> = (0..20_000).map(|number| format!("Thanks for the parcel with the number {number},\n")).collect();
     let file = examples(&many.concat());
     let words = format!("model upload tone {}", file.path().display());
     tokio::select! {
-        ended = shop.caller.tries(&words) => drop(ended.unwrap()),
+        ended = shop.caller.try_run(&words) => drop(ended.unwrap()),
         // The fit takes longer than this, except with a release build.
         () = tokio::time::sleep(Duration::from_secs(1)) => {}
     }
@@ -124,7 +124,7 @@ async fn a_crash_during_an_upload_leaves_a_whole_fit_in_effect() {
     shop.cluster.node_mut(1).start().unwrap();
     shop.cluster.wait_until_ready(Duration::from_mins(1)).await.unwrap();
     shop.caller.until_settled().await;
-    shop.sees([wrote("ada", &format!("{ANGRY} hat"))]).await;
+    shop.ingest([wrote("ada", &format!("{ANGRY} hat"))]).await;
     assert_eq!(recipients(&shop, "2024-01-01T19:00:00Z").await, ["ada"]);
     assert!(upload(&shop, "Thank you,\n").await.unwrap().contains("is published"));
 }

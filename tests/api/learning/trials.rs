@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use crate::experiments::{consents, each};
-use crate::figures::{Shop, columns};
+use crate::experiments::{consents, event_for_each};
 use crate::harness::track;
+use crate::statistics::{StatsFixture, columns};
 
 const DOCUMENTS: &str = "
 {kind: Topic, id: news, default: subscribed}
@@ -24,11 +24,11 @@ checks: [{frequency_cap: {scope: global, limit: 1, window: rolling 30d}}]
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_customers_whom_a_cap_concerns_take_part_and_the_lift_is_found() {
-    let shop = Shop::open(3, DOCUMENTS).await;
-    shop.sees(consents(0..400).into_iter().chain(each(0..400, "Joined", &json!({})))).await;
-    shop.at("2024-01-02T00:00:00Z").await;
-    shop.sees(each(0..300, "Looked", &json!({}))).await;
-    shop.at("2024-01-03T00:00:00Z").await;
+    let shop = StatsFixture::open(3, DOCUMENTS).await;
+    shop.ingest(consents(0..400).into_iter().chain(event_for_each(0..400, "Joined", &json!({})))).await;
+    shop.advance_to("2024-01-02T00:00:00Z").await;
+    shop.ingest(event_for_each(0..300, "Looked", &json!({}))).await;
+    shop.advance_to("2024-01-03T00:00:00Z").await;
     let sent = shop.json("message list --journey offer --state accepted --limit 0").await["messages"].take();
     let waived: Vec<_> = sent.as_array().unwrap().iter().map(|it| it["customer_id"].as_str().unwrap()).collect();
     // The second message annoys most of those who get it.
@@ -36,16 +36,16 @@ async fn only_customers_whom_a_cap_concerns_take_part_and_the_lift_is_found() {
     let buyers = buyers
         .iter()
         .filter(|(number, id)| if waived.contains(&id.as_str()) { number % 5 == 0 } else { number % 5 != 0 });
-    shop.sees(buyers.map(|(_, id)| track(id, "bought", "Bought", &json!({"total": 10})))).await;
+    shop.ingest(buyers.map(|(_, id)| track(id, "bought", "Bought", &json!({"total": 10})))).await;
     let arms = async || columns(&shop.json("trial few").await["trials"][0]["arms"], &["name", "units", "finding"]);
     assert_eq!(arms().await, json!([["waived", waived.len(), null], ["enforced", 300 - waived.len(), "too_early"]]));
-    shop.at("2024-01-12T00:00:00Z").await;
+    shop.advance_to("2024-01-12T00:00:00Z").await;
     assert_eq!(arms().await[1][2], "better");
-    let explained = shop.caller.does(&format!("customer explain {} --journey offer -v", waived[0])).await;
+    let explained = shop.caller.run(&format!("customer explain {} --journey offer -v", waived[0])).await;
     assert!(explained.contains("waived for the customer"), "{explained}");
 
-    shop.caller.applies(&DOCUMENTS.replace("share: 0.5", "share: 0.2")).await;
+    shop.caller.apply(&DOCUMENTS.replace("share: 0.5", "share: 0.2")).await;
     assert_eq!(arms().await[1], json!(["enforced", 300 - waived.len(), "better"]), "a new share keeps the results");
-    shop.caller.applies(&DOCUMENTS.replace("share: 0.5", "share: 0.5, seed: again")).await;
+    shop.caller.apply(&DOCUMENTS.replace("share: 0.5", "share: 0.5, seed: again")).await;
     assert_eq!(arms().await[1], json!(["enforced", 0, "too_early"]));
 }

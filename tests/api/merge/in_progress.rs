@@ -5,11 +5,11 @@ use std::time::Duration;
 use baton_providers::sink::ScriptedResponse;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
 use super::{VISITOR, check, sign_in, start};
 use crate::erasure::{DOCUMENTS, did, subscription, with_email};
-use crate::harness::{Node, Sinks, accepted, apply, eventually, track};
+use crate::harness::{NodeProcess, TestSinks, accepted, apply, eventually, track};
 
 /// The sign-in itself starts this journey, because it gives the account an address.
 const GREETING: &str = "
@@ -31,34 +31,36 @@ fn consent(customer: &str) -> pb::Event {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_the_sign_in_triggers_waits_for_the_visitors_consent_and_history() {
-    let stage = start().await;
-    apply(&stage.node, GREETING).await;
-    stage.ingest(["ada", "anonymous:a", "ben", "anonymous:c", "dana"].map(consent)).await;
-    stage.ingest([with_email("anonymous:a", "a@example.org"), subscription("anonymous:b", "*", "unsubscribed")]).await;
-    stage.ingest([sign_in("ada", "a"), sign_in("ben", "b"), sign_in("cem", "c")]).await;
+    let fixture = start().await;
+    apply(&fixture.node, GREETING).await;
+    fixture.ingest(["ada", "anonymous:a", "ben", "anonymous:c", "dana"].map(consent)).await;
+    fixture
+        .ingest([with_email("anonymous:a", "a@example.org"), subscription("anonymous:b", "*", "unsubscribed")])
+        .await;
+    fixture.ingest([sign_in("ada", "a"), sign_in("ben", "b"), sign_in("cem", "c")]).await;
     // This merge is refused, because the browser is Ada's.
-    stage.ingest([sign_in("dana", "a")]).await;
-    assert_eq!(stage.sent(), ["anonymous:a: Hello", "cem: Hello", "dana: Hello"]);
-    check(&stage).await;
+    fixture.ingest([sign_in("dana", "a")]).await;
+    assert_eq!(fixture.sent(), ["anonymous:a: Hello", "cem: Hello", "dana: Hello"]);
+    check(&fixture).await;
 
     let request = pb::SimulateRequest { customer_id: "cem".to_owned(), as_decided: true, ..Default::default() };
     let call = async |node: baton_client::Node, request| node.journeys().simulate(request).await;
-    let replayed = stage.operator().client().ask(request, call).await.unwrap().decisions;
+    let replayed = fixture.operator().client().ask(request, call).await.unwrap().decisions;
     let fates: Vec<_> = replayed.iter().map(|record| record.fate.as_str()).filter(|fate| !fate.is_empty()).collect();
     assert_eq!(fates, ["deferred", "released", "permitted", "accepted"]);
 }
 
 /// Ada has signed in while the provider gives these answers to the visitor's first message.
-async fn sign_in_during(answers: &[ScriptedResponse]) -> (Sinks, Node, Caller) {
-    let sinks = Sinks::start().await;
-    sinks.hook.script(answers.iter().copied());
-    let node = Node::start_with(&sinks.sections("app")).await;
-    let caller = Caller::to(node.endpoint().to_owned());
+async fn sign_in_during(answers: &[ScriptedResponse]) -> (TestSinks, NodeProcess, TestCaller) {
+    let sinks = TestSinks::start().await;
+    sinks.webhook.script(answers.iter().copied());
+    let node = NodeProcess::start_with(&sinks.sections("app")).await;
+    let caller = TestCaller::new(node.endpoint().to_owned());
     caller.until_settled().await;
-    caller.does("cluster settings --merge on").await;
+    caller.run("cluster settings --merge on").await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![with_email(VISITOR, "ada@example.org"), did(VISITOR, "Joined")]).await;
-    let receipts = sinks.hook.receipts();
+    let receipts = sinks.webhook.receipts();
     eventually("the provider is asked", async || (receipts.sends() + receipts.refused().len() > 0).then_some(())).await;
     accepted(node.connection(), vec![sign_in("ada", "v7")]).await;
     (sinks, node, caller)
@@ -68,32 +70,32 @@ async fn sign_in_during(answers: &[ScriptedResponse]) -> (Sinks, Node, Caller) {
 async fn a_message_that_the_provider_keeps_refusing_does_not_delay_the_merge() {
     let (sinks, _node, caller) = sign_in_during(&[ScriptedResponse::Refuse(503, None); 100]).await;
     let is_merged = async || {
-        let found: Value = caller.tries(&format!("customer get {VISITOR} -o json")).await.ok()?.parse().unwrap();
+        let found: Value = caller.try_run(&format!("customer get {VISITOR} -o json")).await.ok()?.parse().unwrap();
         (found["customer_id"] == "ada").then_some(())
     };
     eventually("the merge is complete", is_merged).await;
-    let attempts = || sinks.hook.receipts().refused()[0].permits.len();
+    let attempts = || sinks.webhook.receipts().refused()[0].permits.len();
     let before = attempts();
     eventually("the same message is retried", async || (attempts() > before).then_some(())).await;
-    caller.does("cluster check").await;
+    caller.run("cluster check").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_visitor_who_waits_for_a_slow_provider_sends_no_offer_and_is_erased_with_the_account() {
     let (sinks, node, caller) = sign_in_during(&[ScriptedResponse::AcceptAndStall(Duration::from_mins(5)); 100]).await;
     let refers_to_ada = async || {
-        let preview = caller.does(&format!("customer erase {VISITOR} --reason test --dry-run")).await;
+        let preview = caller.run(&format!("customer erase {VISITOR} --reason test --dry-run")).await;
         preview.contains("1 event,").then_some(())
     };
     eventually("the visitor knows of the merge", refers_to_ada).await;
     accepted(node.connection(), vec![did(VISITOR, "Asked")]).await;
-    let messages = caller.does(&format!("message list --customer {VISITOR} -o json")).await;
-    assert!(messages.contains("merging") && sinks.hook.receipts().sends() == 1, "{messages}");
+    let messages = caller.run(&format!("message list --customer {VISITOR} -o json")).await;
+    assert!(messages.contains("merging") && sinks.webhook.receipts().sends() == 1, "{messages}");
 
-    let exported = caller.does(&format!("customer export ada {}", node.sink().with_extension("json").display())).await;
+    let exported = caller.run(&format!("customer export ada {}", node.sink().with_extension("json").display())).await;
     assert!(exported.contains("anonymous:v7 is still being merged"), "{exported}");
-    caller.does(&format!("customer erase {VISITOR} --reason test")).await;
+    caller.run(&format!("customer erase {VISITOR} --reason test")).await;
     for id in ["ada", VISITOR] {
-        assert!(caller.tries(&format!("customer get {id}")).await.is_err(), "{id}");
+        assert!(caller.try_run(&format!("customer get {id}")).await.is_err(), "{id}");
     }
 }

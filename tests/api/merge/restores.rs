@@ -7,15 +7,15 @@ use baton_model::ids::{Slot, WorkspaceId};
 use serde_json::Value;
 
 use super::{VISITOR, aliases, check, get, sign_in, start};
-use crate::erasure::{FRIDAY, Stage, did, known, text};
+use crate::erasure::{CustomerFixture, FRIDAY, did, text, with_default_email};
 
 fn shard_of(id: &str) -> usize {
     Slot::for_customer(WorkspaceId(0), &id.parse().unwrap()).initial_shard(4).0 as usize
 }
 
-async fn back_up(stage: &Stage, name: &str) -> PathBuf {
-    stage.does(&format!("cluster backup {}", stage.file(name))).await;
-    stage.file(name).into()
+async fn back_up(fixture: &CustomerFixture, name: &str) -> PathBuf {
+    fixture.run(&format!("cluster backup {}", fixture.file(name))).await;
+    fixture.file(name).into()
 }
 
 /// Puts one shard of the older backup into the newer one.
@@ -35,7 +35,7 @@ async fn a_backup_that_has_one_side_from_before_a_merge_restores_one_person() {
     let user = ["ada", "ben", "cem", "dana"].into_iter().find(|id| shard_of(id) != shard_of(VISITOR)).unwrap();
     let old = start().await;
     // With its own address, a visitor who was not sealed would get a second reminder.
-    old.ingest([known(user), known(VISITOR), did(VISITOR, "Browsed")]).await;
+    old.ingest([with_default_email(user), with_default_email(VISITOR), did(VISITOR, "Browsed")]).await;
     let before = back_up(&old, "before").await;
     old.advance("2026-03-03T09:00:00Z").await;
     old.ingest([sign_in(user, "v7")]).await;
@@ -44,8 +44,8 @@ async fn a_backup_that_has_one_side_from_before_a_merge_restores_one_person() {
         let backup = back_up(&old, &format!("after-{number}")).await;
         splice(&before, &backup, shard_of(stale));
         for shard_count in [4, 3] {
-            let new = Stage::configured(shard_count, FRIDAY, "cluster.merge = 'on'").await;
-            new.does(&format!("cluster restore {}", backup.display())).await;
+            let new = CustomerFixture::configured(shard_count, FRIDAY, "cluster.merge = 'on'").await;
+            new.run(&format!("cluster restore {}", backup.display())).await;
             new.settle().await;
             assert_eq!(new.sent(), [format!("{user}: Reminder")], "{stale} is stale, {shard_count} shards");
             assert_eq!(get(&new, VISITOR).await["customer_id"], user);
@@ -53,6 +53,6 @@ async fn a_backup_that_has_one_side_from_before_a_merge_restores_one_person() {
             check(&new).await;
         }
     }
-    let not_opted_in = Stage::configured(4, FRIDAY, "").await;
+    let not_opted_in = CustomerFixture::configured(4, FRIDAY, "").await;
     assert!(not_opted_in.refusal(&format!("cluster restore {}", before.display())).await.contains("--merge"));
 }

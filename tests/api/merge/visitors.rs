@@ -5,7 +5,7 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
 use super::{VISITOR, aliases, check, each, get, sign_in, start};
-use crate::erasure::{FRIDAY, MONDAY, Stage, did, known, subscription, text, with_email};
+use crate::erasure::{CustomerFixture, FRIDAY, MONDAY, did, subscription, text, with_default_email, with_email};
 use crate::harness::{identify, track};
 
 fn anonymous(anonymous_id: &str, name: &str) -> pb::Event {
@@ -14,74 +14,74 @@ fn anonymous(anonymous_id: &str, name: &str) -> pb::Event {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_visitors_journey_continues_after_they_sign_in_and_a_crash() {
-    let mut stage = start().await;
-    stage.ingest([anonymous("v7", "Browsed"), anonymous("v7", "Wished")]).await;
-    let before = get(&stage, VISITOR).await["enrolments"].clone();
-    stage.ingest([sign_in("ada", "v7")]).await;
-    stage.node.kill().await;
-    stage.node.start_again().await;
-    stage.operator().until_settled().await;
+    let mut fixture = start().await;
+    fixture.ingest([anonymous("v7", "Browsed"), anonymous("v7", "Wished")]).await;
+    let before = get(&fixture, VISITOR).await["enrolments"].clone();
+    fixture.ingest([sign_in("ada", "v7")]).await;
+    fixture.node.kill().await;
+    fixture.node.start_again().await;
+    fixture.operator().until_settled().await;
 
-    let ada = get(&stage, VISITOR).await;
+    let ada = get(&fixture, VISITOR).await;
     assert_eq!((text(&ada["customer_id"]), &ada["enrolments"]), ("ada", &before));
-    let repeated = stage.node.connection().client().ingest(vec![anonymous("v7", "Browsed")]).await;
+    let repeated = fixture.node.connection().client().ingest(vec![anonymous("v7", "Browsed")]).await;
     assert!(matches!(repeated[..], [Answer::Duplicate]), "{repeated:?}");
-    stage.ingest([anonymous("v7", "Later")]).await;
-    assert!(stage.does("customer timeline ada").await.contains("Later (as anonymous:v7)"));
-    stage.advance(FRIDAY).await;
-    assert_eq!(stage.sent(), ["ada: News", "ada: Reminder"]);
-    let (_, metrics) = stage.operator().get(stage.node.http(), "/metrics").await;
+    fixture.ingest([anonymous("v7", "Later")]).await;
+    assert!(fixture.run("customer timeline ada").await.contains("Later (as anonymous:v7)"));
+    fixture.advance(FRIDAY).await;
+    assert_eq!(fixture.sent(), ["ada: News", "ada: Reminder"]);
+    let (_, metrics) = fixture.operator().get(fixture.node.http(), "/metrics").await;
     assert!(metrics.contains("baton_merge_age_seconds 0"), "{metrics}");
-    check(&stage).await;
+    check(&fixture).await;
 
     // The alias keeps its own history for as long as decision records, and stays an alias.
     let own = format!("customer timeline {VISITOR} --before-merge");
-    assert!(stage.does(&own).await.contains("Wished"));
-    stage.advance("2026-08-01T00:00:00Z").await;
-    assert!(!stage.operator().tries(&own).await.unwrap_or_default().contains("Wished"));
-    assert!(stage.does(&format!("customer timeline {VISITOR}")).await.contains("Wished"));
-    check(&stage).await;
+    assert!(fixture.run(&own).await.contains("Wished"));
+    fixture.advance("2026-08-01T00:00:00Z").await;
+    assert!(!fixture.operator().try_run(&own).await.unwrap_or_default().contains("Wished"));
+    assert!(fixture.run(&format!("customer timeline {VISITOR}")).await.contains("Wished"));
+    check(&fixture).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_has_not_opted_in_keeps_plain_ids_and_one_that_is_paused_merges_nobody() {
-    let stage = Stage::configured(2, MONDAY, "").await;
-    stage.ingest([anonymous("v7", "Browsed"), sign_in("ada", "v7")]).await;
-    assert!(stage.exists("v7").await && !stage.exists(VISITOR).await);
-    stage.does("cluster settings --merge paused").await;
-    stage.ingest([anonymous("v8", "Browsed"), sign_in("ada", "v8")]).await;
-    assert!(stage.exists("anonymous:v8").await && aliases(&stage, "ada").await.is_empty());
-    stage.does("cluster settings --merge on").await;
-    stage.settle().await;
-    stage.ingest([sign_in("ben", "v8")]).await;
-    assert_eq!(aliases(&stage, "ben").await, ["anonymous:v8"]);
+async fn visitors_are_not_merged_without_opt_in_or_while_paused() {
+    let fixture = CustomerFixture::configured(2, MONDAY, "").await;
+    fixture.ingest([anonymous("v7", "Browsed"), sign_in("ada", "v7")]).await;
+    assert!(fixture.exists("v7").await && !fixture.exists(VISITOR).await);
+    fixture.run("cluster settings --merge paused").await;
+    fixture.ingest([anonymous("v8", "Browsed"), sign_in("ada", "v8")]).await;
+    assert!(fixture.exists("anonymous:v8").await && aliases(&fixture, "ada").await.is_empty());
+    fixture.run("cluster settings --merge on").await;
+    fixture.settle().await;
+    fixture.ingest([sign_in("ben", "v8")]).await;
+    assert_eq!(aliases(&fixture, "ben").await, ["anonymous:v8"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn placeholders_and_blocked_ids_merge_nobody_and_are_reported() {
-    let stage = start().await;
-    stage.does("cluster settings --merge-blocked-ids kiosk,qa").await;
-    stage.ingest([did(VISITOR, "Browsed")]).await;
-    stage.ingest([sign_in("null", "v7"), sign_in("Kiosk", "v7"), sign_in("ada", "undefined")]).await;
-    assert_eq!(get(&stage, VISITOR).await["customer_id"], VISITOR);
-    assert!(stage.does("customer timeline null").await.contains("was not merged (illegal_id)"));
-    assert!(stage.does("cluster health").await.contains("a merge was refused (illegal_id)"));
-    let (_, metrics) = stage.operator().get(stage.node.http(), "/metrics").await;
+async fn placeholders_and_blocked_ids_are_reported_and_not_merged() {
+    let fixture = start().await;
+    fixture.run("cluster settings --merge-blocked-ids kiosk,qa").await;
+    fixture.ingest([did(VISITOR, "Browsed")]).await;
+    fixture.ingest([sign_in("null", "v7"), sign_in("Kiosk", "v7"), sign_in("ada", "undefined")]).await;
+    assert_eq!(get(&fixture, VISITOR).await["customer_id"], VISITOR);
+    assert!(fixture.run("customer timeline null").await.contains("was not merged (illegal_id)"));
+    assert!(fixture.run("cluster health").await.contains("a merge was refused (illegal_id)"));
+    let (_, metrics) = fixture.operator().get(fixture.node.http(), "/metrics").await;
     assert!(metrics.contains("baton_refused_merges_total{reason=\"illegal_id\"} 3"), "{metrics}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shared_browser_stays_with_the_first_customer_and_cannot_change_where_or_whether_they_get_messages() {
-    let stage = start().await;
-    stage.ingest([sign_in("ada", "v7"), subscription("ada", "news", "unsubscribed")]).await;
-    stage.ingest([sign_in("ben", "v7"), did("ben", "Joined")]).await;
-    assert!(stage.does("customer timeline ben").await.contains("was not merged (already_merged)"));
-    assert_eq!(stage.sent(), ["ben: Hello"]);
+    let fixture = start().await;
+    fixture.ingest([sign_in("ada", "v7"), subscription("ada", "news", "unsubscribed")]).await;
+    fixture.ingest([sign_in("ben", "v7"), did("ben", "Joined")]).await;
+    assert!(fixture.run("customer timeline ben").await.contains("was not merged (already_merged)"));
+    assert_eq!(fixture.sent(), ["ben: Hello"]);
 
     let traits = json!({"email": "ben@example.org", "colour": "red"});
-    stage.ingest([identify(VISITOR, "changed", &traits), subscription(VISITOR, "news", "subscribed")]).await;
-    stage.does(&format!(r#"event send {VISITOR} Opened -c device={{"token":"bens","type":"ios"}}"#)).await;
-    let ada = get(&stage, "ada").await;
+    fixture.ingest([identify(VISITOR, "changed", &traits), subscription(VISITOR, "news", "subscribed")]).await;
+    fixture.run(&format!(r#"event send {VISITOR} Opened -c device={{"token":"bens","type":"ios"}}"#)).await;
+    let ada = get(&fixture, "ada").await;
     assert_eq!(
         (&ada["traits"], ada["devices"].is_null()),
         (&json!({"email": "ada@example.org", "colour": "red"}), true)
@@ -91,144 +91,144 @@ async fn a_shared_browser_stays_with_the_first_customer_and_cannot_change_where_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_account_gets_twenty_visitors_a_day_and_keeps_all_its_events() {
-    let stage = start().await;
+    let fixture = start().await;
     for batch in 0..5 {
-        stage.ingest((0..60).map(|number| sign_in("tester", &format!("v{batch}-{number}")))).await;
+        fixture.ingest((0..60).map(|number| sign_in("tester", &format!("v{batch}-{number}")))).await;
     }
-    assert_eq!(aliases(&stage, "tester").await.len(), 20);
-    assert_eq!(stage.history("tester").await.iter().filter(|id| id.starts_with("sign-in")).count(), 300);
-    assert!(stage.does("cluster health").await.contains("too_many_ids"));
-    stage.advance(FRIDAY).await;
-    stage.ingest([sign_in("tester", "later")]).await;
-    assert_eq!(aliases(&stage, "tester").await.len(), 21);
+    assert_eq!(aliases(&fixture, "tester").await.len(), 20);
+    assert_eq!(fixture.history("tester").await.iter().filter(|id| id.starts_with("sign-in")).count(), 300);
+    assert!(fixture.run("cluster health").await.contains("too_many_ids"));
+    fixture.advance(FRIDAY).await;
+    fixture.ingest([sign_in("tester", "later")]).await;
+    assert_eq!(aliases(&fixture, "tester").await.len(), 21);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wait_ends_when_the_account_satisfies_it() {
-    let stage = start().await;
-    stage.ingest([identify("ada", "pro", &json!({"plan": "pro"})), did(VISITOR, "Compared")]).await;
-    stage.ingest([sign_in("ada", "v7")]).await;
-    assert_eq!(stage.sent(), ["ada: Hello"]);
+    let fixture = start().await;
+    fixture.ingest([identify("ada", "pro", &json!({"plan": "pro"})), did(VISITOR, "Compared")]).await;
+    fixture.ingest([sign_in("ada", "v7")]).await;
+    assert_eq!(fixture.sent(), ["ada: Hello"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_under_either_id_ends_the_cart_journey_whether_it_comes_before_or_after_the_merge() {
-    let stage = start().await;
+    let fixture = start().await;
     let carts = ["anonymous:a", "anonymous:b", "cem", "anonymous:d"];
-    stage.ingest([did("dana", "Ordered")]).await;
-    stage.ingest(carts.map(|id| did(id, "Added"))).await;
-    stage.ingest([did("ada", "Ordered"), sign_in("ben", "b"), did("anonymous:c", "Ordered")]).await;
-    stage.ingest([sign_in("ada", "a"), did("ben", "Ordered"), sign_in("cem", "c"), sign_in("dana", "d")]).await;
-    stage.advance(FRIDAY).await;
+    fixture.ingest([did("dana", "Ordered")]).await;
+    fixture.ingest(carts.map(|id| did(id, "Added"))).await;
+    fixture.ingest([did("ada", "Ordered"), sign_in("ben", "b"), did("anonymous:c", "Ordered")]).await;
+    fixture.ingest([sign_in("ada", "a"), did("ben", "Ordered"), sign_in("cem", "c"), sign_in("dana", "d")]).await;
+    fixture.advance(FRIDAY).await;
     // Dana's order is older than her cart.
-    assert_eq!(stage.sent(), ["dana: Reminder"]);
-    check(&stage).await;
+    assert_eq!(fixture.sent(), ["dana: Reminder"]);
+    check(&fixture).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_visitor_keeps_their_variant_and_counts_once() {
-    let stage = start().await;
+    let fixture = start().await;
     let people: Vec<_> = (0..12).map(|number| (format!("u{number}"), format!("anonymous:v{number}"))).collect();
     let variants = async |ids: Vec<&String>| {
         let mut steps = Vec::new();
         for id in ids {
-            steps.push(get(&stage, id).await["enrolments"][0]["step"].clone());
+            steps.push(get(&fixture, id).await["enrolments"][0]["step"].clone());
         }
         steps
     };
-    stage.ingest(people.iter().map(|(_, visitor)| did(visitor, "Tried"))).await;
+    fixture.ingest(people.iter().map(|(_, visitor)| did(visitor, "Tried"))).await;
     let as_visitors = variants(people.iter().map(|(_, visitor)| visitor).collect()).await;
-    stage.advance("2026-03-02T12:00:00Z").await;
-    let statistics = stage.does("journey stats trial").await;
-    stage.ingest(people.iter().map(|(user, visitor)| sign_in(user, visitor))).await;
-    assert_eq!(stage.does("journey stats trial").await, statistics);
+    fixture.advance("2026-03-02T12:00:00Z").await;
+    let statistics = fixture.run("journey stats trial").await;
+    fixture.ingest(people.iter().map(|(user, visitor)| sign_in(user, visitor))).await;
+    assert_eq!(fixture.run("journey stats trial").await, statistics);
 
-    stage.ingest(people.iter().map(|(user, _)| track(user, "again", "Tried", &json!({})))).await;
+    fixture.ingest(people.iter().map(|(user, _)| track(user, "again", "Tried", &json!({})))).await;
     assert_eq!(variants(people.iter().map(|(user, _)| user).collect()).await, as_visitors);
     assert!(as_visitors.contains(&json!("a")) && as_visitors.contains(&json!("b")));
-    assert_eq!(check(&stage).await, 24);
+    assert_eq!(check(&fixture).await, 24);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn devices_unite_and_a_sign_out_removes_only_its_own() {
-    let stage = start().await;
+    let fixture = start().await;
     let open =
         |id: &str, token: &str| format!(r#"event send {id} Opened -c device={{"token":"{token}","type":"ios"}}"#);
-    stage.does(&open("ada", "phone")).await;
-    stage.does(&open(VISITOR, "tablet")).await;
-    stage.ingest([sign_in("ada", "v7")]).await;
-    stage.does(&open("ada", "tablet")).await;
-    stage.settle().await;
-    assert_eq!(each(&get(&stage, "ada").await["devices"], "token").len(), 2);
-    stage.ingest([track("ada", "out", "Device Removed", &json!({"token": "tablet"}))]).await;
-    assert_eq!(each(&get(&stage, "ada").await["devices"], "token"), ["phone"]);
+    fixture.run(&open("ada", "phone")).await;
+    fixture.run(&open(VISITOR, "tablet")).await;
+    fixture.ingest([sign_in("ada", "v7")]).await;
+    fixture.run(&open("ada", "tablet")).await;
+    fixture.settle().await;
+    assert_eq!(each(&get(&fixture, "ada").await["devices"], "token").len(), 2);
+    fixture.ingest([track("ada", "out", "Device Removed", &json!({"token": "tablet"}))]).await;
+    assert_eq!(each(&get(&fixture, "ada").await["devices"], "token"), ["phone"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_long_history_moves_in_pieces() {
-    let stage = start().await;
+    let fixture = start().await;
     let padding = json!({"text": "x".repeat(2_000)});
-    stage.ingest((0..400).map(|number| track(VISITOR, &format!("e{number}"), "Seen", &padding))).await;
-    stage.ingest([sign_in("ada", "v7")]).await;
-    assert_eq!(stage.history("ada").await.iter().filter(|id| id.starts_with('e')).count(), 400);
+    fixture.ingest((0..400).map(|number| track(VISITOR, &format!("e{number}"), "Seen", &padding))).await;
+    fixture.ingest([sign_in("ada", "v7")]).await;
+    assert_eq!(fixture.history("ada").await.iter().filter(|id| id.starts_with('e')).count(), 400);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn erasing_any_id_erases_the_person_and_leaves_no_bytes() {
     const IDS: [&str; 3] = ["Kq7Zx2Vw9Jm4Rb", "Wb6Sd0Qe4Uk9Xa", "fy3hn8tc5ld1gp"];
-    let stage = start().await;
+    let fixture = start().await;
     let [user, old, browser] = IDS;
     let visitor = format!("anonymous:{browser}");
-    stage.ingest([known("gwen"), with_email(old, "old@example.org"), did(&visitor, "Browsed")]).await;
-    stage.ingest([sign_in(old, browser), known(user), subscription(user, "news", "unsubscribed")]).await;
-    stage.does(&format!("customer merge {old} {user} --reason test")).await;
-    stage.erase(&visitor).await;
+    fixture.ingest([with_default_email("gwen"), with_email(old, "old@example.org"), did(&visitor, "Browsed")]).await;
+    fixture.ingest([sign_in(old, browser), with_default_email(user), subscription(user, "news", "unsubscribed")]).await;
+    fixture.run(&format!("customer merge {old} {user} --reason test")).await;
+    fixture.erase(&visitor).await;
     for id in [user, old, &visitor] {
-        stage.assert_rejects(id).await;
+        fixture.assert_rejects(id).await;
     }
-    stage.advance(FRIDAY).await;
-    assert!(stage.sent().is_empty());
-    assert_eq!(check(&stage).await, 1);
-    stage.does("cluster scrub --wait").await;
-    assert!(tests::forensics::files_with(stage.file("data").as_ref(), &IDS).is_empty());
+    fixture.advance(FRIDAY).await;
+    assert!(fixture.sent().is_empty());
+    assert_eq!(check(&fixture).await, 1);
+    fixture.run("cluster scrub --wait").await;
+    assert!(tests::forensics::files_with(fixture.file("data").as_ref(), &IDS).is_empty());
 
-    stage.does(&format!("customer allow {old}")).await;
-    stage.ingest([known(old)]).await;
-    assert_eq!(each(&get(&stage, old).await["subscriptions"], "value"), ["unsubscribed"]);
+    fixture.run(&format!("customer allow {old}")).await;
+    fixture.ingest([with_default_email(old)]).await;
+    assert_eq!(each(&get(&fixture, old).await["subscriptions"], "value"), ["unsubscribed"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_of_analytics_libraries_merge_and_a_user_whose_ids_are_equal_is_no_visitor() {
-    let stage = start().await;
+    let fixture = start().await;
     let call = |call: serde_json::Value| baton_wire::segment::event(call.as_object().unwrap().clone()).unwrap();
-    stage.ingest([call(json!({"messageId": "1", "anonymousId": "v7", "event": "Browsed"}))]).await;
-    stage.ingest([call(json!({"messageId": "2", "type": "alias", "userId": "ada", "previousId": "v7"}))]).await;
-    assert_eq!(each(&get(&stage, "ada").await["enrolments"], "journey"), ["cart"]);
-    stage.ingest([pb::Event { anonymous_id: "sam".to_owned(), ..did("sam", "Browsed") }]).await;
-    assert!(stage.exists("sam").await && !stage.exists("anonymous:sam").await);
+    fixture.ingest([call(json!({"messageId": "1", "anonymousId": "v7", "event": "Browsed"}))]).await;
+    fixture.ingest([call(json!({"messageId": "2", "type": "alias", "userId": "ada", "previousId": "v7"}))]).await;
+    assert_eq!(each(&get(&fixture, "ada").await["enrolments"], "journey"), ["cart"]);
+    fixture.ingest([pb::Event { anonymous_id: "sam".to_owned(), ..did("sam", "Browsed") }]).await;
+    assert!(fixture.exists("sam").await && !fixture.exists("anonymous:sam").await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_history_of_the_visitor_does_not_displace_the_events_of_the_account() {
-    let stage = start().await;
+    let fixture = start().await;
     let padding = json!({"text": "x".repeat(30_000)});
     let seen = |customer, number| track(customer, &format!("e{number}"), "Seen", &padding);
     for first in (0..280).step_by(40) {
-        stage.ingest((first..first + 40).map(|number| seen(VISITOR, number))).await;
+        fixture.ingest((first..first + 40).map(|number| seen(VISITOR, number))).await;
     }
-    stage.ingest([did("ada", "Ordered"), sign_in("ada", "v7")]).await;
-    stage.ingest((280..285).map(|number| seen("ada", number))).await;
-    let history = stage.history("ada").await;
+    fixture.ingest([did("ada", "Ordered"), sign_in("ada", "v7")]).await;
+    fixture.ingest((280..285).map(|number| seen("ada", number))).await;
+    let history = fixture.history("ada").await;
     assert!(["Ordered", "e279"].iter().all(|id| history.iter().any(|kept| kept == id)), "{history:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn erasing_an_anonymous_id_without_its_prefix_names_the_visitor() {
-    let stage = start().await;
-    stage.ingest([anonymous("v7", "Browsed")]).await;
-    std::fs::write(stage.file("ids.csv"), "customer_id\nv7\nv8\n").unwrap();
-    for ids in ["v7".to_owned(), format!("--file {}", stage.file("ids.csv"))] {
-        let said = stage.does(&format!("customer erase {ids} --reason test")).await;
-        assert!(said.contains("the visitor anonymous:v7 exists") && !said.contains("anonymous:v8"), "{said}");
+    let fixture = start().await;
+    fixture.ingest([anonymous("v7", "Browsed")]).await;
+    std::fs::write(fixture.file("ids.csv"), "customer_id\nv7\nv8\n").unwrap();
+    for ids in ["v7".to_owned(), format!("--file {}", fixture.file("ids.csv"))] {
+        let output = fixture.run(&format!("customer erase {ids} --reason test")).await;
+        assert!(output.contains("the visitor anonymous:v7 exists") && !output.contains("anonymous:v8"), "{output}");
     }
 }

@@ -1,11 +1,11 @@
 //! Emails from blocks, and uploaded images.
 
 use baton_wire::pb::v1 as pb;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::waiting::eventually;
 
-use super::Shop;
-use crate::harness::{Node, Relay, files};
+use super::OnboardingFixture;
+use crate::harness::{NodeProcess, ScriptedSmtpServer, files};
 
 const GIF: &str = "GIF89a\x01\0\x01\0\0\0\0,\0\0\0\0\x01\0\x01\0\0\x02\x02D\x01\0;";
 
@@ -34,7 +34,7 @@ blocks:
 
 #[tokio::test(flavor = "multi_thread")]
 async fn blocks_and_the_brand_become_both_bodies() {
-    let shop = Shop::start().await;
+    let shop = OnboardingFixture::start().await;
     let request = pb::ApplyRequest { files: files(DOCUMENTS), ..Default::default() };
     let warnings = shop.node.connection().definitions().apply(request).await.unwrap().into_inner().warning_details;
     assert_eq!(
@@ -42,9 +42,9 @@ async fn blocks_and_the_brand_become_both_bodies() {
         ["blocks[2] foreign_merge_tag"]
     );
     let teas = shop.file("teas.csv", "id,name,price,image\nsencha,Sencha,12.5,\nsencha,,,https://shop.example/s.png");
-    assert!(shop.caller.does(&format!("catalog upload teas {teas} --replace")).await.contains("is repeated"));
+    assert!(shop.caller.run(&format!("catalog upload teas {teas} --replace")).await.contains("is repeated"));
     let contacts = shop.file("list.csv", "email,first name,plan,language\na@x.org,<b>[x](y),free,\nb@x.org,,,de");
-    shop.caller.does(&format!("customer import {contacts} --status subscribed")).await;
+    shop.caller.run(&format!("customer import {contacts} --status subscribed")).await;
 
     let sent = shop.newsletter("spring").await;
     let [from, text, html] = ["from", "text", "html"].map(|part| sent[0][part].as_str().unwrap());
@@ -72,13 +72,13 @@ async fn blocks_and_the_brand_become_both_bodies() {
         "{german}"
     );
 
-    shop.caller.applies("{kind: Brand, id: default, name: Shop, address: Markt 1}").await;
-    assert!(shop.caller.does("template preview spring --customer a@x.org").await.contains("Markt 1"));
+    shop.caller.apply("{kind: Brand, id: default, name: Shop, address: Markt 1}").await;
+    assert!(shop.caller.run("template preview spring --customer a@x.org").await.contains("Markt 1"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_problem_is_reported_once_at_its_block() {
-    let shop = Shop::start().await;
+    let shop = OnboardingFixture::start().await;
     for (block, problem) in [
         ("{button: Buy}", "has no link"),
         ("{image: ''}", "image is missing"),
@@ -90,54 +90,54 @@ async fn a_problem_is_reported_once_at_its_block() {
     ] {
         let file =
             shop.file("t.yaml", format!("kind: Template\nid: t\nsubject: S\nblocks:\n  - text: Fine\n  - {block}\n"));
-        let error = shop.caller.tries(&format!("apply -f {file}")).await.unwrap_err();
+        let error = shop.caller.try_run(&format!("apply -f {file}")).await.unwrap_err();
         assert!(error.contains("t.yaml:6:") && error.matches(problem).count() == 1, "{error}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_image_is_checked_by_content_and_survives_a_restore() {
-    let shop = Shop::start().await;
+    let shop = OnboardingFixture::start().await;
     let upload =
-        async |content: &str| shop.caller.tries(&format!("image upload {}", shop.file("logo.png", content))).await;
+        async |content: &str| shop.caller.try_run(&format!("image upload {}", shop.file("logo.png", content))).await;
     let largest = GIF.to_owned() + &" ".repeat((1 << 20) - GIF.len() - 1) + ";";
     assert!(upload("<svg onload='alert(1)'></svg>").await.unwrap_err().contains("expected a PNG"));
     assert!(upload(&format!("{largest} ")).await.unwrap_err().contains("larger than 1 MiB"));
     let url = upload(&largest).await.unwrap();
     assert_eq!(upload(&largest).await.unwrap(), url);
-    shop.caller.applies(&format!("{{kind: Template, id: t, subject: S, blocks: [{{image: '{url}'}}]}}")).await;
+    shop.caller.apply(&format!("{{kind: Template, id: t, subject: S, blocks: [{{image: '{url}'}}]}}")).await;
     let backups = tempfile::tempdir().unwrap();
-    shop.caller.does(&format!("backup {}", backups.path().display())).await;
+    shop.caller.run(&format!("backup {}", backups.path().display())).await;
 
     let delete = format!("image delete {}", url.rsplit('/').next().unwrap());
-    assert!(shop.caller.tries(&delete).await.unwrap_err().contains("the template `t` uses"));
-    shop.caller.does("delete template t").await;
-    shop.caller.does(&delete).await;
+    assert!(shop.caller.try_run(&delete).await.unwrap_err().contains("the template `t` uses"));
+    shop.caller.run("delete template t").await;
+    shop.caller.run(&delete).await;
     assert_eq!(shop.visit(&url, &[]).await.status, 404);
 
-    let restored = Shop::empty().await;
-    restored.caller.does(&format!("restore {}", backups.path().display())).await;
+    let restored = OnboardingFixture::empty().await;
+    restored.caller.run(&format!("restore {}", backups.path().display())).await;
     let image = restored.visit(&url, &[]).await;
     assert!(image.header("content-type") == Some("image/gif") && image.body == largest);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_correction_between_two_attempts_reads_the_products_again() {
-    let relay = Relay::start().await;
-    relay.answer(["451 4.7.1 try later"]);
-    let node = Node::start_with(&relay.sections("retry_wait_ms = 4000")).await;
-    let caller = Caller::to(node.endpoint().to_owned());
+    let relay = ScriptedSmtpServer::start().await;
+    relay.script(["451 4.7.1 try later"]);
+    let node = NodeProcess::start_with(&relay.sections("retry_wait_ms = 4000")).await;
+    let caller = TestCaller::new(node.endpoint().to_owned());
     let documents = "{kind: Channel, id: email, type: email}\n---\n{kind: Catalog, id: teas, items: {sencha: {name: Sencha}}}
 ---\n{kind: Template, id: t, subject: Wrong, blocks: [{products: {catalog: teas, items: [sencha]}}]}
 ---\n{kind: Journey, id: sale, category: service, entry: {schedule: {at: now}}, steps: [{id: send, message: {channel: email, template: t}}]}";
-    let has = async |text| caller.does("message list --customer ada -o json").await.contains(text).then_some(());
-    caller.does("event send ada --trait email=ada@x.org").await;
-    caller.applies(documents).await;
+    let has = async |text| caller.run("message list --customer ada -o json").await.contains(text).then_some(());
+    caller.run("event send ada --trait email=ada@x.org").await;
+    caller.apply(documents).await;
     eventually("the first attempt", async || has("try later").await).await;
-    caller.does("cluster kill-switch --journey sale --reason typo").await;
-    caller.applies(&documents.replace("Wrong", "Right")).await;
+    caller.run("cluster kill-switch --journey sale --reason typo").await;
+    caller.apply(&documents.replace("Wrong", "Right")).await;
     // The retry becomes due during the pause.
     tokio::time::sleep(std::time::Duration::from_secs(6)).await;
-    caller.does("cluster kill-switch --journey sale --off").await;
+    caller.run("cluster kill-switch --journey sale --off").await;
     eventually("the second attempt", async || has("queued as").await).await;
 }

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use baton_local_cluster::{Config, LocalCluster};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use jiff::ToSpan as _;
 use jiff::civil::{DateTime, date};
 use serde_json::json;
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 
-use super::{LIST, Shop, recipients};
+use super::{LIST, OnboardingFixture, recipients};
 
-/// The file, header and row of a contact. The status is an index into: subscribed, unsubscribed, bounced, never subscribed.
+/// The file, header and row of a contact. The status is an index into: subscribed, unsubscribed, bounced, never
+/// subscribed.
 fn export_row(vendor: &str, email: &str, status: usize, time: DateTime) -> [String; 3] {
     let day = time.strftime("%d-%m-%Y");
     let time = time.strftime("%F %T");
@@ -59,8 +60,8 @@ fn export_row(vendor: &str, email: &str, status: usize, time: DateTime) -> [Stri
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_list_of_each_vendor_moves_in_silently_and_its_subscribers_get_the_newsletter() {
     let count: u16 = if std::env::var_os("BATON_FULL").is_some() { 2_000 } else { 200 };
-    let shop = Shop::start().await;
-    shop.caller.does(concat!("apply -f ", env!("CARGO_MANIFEST_DIR"), "/../journeys")).await;
+    let shop = OnboardingFixture::start().await;
+    shop.caller.run(concat!("apply -f ", env!("CARGO_MANIFEST_DIR"), "/../journeys")).await;
     let mut subscribers = Vec::new();
     for vendor in ["Mailchimp", "Klaviyo", "Brevo", "listmonk"] {
         let mut files = BTreeMap::new();
@@ -94,7 +95,7 @@ async fn an_old_list_of_each_vendor_moves_in_silently_and_its_subscribers_get_th
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_reverses_no_opt_out_and_replaces_no_address() {
-    let shop = Shop::start().await;
+    let shop = OnboardingFixture::start().await;
     for (id, mailbox) in [
         ("left", "left"),
         ("moved", "new"),
@@ -103,11 +104,11 @@ async fn an_import_reverses_no_opt_out_and_replaces_no_address() {
         ("erased", "erased"),
         ("known", "Known"),
     ] {
-        shop.caller.does(&format!("event send {id} --trait email={mailbox}@x.org")).await;
+        shop.caller.run(&format!("event send {id} --trait email={mailbox}@x.org")).await;
     }
     shop.event(json!({"customer_id": "left", "name": "Subscription Changed", "properties": {"topic": "news", "status": "unsubscribed"}})).await;
-    shop.caller.does("suppression add listed@x.org --cause unsubscribe").await;
-    shop.caller.does("customer erase erased --reason asked").await;
+    shop.caller.run("suppression add listed@x.org --cause unsubscribe").await;
+    shop.caller.run("customer erase erased --reason asked").await;
     shop.sent_by("03T12:00").await;
     let rows =
         [",left", ",listed", "moved,old", ",shared", "erased,erased", ",KNOWN", ",later", ",no address", "other,new"]
@@ -115,7 +116,7 @@ async fn an_import_reverses_no_opt_out_and_replaces_no_address() {
     let file = shop.file("list.csv", format!("Customer ID,Email,Opt-in\n{}", rows.join("\n")));
     assert!(
         shop.caller
-            .tries(&format!("customer import {file}"))
+            .try_run(&format!("customer import {file}"))
             .await
             .unwrap_err()
             .contains("does not say who is subscribed")
@@ -131,33 +132,33 @@ async fn an_import_reverses_no_opt_out_and_replaces_no_address() {
 
     // An opt-out that is imported afterwards wins too, although it is older.
     shop.caller
-        .does(&format!("suppression import {}", shop.file("left.csv", "email,unsubscribed at\nlater@x.org,2020-01-01")))
+        .run(&format!("suppression import {}", shop.file("left.csv", "email,unsubscribed at\nlater@x.org,2020-01-01")))
         .await;
     assert_eq!(recipients(&shop.newsletter("hello").await), ["Known@x.org"]);
-    assert!(shop.caller.does("cluster audit").await.contains("customer import"));
+    assert!(shop.caller.run("cluster audit").await.contains("customer import"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_node_imports_into_all_shards_and_follows_aliases() {
-    let cluster = LocalCluster::start(Config::new(baton(), 3)).await.unwrap();
-    let caller = Caller::to(cluster.node(2).endpoint());
-    caller.applies(LIST).await;
+    let cluster = LocalCluster::start(LocalClusterConfig::new(baton(), 3)).await.unwrap();
+    let caller = TestCaller::new(cluster.node(2).endpoint());
+    caller.apply(LIST).await;
     for id in ["c0", "primary"] {
-        caller.does(&format!("event send {id} --trait email=c0@x.org")).await;
+        caller.run(&format!("event send {id} --trait email=c0@x.org")).await;
     }
-    caller.does("customer merge c0 primary --reason same").await;
+    caller.run("customer merge c0 primary --reason same").await;
     let file = tempfile::NamedTempFile::new().unwrap();
     let rows: Vec<_> = (0..100).map(|number| format!("c{number},c{number}@x.org,subscribed,Bonn")).collect();
     std::fs::write(&file, format!("user id,email,status,city\n{}", rows.join("\n"))).unwrap();
     let command = format!("customer import {}", file.path().display());
-    caller.does(&command).await;
-    assert!(caller.does(&command).await.contains("0 new, 0 updated, 100 unchanged"));
-    assert!(caller.does("customer get primary").await.contains("Bonn"));
+    caller.run(&command).await;
+    assert!(caller.run(&command).await.contains("0 new, 0 updated, 100 unchanged"));
+    assert!(caller.run("customer get primary").await.contains("Bonn"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_later_export_follows_customers_and_keeps_their_corrections() {
-    let shop = Shop::start().await;
+    let shop = OnboardingFixture::start().await;
     let import = async |rows: &str| {
         let path = shop.file("list.csv", format!("email,newsletter,name\n{rows}"));
         let saved: jiff::Timestamp = "2026-03-01T00:00:00Z".parse().unwrap();
@@ -165,11 +166,11 @@ async fn a_later_export_follows_customers_and_keeps_their_corrections() {
         shop.json(&format!("customer import {path}")).await
     };
     for id in ["a", "b"] {
-        shop.caller.does(&format!("event send {id} --trait email={id}@x.org")).await;
+        shop.caller.run(&format!("event send {id} --trait email={id}@x.org")).await;
     }
     import("a@x.org,yes,A\nb@x.org,yes,B\nc@x.org,yes,C\nd@x.org,yes,D").await;
     for change in ["a --trait email=a@new.org", "b --trait email=b@new.org", "d@x.org --trait name=Corrected"] {
-        shop.caller.does(&format!("event send {change}")).await;
+        shop.caller.run(&format!("event send {change}")).await;
     }
     shop.sent_by("03T12:00").await;
 
@@ -180,6 +181,6 @@ async fn a_later_export_follows_customers_and_keeps_their_corrections() {
         "{report}"
     );
     assert_eq!(recipients(&shop.newsletter("hello").await), ["a@new.org", "d@x.org"]);
-    shop.caller.does("customer erase a --reason asked").await;
+    shop.caller.run("customer erase a --reason asked").await;
     assert_eq!(import("a@x.org,,").await["created"], 1, "an erasure forgets former addresses too");
 }

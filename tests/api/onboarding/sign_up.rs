@@ -1,10 +1,10 @@
 //! The public sign-up form.
 
 use serde_json::{Value, json};
-use tests::curl::Reply;
+use tests::curl::CurlResponse;
 use tests::waiting::eventually;
 
-use super::{Shop, URL, recipients};
+use super::{OnboardingFixture, URL, recipients};
 
 const FORM: &str = "
 {kind: Template, id: confirm, subject: Confirm, text: '{{ message.confirm_url }}'}
@@ -16,8 +16,8 @@ entry: {api: true}
 steps: [{id: ask, message: {channel: email, template: confirm, confirm: {purpose: personalised_marketing, topic: news, form: true}}}]
 ";
 
-impl Shop {
-    async fn sign_up(&self, email: &str) -> Reply {
+impl OnboardingFixture {
+    async fn sign_up(&self, email: &str) -> CurlResponse {
         self.visit(&format!("{URL}/sign-up/news"), &["--data-urlencode", &format!("email={email}")]).await
     }
 
@@ -31,14 +31,14 @@ impl Shop {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sign_up_reveals_and_changes_nothing_until_it_is_confirmed() {
-    let shop = Shop::start().await;
+    let shop = OnboardingFixture::start().await;
     assert_eq!(shop.sign_up("ada@x.org").await.status, 404);
-    shop.caller.applies(FORM).await;
-    shop.caller.does("event send ada --trait email=ada@x.org").await;
-    shop.caller.does("suppression add ada@x.org --cause unsubscribe").await;
-    shop.caller.does("event send erased@x.org --trait email=erased@x.org").await;
-    shop.caller.does("customer erase erased@x.org --reason asked").await;
-    let before = shop.caller.does("customer timeline ada").await;
+    shop.caller.apply(FORM).await;
+    shop.caller.run("event send ada --trait email=ada@x.org").await;
+    shop.caller.run("suppression add ada@x.org --cause unsubscribe").await;
+    shop.caller.run("event send erased@x.org --trait email=erased@x.org").await;
+    shop.caller.run("customer erase erased@x.org --reason asked").await;
+    let before = shop.caller.run("customer timeline ada").await;
 
     let page = shop.sign_up("Ada@x.org").await.body;
     for email in ["new@x.org", "erased@x.org", "silent@x.org", "ada@x.org", "ada+2@x.org"] {
@@ -50,7 +50,7 @@ async fn a_sign_up_reveals_and_changes_nothing_until_it_is_confirmed() {
     let mut asked = shop.sent_by("02T10:00").await;
     asked.sort_by_key(|email| email["to"].to_string());
     assert_eq!(recipients(&asked), ["ada@x.org", "erased@x.org", "new@x.org", "silent@x.org"]);
-    assert_eq!(shop.caller.does("customer timeline ada").await, before);
+    assert_eq!(shop.caller.run("customer timeline ada").await, before);
 
     for email in asked[..3].iter().chain(&asked[..3]) {
         shop.confirm(email).await;
@@ -58,7 +58,7 @@ async fn a_sign_up_reveals_and_changes_nothing_until_it_is_confirmed() {
     assert_eq!(shop.sent_by("02T11:00").await.iter().filter(|email| email["subject"] == "Hello").count(), 3);
     assert_eq!(recipients(&shop.newsletter("hello").await), recipients(&asked[..3]));
 
-    shop.caller.does("event send new@x.org --trait email=moved@x.org").await;
+    shop.caller.run("event send new@x.org --trait email=moved@x.org").await;
     shop.confirm(&asked[2]).await;
     shop.sent_by("12T09:00").await;
     let customers = async || shop.caller.post("/baton.v1.JourneyService/Stats", "{}").await.json()["customers"].clone();
@@ -66,16 +66,16 @@ async fn a_sign_up_reveals_and_changes_nothing_until_it_is_confirmed() {
         [json!(3), json!("3")].contains(&customers().await).then_some(())
     })
     .await;
-    let tombstones = async || shop.caller.does("erasure list").await.matches("no activity").count();
+    let tombstones = async || shop.caller.run("erasure list").await.matches("no activity").count();
     eventually("only the one with an opt-out leaves a tombstone", async || (tombstones().await == 1).then_some(()))
         .await;
-    assert!(shop.caller.does("suppression list --lifted").await.contains("ada@x.org"));
+    assert!(shop.caller.run("suppression list --lifted").await.contains("ada@x.org"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_takes_sixty_sign_ups_a_minute() {
-    let shop = Shop::start().await;
-    shop.caller.applies(FORM).await;
+    let shop = OnboardingFixture::start().await;
+    shop.caller.apply(FORM).await;
     for number in 0..=60 {
         assert_eq!(shop.sign_up(&format!("c{number}@x.org")).await.status, if number < 60 { 200 } else { 503 });
     }

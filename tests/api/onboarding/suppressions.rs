@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::Shop;
+use super::OnboardingFixture;
 
-impl Shop {
+impl OnboardingFixture {
     async fn suppress(&self, text: &str, options: &str) -> Value {
         self.json(format!("suppression import {} {options}", self.file("list.csv", text)).trim_end()).await
     }
@@ -24,7 +24,7 @@ impl Shop {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reasons_and_statuses_become_causes() {
-    let shop = Shop::start().await;
+    let shop = OnboardingFixture::start().await;
     for (text, options, causes) in [
         (
             "EmailAddress,SuppressionReason\na@x.org,HardBounce\nb@x.org,Other",
@@ -46,7 +46,7 @@ async fn reasons_and_statuses_become_causes() {
     let unknown = shop.file("list.csv", "email,status\na@x.org,active\nb@x.org,gone");
     assert!(
         shop.caller
-            .tries(&format!("suppression import {unknown}"))
+            .try_run(&format!("suppression import {unknown}"))
             .await
             .unwrap_err()
             .contains("unknown status `gone`")
@@ -62,12 +62,12 @@ async fn reasons_and_statuses_become_causes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_undo_spares_what_other_statements_have_touched_and_a_corrected_file_undoes_no_lift() {
-    let shop = Shop::start().await;
-    shop.caller.does("suppression add before@x.org").await;
+    let shop = OnboardingFixture::start().await;
+    shop.caller.run("suppression add before@x.org").await;
     let list = "before@x.org\nafter@x.org\nwrong@x.org\nlifted@x.org\ntwice@x.org";
     let import = shop.suppress(list, "").await;
-    shop.caller.does("suppression add after@x.org").await;
-    shop.caller.does("suppression lift lifted@x.org --reason asked").await;
+    shop.caller.run("suppression add after@x.org").await;
+    shop.caller.run("suppression lift lifted@x.org --reason asked").await;
     shop.sent_by("03T09:00").await;
     assert_eq!(shop.suppress("lifted@x.org\ntwice@x.org", "").await["lifts_kept"], 1);
 
@@ -77,7 +77,7 @@ async fn an_undo_spares_what_other_statements_have_touched_and_a_corrected_file_
         .await;
     assert_eq!(serde_json::from_slice::<Value>(&undone.stdout).unwrap(), json!({"removed": 1, "kept": 4}));
     assert_eq!(shop.suppressed().await, ["after", "before", "twice"]);
-    assert!(shop.caller.does("cluster audit").await.contains("suppression undo list.csv"));
+    assert!(shop.caller.run("cluster audit").await.contains("suppression undo list.csv"));
     assert_eq!(shop.suppress(list, "").await["changed"], 1);
     assert_eq!(shop.suppress("email,time\nlifted@x.org,2026-03-03T08:00:00Z", "").await["changed"], 1);
 }

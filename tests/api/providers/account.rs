@@ -1,4 +1,4 @@
-//! An account at a provider that is played here, as its sample says.
+//! A fake provider account, which responds as the provider's file in `samples/` specifies.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -7,58 +7,61 @@ use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_model::taxonomy::ChannelKind;
 use baton_provider_recipe::{Recipe, built_in};
 use serde_json::{Value, json};
-use tests::stand_in::{Asked, StandIn, Told};
+use tests::fake_http::{FakeHttpServer, FakeResponse, RecordedRequest};
 
-use super::credentials::Pair;
+use super::credentials::TestKeyPair;
 use crate::harness::eventually;
 
-/// What a P-256 point stands behind as `SubjectPublicKeyInfo`.
+/// The `SubjectPublicKeyInfo` prefix of a P-256 point, in base64.
 const KEY_INFO: &str = "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgA=";
 
-/// The provider has the name of its recipe, and so have its channel and its journey.
-pub(super) struct Account {
+/// A fake provider. Its recipe, channel and journey are all called `name`.
+pub(super) struct FakeAccount {
     pub(super) name: &'static str,
     pub(super) recipe: Recipe,
     pub(super) sample: Value,
     /// Whichever key its recipe needs.
-    pub(super) pair: Pair,
-    pub(super) server: StandIn,
-    desk: Arc<Mutex<Desk>>,
+    pub(super) key_pair: TestKeyPair,
+    pub(super) server: FakeHttpServer,
+    state: Arc<Mutex<ServerState>>,
 }
 
+/// The scripted responses, and the message and token requests received.
 #[derive(Default)]
-struct Desk {
-    script: VecDeque<Told>,
-    messages: Vec<Asked>,
-    tokens: Vec<Asked>,
+struct ServerState {
+    script: VecDeque<FakeResponse>,
+    messages: Vec<RecordedRequest>,
+    tokens: Vec<RecordedRequest>,
 }
 
-impl Account {
-    pub(super) async fn of(name: &'static str) -> Self {
+impl FakeAccount {
+    pub(super) async fn start(name: &'static str) -> Self {
         let text = built_in().into_iter().find_map(|(known, text)| (known == name).then_some(text)).unwrap();
         let sample = std::fs::read(format!("{}/api/providers/samples/{name}.json", env!("CARGO_MANIFEST_DIR")));
         let sample: Value = serde_json::from_slice(&sample.expect("each recipe has a sample")).unwrap();
-        let desk = Arc::<Mutex<Desk>>::default();
-        let shared = Arc::clone(&desk);
-        let accepted = told(&sample["accepted"]);
-        let server = StandIn::start(move |asked| {
-            let mut desk = shared.lock().unwrap();
-            if asked.line == "POST /token" {
-                desk.tokens.push(asked);
-                return told(&json!({"status": 200, "body": {"access_token": "fetched-token", "expires_in": 3599}}));
+        let state = Arc::<Mutex<ServerState>>::default();
+        let shared = Arc::clone(&state);
+        let accepted = parse_response(&sample["accepted"]);
+        let server = FakeHttpServer::start(move |received| {
+            let mut state = shared.lock().unwrap();
+            if received.line == "POST /token" {
+                state.tokens.push(received);
+                return parse_response(
+                    &json!({"status": 200, "body": {"access_token": "fetched-token", "expires_in": 3599}}),
+                );
             }
-            desk.messages.push(asked);
-            desk.script.pop_front().unwrap_or_else(|| accepted.clone())
+            state.messages.push(received);
+            state.script.pop_front().unwrap_or_else(|| accepted.clone())
         });
-        let pair = if name == "fcm" { Pair::rsa() } else { Pair::p256() };
-        Self { name, recipe: Recipe::read(name, text).unwrap(), sample, pair, server: server.await, desk }
+        let pair = if name == "fcm" { TestKeyPair::rsa() } else { TestKeyPair::p256() };
+        Self { name, recipe: Recipe::read(name, text).unwrap(), sample, key_pair: pair, server: server.await, state }
     }
 
     /// Its table in the configuration.
     pub(super) fn settings(&self) -> String {
         let name = self.name;
         let origin = self.server.origin();
-        let pair = &self.pair;
+        let pair = &self.key_pair;
         let mut keys = self.sample["keys"].clone();
         match name {
             "webpush" => {
@@ -98,40 +101,45 @@ impl Account {
         )
     }
 
-    /// An answer of its sample, if the provider has such a one.
-    pub(super) fn answer(&self, which: &str) -> Option<Told> {
-        self.sample.get(which).map(told)
+    /// Returns the sample response called `which`, if there is one.
+    pub(super) fn sample_response(&self, which: &str) -> Option<FakeResponse> {
+        self.sample.get(which).map(parse_response)
     }
 
-    /// Answers the next requests so, and accepts those after them.
-    pub(super) fn script(&self, answers: impl IntoIterator<Item = Told>) {
-        self.desk.lock().unwrap().script = answers.into_iter().collect();
+    /// Scripts the next responses. Later requests are accepted.
+    pub(super) fn script(&self, answers: impl IntoIterator<Item = FakeResponse>) {
+        self.state.lock().unwrap().script = answers.into_iter().collect();
     }
 
     /// The requests with messages that have come since the last call.
-    pub(super) fn asked(&self) -> Vec<Asked> {
-        std::mem::take(&mut self.desk.lock().unwrap().messages)
+    pub(super) fn take_requests(&self) -> Vec<RecordedRequest> {
+        std::mem::take(&mut self.state.lock().unwrap().messages)
     }
 
-    /// The same, once there is one.
-    pub(super) async fn next_asked(&self) -> Vec<Asked> {
-        eventually(self.name, async || Some(self.asked()).filter(|asked| !asked.is_empty())).await
+    /// Like `take_requests`, but waits for at least one.
+    pub(super) async fn wait_for_requests(&self) -> Vec<RecordedRequest> {
+        eventually(self.name, async || Some(self.take_requests()).filter(|received| !received.is_empty())).await
     }
 
     /// The requests for tokens so far.
-    pub(super) fn asked_for_tokens(&self) -> Vec<Asked> {
-        self.desk.lock().unwrap().tokens.clone()
+    pub(super) fn token_requests(&self) -> Vec<RecordedRequest> {
+        self.state.lock().unwrap().tokens.clone()
     }
 }
 
-/// An answer as samples write it.
-pub(super) fn told(answer: &Value) -> Told {
+/// Converts a response from the format of the sample files.
+pub(super) fn parse_response(answer: &Value) -> FakeResponse {
     let body = answer["body"].as_str().map_or_else(|| answer["body"].to_string(), str::to_owned);
     let headers = serde_json::from_value(answer["headers"].clone()).unwrap_or_default();
-    Told { status: serde_json::from_value(answer["status"].clone()).unwrap(), headers, body, ..Told::default() }
+    FakeResponse {
+        status: serde_json::from_value(answer["status"].clone()).unwrap(),
+        headers,
+        body,
+        ..FakeResponse::default()
+    }
 }
 
 /// The body of a request: JSON, or a form as an object.
-pub(super) fn body(asked: &Asked) -> Value {
-    serde_json::from_slice(&asked.body).unwrap_or_else(|_| form_urlencoded::parse(&asked.body).collect())
+pub(super) fn body(received: &RecordedRequest) -> Value {
+    serde_json::from_slice(&received.body).unwrap_or_else(|_| form_urlencoded::parse(&received.body).collect())
 }

@@ -1,4 +1,4 @@
-//! Keys for accounts, and what a provider checks of a request that is made with them.
+//! Keys for the fake provider accounts, and the checks that providers make on signed requests.
 
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
@@ -7,16 +7,16 @@ use ring::rand::SystemRandom;
 use ring::signature::{self, EcdsaKeyPair, KeyPair, RsaKeyPair, UnparsedPublicKey, VerificationAlgorithm};
 use ring::{digest, hkdf, hmac};
 use serde_json::{Value, json};
-use tests::stand_in::Asked;
+use tests::fake_http::RecordedRequest;
 
 /// A key pair whose public half checks tokens.
-pub(super) struct Pair {
+pub(super) struct TestKeyPair {
     pub(super) pkcs8: Vec<u8>,
     pub(super) public: Vec<u8>,
     algorithm: &'static dyn VerificationAlgorithm,
 }
 
-impl Pair {
+impl TestKeyPair {
     pub(super) fn p256() -> Self {
         let algorithm = &signature::ECDSA_P256_SHA256_FIXED_SIGNING;
         let random = SystemRandom::new();
@@ -37,7 +37,7 @@ impl Pair {
         format!("{}\n{}\n{}\n", edge("BEGIN"), BASE64_STANDARD.encode(&self.pkcs8), edge("END"))
     }
 
-    /// The scalar of a P-256 key, which stands at a fixed place.
+    /// Returns the private scalar of a P-256 key, which is at a fixed offset.
     pub(super) fn scalar(&self) -> &[u8] {
         &self.pkcs8[36..68]
     }
@@ -52,15 +52,15 @@ impl Pair {
     }
 }
 
-/// A browser that can read one message.
-pub(super) struct Browser {
+/// A browser that can decrypt one web push message.
+pub(super) struct FakeBrowser {
     private: EphemeralPrivateKey,
     public: Vec<u8>,
 }
 
 const AUTH_SECRET: &[u8] = b"sixteen bytes ..";
 
-impl Browser {
+impl FakeBrowser {
     pub(super) fn new() -> Self {
         let private = EphemeralPrivateKey::generate(&ECDH_P256, &SystemRandom::new()).unwrap();
         Self { public: private.compute_public_key().unwrap().as_ref().to_vec(), private }
@@ -99,20 +99,20 @@ impl Browser {
     }
 }
 
-/// What `authorization` has to say of a request without a query, by AWS signature version 4.
-pub(super) fn aws_authorization(asked: &Asked, id: &str, secret: &str, region: &str) -> String {
+/// Computes the expected AWS Signature Version 4 header for a request without a query.
+pub(super) fn aws_authorization(received: &RecordedRequest, id: &str, secret: &str, region: &str) -> String {
     let hash = |bytes: &[u8]| hex(digest::digest(&digest::SHA256, bytes).as_ref());
     let names = ["content-type", "host", "x-amz-content-sha256", "x-amz-date"];
-    let time = &asked.headers["x-amz-date"];
-    let headers = names.map(|name| format!("{name}:{}\n", asked.headers[name])).concat();
+    let time = &received.headers["x-amz-date"];
+    let headers = names.map(|name| format!("{name}:{}\n", received.headers[name])).concat();
     let canonical =
-        format!("{}\n\n{headers}\n{}\n{}", asked.line.replace(' ', "\n"), names.join(";"), hash(&asked.body));
+        format!("{}\n\n{headers}\n{}\n{}", received.line.replace(' ', "\n"), names.join(";"), hash(&received.body));
     let scope = format!("{}/{region}/ses/aws4_request", &time[..8]);
     let signed = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", hash(canonical.as_bytes()));
     let signature = scope
         .split('/')
         .chain([signed.as_str()])
-        .fold(format!("AWS4{secret}").into_bytes(), |key, part| sha256(&key, part));
+        .fold(format!("AWS4{secret}").into_bytes(), |key, part| hmac_sha256(&key, part));
     format!(
         "AWS4-HMAC-SHA256 Credential={id}/{scope}, SignedHeaders={}, Signature={}",
         names.join(";"),
@@ -121,7 +121,7 @@ pub(super) fn aws_authorization(asked: &Asked, id: &str, secret: &str, region: &
 }
 
 /// HMAC-SHA-256.
-pub(super) fn sha256(key: &[u8], text: &str) -> Vec<u8> {
+pub(super) fn hmac_sha256(key: &[u8], text: &str) -> Vec<u8> {
     hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes()).as_ref().to_vec()
 }
 

@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use super::account::{Account, body};
-use super::stage::{Stage, fate};
-use super::webhook::Webhook;
+use super::account::{FakeAccount, body};
+use super::fixture::{ProviderFixture, state_and_reason};
+use super::webhook::ProviderWebhook;
 
 const DOCUMENTS: &str = "
 {kind: Template, id: alert, subject: Alert, text: 'Call {{ customer.id }}', languages: {de: {subject: Alarm, text: Anrufen}}}
@@ -26,29 +26,29 @@ steps: [{id: tell, message: {channel: slack, template: alert, to: {value: C0123}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_recipient_is_screened_and_bounces_in_place_of_the_customer() {
-    let accounts = [Account::of("resend").await, Account::of("slack").await];
-    let stage = Stage::start(1, &accounts, "").await;
+    let accounts = [FakeAccount::start("resend").await, FakeAccount::start("slack").await];
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
     let [resend, slack] = &accounts;
     let text = DOCUMENTS.replace("to: {value: C0123}", "role: 'to:other'");
     let request = json!({"files": [{"name": "a.yaml", "text": text}]}).to_string();
-    let validated = stage.operator.post("/baton.v1.DefinitionService/Validate", &request).await.json();
+    let validated = fixture.operator.post("/baton.v1.DefinitionService/Validate", &request).await.json();
     assert!(validated.to_string().contains("the role `to:other` is reserved"), "{validated}");
-    stage.operator.applies(DOCUMENTS).await;
-    assert_eq!(fate(&stage.send("ada", "team").await), "accepted");
-    assert_eq!(body(&slack.asked()[0])["channel"], "C0123");
-    stage.meet("ada", resend, &json!({"language": "de"})).await;
-    assert_eq!(fate(&stage.send("ada", "manager").await), "dropped unreachable");
+    fixture.operator.apply(DOCUMENTS).await;
+    assert_eq!(state_and_reason(&fixture.send("ada", "team").await), "accepted");
+    assert_eq!(body(&slack.take_requests()[0])["channel"], "C0123");
+    fixture.add_customer("ada", resend, &json!({"language": "de"})).await;
+    assert_eq!(state_and_reason(&fixture.send("ada", "manager").await), "dropped unreachable");
 
-    stage.operator.does("event send ada -t manager=max@shop.example").await;
-    assert_eq!(fate(&stage.send("ada", "manager").await), "accepted");
-    let asked = resend.asked().remove(0);
+    fixture.operator.run("event send ada -t manager=max@shop.example").await;
+    assert_eq!(state_and_reason(&fixture.send("ada", "manager").await), "accepted");
+    let asked = resend.take_requests().remove(0);
     assert_eq!(json!([body(&asked)["to"], body(&asked)["text"]]), json!([["max@shop.example"], "Call ada"]));
-    Webhook::report(resend, "bounced", &asked).unwrap().tell(&stage).await;
-    assert_eq!(fate(&stage.send("ada", "manager").await), "failed suppression_list");
-    assert_eq!(fate(&stage.send("ada", "resend").await), "accepted");
-    assert!(!stage.operator.does("customer get ada").await.contains("bounced"));
+    ProviderWebhook::report(resend, "bounced", &asked).unwrap().deliver(&fixture).await;
+    assert_eq!(state_and_reason(&fixture.send("ada", "manager").await), "failed suppression_list");
+    assert_eq!(state_and_reason(&fixture.send("ada", "resend").await), "accepted");
+    assert!(!fixture.operator.run("customer get ada").await.contains("bounced"));
 
-    stage.operator.does("suppression add eve@shop.example --scope marketing --reason asked").await;
-    stage.operator.does("event send ada -t manager=eve@shop.example").await;
-    assert_eq!(stage.send("ada", "manager").await.state, "failed");
+    fixture.operator.run("suppression add eve@shop.example --scope marketing --reason asked").await;
+    fixture.operator.run("event send ada -t manager=eve@shop.example").await;
+    assert_eq!(fixture.send("ada", "manager").await.state, "failed");
 }

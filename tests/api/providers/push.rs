@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use super::account::{Account, body};
-use super::credentials::Browser;
-use super::stage::{Stage, fate};
+use super::account::{FakeAccount, body};
+use super::credentials::FakeBrowser;
+use super::fixture::{ProviderFixture, state_and_reason};
 use crate::harness::eventually;
 
 const ALL: &str = "
@@ -15,12 +15,13 @@ const ALL: &str = "
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_provider_serves_its_platform_alone_and_keeps_its_token_and_connection() {
-    let accounts = [Account::of("apns").await, Account::of("fcm").await, Account::of("webpush").await];
+    let accounts =
+        [FakeAccount::start("apns").await, FakeAccount::start("fcm").await, FakeAccount::start("webpush").await];
     let [apns, fcm, webpush] = &accounts;
-    let stage = Stage::start(1, &accounts, "").await;
-    stage.operator.applies(ALL).await;
-    let elsewhere = tests::stand_in::StandIn::start(|asked| panic!("{asked:?}")).await;
-    let browser = |origin: String| Browser::new().subscription(&format!("{origin}/push/1"));
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
+    fixture.operator.apply(ALL).await;
+    let elsewhere = tests::fake_http::FakeHttpServer::start(|received| panic!("{received:?}")).await;
+    let browser = |origin: String| FakeBrowser::new().subscription(&format!("{origin}/push/1"));
     let devices = [
         (json!({"token": "1", "type": "iOS"}), "accepted", "apns"),
         (json!({"token": "2", "type": "android"}), "accepted", "fcm"),
@@ -36,18 +37,18 @@ async fn a_provider_serves_its_platform_alone_and_keeps_its_token_and_connection
         (browser(elsewhere.origin()), "failed provider", "is not in the `hosts` of provider `webpush`"),
         (json!({"token": "..", "type": "ios"}), "failed provider", "is `.` or `..`"),
     ];
-    for (number, (device, expected, said)) in devices.into_iter().enumerate() {
-        stage.see(&number.to_string(), &device).await;
-        let message = stage.send(&number.to_string(), "all").await;
-        assert_eq!(fate(&message), expected, "{message:?}");
-        assert!(message.attempts[0].provider == said || message.detail.contains(said), "{message:?}");
+    for (number, (device, expected, output)) in devices.into_iter().enumerate() {
+        fixture.register_device(&number.to_string(), &device).await;
+        let message = fixture.send(&number.to_string(), "all").await;
+        assert_eq!(state_and_reason(&message), expected, "{message:?}");
+        assert!(message.attempts[0].provider == output || message.detail.contains(output), "{message:?}");
     }
-    let [one, other] = &apns.asked()[..] else { panic!("two devices of Apple") };
+    let [one, other] = &apns.take_requests()[..] else { panic!("two devices of Apple") };
     assert_eq!(
         (one.is_http2, one.connection, &one.headers["authorization"]),
         (true, other.connection, &other.headers["authorization"])
     );
-    assert_eq!((fcm.asked().len(), fcm.asked_for_tokens().len(), webpush.asked().len()), (2, 1, 2));
+    assert_eq!((fcm.take_requests().len(), fcm.token_requests().len(), webpush.take_requests().len()), (2, 1, 2));
 }
 
 const EVERYWHERE: &str = "
@@ -61,21 +62,23 @@ steps: [{id: tell, message: {channel: push, devices: all, template: tea, vars: {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_goes_to_the_latest_device_that_has_a_provider_or_to_all_of_those() {
-    let accounts = [Account::of("apns").await, Account::of("fcm").await, Account::of("webpush").await];
+    let accounts =
+        [FakeAccount::start("apns").await, FakeAccount::start("fcm").await, FakeAccount::start("webpush").await];
     let [apns, fcm, _] = &accounts;
-    let stage = Stage::start(1, &accounts, "").await;
-    stage.operator.applies(&format!("{ALL}{EVERYWHERE}")).await;
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
+    fixture.operator.apply(&format!("{ALL}{EVERYWHERE}")).await;
     for (token, platform) in [("old", "android"), ("tablet", "ios"), ("phone", "android"), ("telly", "tv")] {
-        stage.see("eva", &json!({"token": token, "type": platform})).await;
+        fixture.register_device("eva", &json!({"token": token, "type": platform})).await;
     }
     let tokens = || {
-        let mut tokens: Vec<_> = fcm.asked().iter().map(|asked| body(asked)["message"]["token"].to_string()).collect();
+        let mut tokens: Vec<_> =
+            fcm.take_requests().iter().map(|received| body(received)["message"]["token"].to_string()).collect();
         tokens.sort();
         tokens.join(" ").replace('"', "")
     };
     let fates = async |count: usize| {
         let ended = async || {
-            let listed = stage.operator.does("message list --customer eva -o json").await;
+            let listed = fixture.operator.run("message list --customer eva -o json").await;
             let listed: serde_json::Value = listed.parse().unwrap();
             let states = listed["messages"].as_array()?.iter().filter_map(|message| message["state"].as_str());
             let mut states: Vec<_> = states.filter(|state| ["accepted", "failed"].contains(state)).collect();
@@ -85,23 +88,23 @@ async fn a_message_goes_to_the_latest_device_that_has_a_provider_or_to_all_of_th
         eventually("the messages have ended", ended).await
     };
 
-    assert_eq!(fate(&stage.send("eva", "all").await), "accepted");
-    assert_eq!((tokens(), apns.asked().len()), ("phone".to_owned(), 0));
+    assert_eq!(state_and_reason(&fixture.send("eva", "all").await), "accepted");
+    assert_eq!((tokens(), apns.take_requests().len()), ("phone".to_owned(), 0));
 
     // The tablet's app was uninstalled. That affects no other device.
-    apns.script(apns.answer("bad_address"));
-    stage.begin("eva", "everywhere").await;
+    apns.script(apns.sample_response("bad_address"));
+    fixture.trigger("eva", "everywhere").await;
     assert_eq!(fates(4).await, "accepted accepted accepted failed");
-    assert_eq!((tokens(), apns.asked().len()), ("old phone".to_owned(), 1));
-    let customer = stage.operator.does("customer get eva").await;
+    assert_eq!((tokens(), apns.take_requests().len()), ("old phone".to_owned(), 1));
+    let customer = fixture.operator.run("customer get eva").await;
     assert!(customer.contains("android") && !customer.contains("ios"), "{customer}");
 
     // A token that ends is that of the device which was tried, although another one is the latest.
-    fcm.script(fcm.answer("bad_address"));
-    stage.begin("eva", "all").await;
+    fcm.script(fcm.sample_response("bad_address"));
+    fixture.trigger("eva", "all").await;
     fates(5).await;
-    stage.begin("eva", "everywhere").await;
+    fixture.trigger("eva", "everywhere").await;
     fates(6).await;
     assert_eq!(tokens(), "old phone");
-    stage.operator.does("cluster check").await;
+    fixture.operator.run("cluster check").await;
 }

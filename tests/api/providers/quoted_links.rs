@@ -1,11 +1,11 @@
-//! A key with the role `read` gets no link that acts as the customer, whoever quotes it.
+//! Tests that a key with the role `read` gets no link that acts as the customer, even where a reply quotes it.
 
 use serde_json::json;
 
-use super::account::{Account, body};
+use super::account::{FakeAccount, body};
+use super::fixture::{PUBLIC_URL, ProviderFixture};
 use super::inbox::{admin_issues, key_by};
-use super::stage::{PUBLIC, Stage};
-use super::webhook::Webhook;
+use super::webhook::ProviderWebhook;
 use crate::harness::get;
 
 const DOCUMENTS: &str = r#"
@@ -27,31 +27,31 @@ const DRAFT: &str = r#"
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reader_gets_no_working_unsubscribe_link() {
-    let accounts = [Account::of("mailgun").await];
-    let stage = Stage::start(1, &accounts, "").await;
+    let accounts = [FakeAccount::start("mailgun").await];
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
     let [mailgun] = &accounts;
-    stage.operator.applies(DOCUMENTS).await;
-    stage.meet("ada", mailgun, &json!({})).await;
-    let mail = stage.send("ada", "mailgun").await.id;
-    let link = body(&mailgun.asked()[0])["text"].as_str().unwrap().trim().to_owned();
-    let token = link.strip_prefix(&format!("{PUBLIC}/unsubscribe/")).unwrap();
-    Webhook::reply(mailgun, "ada@example.org", &format!("Thanks > {link}")).unwrap().tell(&stage).await;
-    stage.send("ada", "bell").await;
-    stage.operator.does(&format!("event send ada --trait last_click={link}")).await;
+    fixture.operator.apply(DOCUMENTS).await;
+    fixture.add_customer("ada", mailgun, &json!({})).await;
+    let mail = fixture.send("ada", "mailgun").await.id;
+    let link = body(&mailgun.take_requests()[0])["text"].as_str().unwrap().trim().to_owned();
+    let token = link.strip_prefix(&format!("{PUBLIC_URL}/unsubscribe/")).unwrap();
+    ProviderWebhook::reply(mailgun, "ada@example.org", &format!("Thanks > {link}")).unwrap().deliver(&fixture).await;
+    fixture.send("ada", "bell").await;
+    fixture.operator.run(&format!("event send ada --trait last_click={link}")).await;
     let report =
         json!({"customer_id": "ada", "message_id": mail, "outcome": "MESSAGE_OUTCOME_BOUNCED", "detail": link});
-    let reported = stage.operator.post("/baton.v1.MessageService/ReportOutcome", &report.to_string()).await;
+    let reported = fixture.operator.post("/baton.v1.MessageService/ReportOutcome", &report.to_string()).await;
     assert_eq!(reported.status, 200, "{reported:?}");
 
-    let reader = admin_issues(&stage, "create reader --role read").await;
+    let reader = admin_issues(&fixture, "create reader --role read").await;
     let inbox = async |issuer| {
         let key = key_by(issuer, json!({"customer_id": "ada"})).await;
-        stage.visit(1, "/inbox", &["--oauth2-bearer", &key]).await.body
+        fixture.visit(1, "/inbox", &["--oauth2-bearer", &key]).await.body
     };
     let draft = json!({"customer_id": "ada", "template": "spy", "files": [{"name": "spy.yaml", "text": DRAFT}]});
     for (shown, expected) in [
-        (reader.does(&format!("message show ada {mail}")).await, "/unsubscribe/test"),
-        (reader.does("customer get ada").await, "/unsubscribe/hidden"),
+        (reader.run(&format!("message show ada {mail}")).await, "/unsubscribe/test"),
+        (reader.run("customer get ada").await, "/unsubscribe/hidden"),
         (
             reader.post("/baton.v1.CustomerService/Timeline", r#"{"customer_id": "ada"}"#).await.body,
             "/unsubscribe/hidden",
@@ -60,12 +60,12 @@ async fn a_reader_gets_no_working_unsubscribe_link() {
             reader.post("/baton.v1.DefinitionService/PreviewTemplate", &draft.to_string()).await.body,
             "unsubscribe hidden",
         ),
-        (get(stage.cluster.node(1).http(), "/console/customer?id=ada").await.unwrap().body, "/unsubscribe/hidden"),
+        (get(fixture.cluster.node(1).http(), "/console/customer?id=ada").await.unwrap().body, "/unsubscribe/hidden"),
         (inbox(&reader).await, "/unsubscribe/hidden"),
     ] {
         assert!(shown.contains(expected) && !shown.contains(&token[..22]), "{shown}");
     }
-    let server = admin_issues(&stage, "create server --role read,ingest").await;
+    let server = admin_issues(&fixture, "create server --role read,ingest").await;
     let shown = inbox(&server).await;
-    assert!(shown.contains(&format!("{PUBLIC}/unsubscribe/")) && !shown.contains("hidden"), "{shown}");
+    assert!(shown.contains(&format!("{PUBLIC_URL}/unsubscribe/")) && !shown.contains("hidden"), "{shown}");
 }

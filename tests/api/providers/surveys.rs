@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::account::{Account, body};
-use super::stage::{PUBLIC, Stage};
-use super::webhook::Webhook;
+use super::account::{FakeAccount, body};
+use super::fixture::{PUBLIC_URL, ProviderFixture};
+use super::webhook::ProviderWebhook;
 
 const DOCUMENTS: &str = r#"
 kind: Template
@@ -25,9 +25,9 @@ const NOISE: &str = "{kind: Channel, id: bell, type: inbox}\n---\n{kind: Templat
     {kind: Journey, id: noise, category: transactional, entry: {event: Noise, key: event.properties.number}, \
     steps: [{id: tell, message: {channel: bell, template: noise}}]}";
 
-async fn answers(stage: &Stage) -> Vec<Value> {
+async fn answers(fixture: &ProviderFixture) -> Vec<Value> {
     let request = json!({"customer_id": "ada"}).to_string();
-    let timeline = stage.operator.post("/baton.v1.CustomerService/Timeline", &request).await.json();
+    let timeline = fixture.operator.post("/baton.v1.CustomerService/Timeline", &request).await.json();
     let events = timeline["entries"].as_array().unwrap().iter().map(|entry| &entry["event"]);
     let answers = events.filter(|event| event["name"] == "Survey Answered").map(|event| &event["properties"]);
     answers.map(|it| json!([it["question"], it["answer"], it["comment"], it["journey"]])).collect()
@@ -35,49 +35,49 @@ async fn answers(stage: &Stage) -> Vec<Value> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_first_confirmed_link_answers() {
-    let accounts = [Account::of("resend").await];
-    let stage = Stage::start(3, &accounts, "").await;
+    let accounts = [FakeAccount::start("resend").await];
+    let fixture = ProviderFixture::start(3, &accounts, "").await;
     let [resend] = &accounts;
-    stage.operator.applies(&DOCUMENTS.replace("CHANNEL", "resend")).await;
-    stage.meet("ada", resend, &json!({})).await;
-    stage.send("ada", "resend").await;
-    let text = body(&resend.asked()[0])["text"].as_str().unwrap().replace(PUBLIC, "");
+    fixture.operator.apply(&DOCUMENTS.replace("CHANNEL", "resend")).await;
+    fixture.add_customer("ada", resend, &json!({})).await;
+    fixture.send("ada", "resend").await;
+    let text = body(&resend.take_requests()[0])["text"].as_str().unwrap().replace(PUBLIC_URL, "");
     let links: Vec<_> = text.split_whitespace().collect();
     assert_eq!(links.len(), 8, "{text}");
-    assert!(stage.visit(1, links[0], &[]).await.body.contains("You asked us for &lt;help&gt;"));
+    assert!(fixture.visit(1, links[0], &[]).await.body.contains("You asked us for &lt;help&gt;"));
 
-    assert!(stage.visit(2, links[6], &[]).await.body.contains("Your answer is 6"));
-    assert!(answers(&stage).await.is_empty(), "a scanner only follows the link");
+    assert!(fixture.visit(2, links[6], &[]).await.body.contains("Your answer is 6"));
+    assert!(answers(&fixture).await.is_empty(), "a scanner only follows the link");
     for forged in [&links[6][..links[6].len() - 4], &links[0].replace("/unsubscribe/", "/survey/")] {
-        assert_eq!(stage.visit(1, forged, &["--data", ""]).await.status, 404);
+        assert_eq!(fixture.visit(1, forged, &["--data", ""]).await.status, 404);
     }
-    stage.operator.applies(NOISE).await;
+    fixture.operator.apply(NOISE).await;
     let noise = (0..110)
         .map(|number| tests::events::track("ada", &format!("noise {number}"), "Noise", &json!({"number": number})));
-    stage.operator.client().ingest(noise.collect()).await;
-    let listed = async || stage.operator.does("message list --customer ada --limit 0").await.lines().count();
+    fixture.operator.client().ingest(noise.collect()).await;
+    let listed = async || fixture.operator.run("message list --customer ada --limit 0").await.lines().count();
     crate::harness::eventually("the question is behind a page of later messages", async || {
         (listed().await > 110).then_some(())
     })
     .await;
-    assert!(stage.visit(2, links[6], &["--data", "comment=Very+kind"]).await.body.contains("We have received"));
-    assert!(stage.visit(3, links[1], &["--data", ""]).await.body.contains("already answered"));
-    assert_eq!(answers(&stage).await, [json!(["effort", 6, "Very kind", "resend"])]);
+    assert!(fixture.visit(2, links[6], &["--data", "comment=Very+kind"]).await.body.contains("We have received"));
+    assert!(fixture.visit(3, links[1], &["--data", ""]).await.body.contains("already answered"));
+    assert_eq!(answers(&fixture).await, [json!(["effort", 6, "Very kind", "resend"])]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_number_in_a_reply_answers() {
-    let accounts = [Account::of("twilio").await];
-    let stage = Stage::start(1, &accounts, "").await;
+    let accounts = [FakeAccount::start("twilio").await];
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
     let [twilio] = &accounts;
-    stage.operator.applies(&DOCUMENTS.replace("CHANNEL", "twilio")).await;
-    stage.meet("ada", twilio, &json!({})).await;
-    stage.send("ada", "twilio").await;
+    fixture.operator.apply(&DOCUMENTS.replace("CHANNEL", "twilio")).await;
+    fixture.add_customer("ada", twilio, &json!({})).await;
+    fixture.send("ada", "twilio").await;
     for text in ["9", "2 too slow", "3"] {
-        Webhook::reply(twilio, "4915112345678", text).unwrap().tell(&stage).await;
+        ProviderWebhook::reply(twilio, "4915112345678", text).unwrap().deliver(&fixture).await;
     }
     assert_eq!(
-        (answers(&stage).await, stage.replies("ada").await.len()),
+        (answers(&fixture).await, fixture.replies("ada").await.len()),
         (vec![json!(["effort", 2, "too slow", "twilio"])], 3)
     );
 }

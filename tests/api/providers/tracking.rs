@@ -1,9 +1,9 @@
-//! Opens and clicks of mails.
+//! Tests open and click tracking for emails.
 
 use serde_json::json;
 
-use super::account::{Account, body};
-use super::stage::{PUBLIC, Stage, fresh};
+use super::account::{FakeAccount, body};
+use super::fixture::{PUBLIC_URL, ProviderFixture, unique_id};
 use crate::harness::{eventually, track};
 
 const DOCUMENTS: &str = r#"
@@ -19,22 +19,22 @@ track: {opens: true, clicks: true, consent: analytics}
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_has_consented_is_tracked_by_links_that_lead_nowhere_else() {
-    let accounts = [Account::of("resend").await];
-    let stage = Stage::start(1, &accounts, "").await;
+async fn consenting_customers_are_tracked_by_tamper_proof_links() {
+    let accounts = [FakeAccount::start("resend").await];
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
     let [resend] = &accounts;
-    stage.operator.applies(DOCUMENTS).await;
+    fixture.operator.apply(DOCUMENTS).await;
     let says = async |customer, status: &str| {
         let properties = json!({"purpose": "analytics", "status": status});
-        stage.ingest(vec![track(customer, &fresh(), "Consent Changed", &properties)]).await;
+        fixture.ingest(vec![track(customer, &unique_id(), "Consent Changed", &properties)]).await;
     };
     let links = async |customer| {
-        stage.meet(customer, resend, &json!({})).await;
-        stage.send(customer, "resend").await;
-        let mail = body(&resend.asked()[0]);
+        fixture.add_customer(customer, resend, &json!({})).await;
+        fixture.send(customer, "resend").await;
+        let mail = body(&resend.take_requests()[0]);
         assert_eq!(mail["text"], "https://shop.example/tea");
         let quoted = mail["html"].as_str().unwrap().split('"').filter(|text| text.starts_with("https://"));
-        quoted.map(|url| url.trim_start_matches(PUBLIC).to_owned()).collect::<Vec<_>>()
+        quoted.map(|url| url.trim_start_matches(PUBLIC_URL).to_owned()).collect::<Vec<_>>()
     };
     let [page, _] = &links("ben").await[..] else { panic!("no image without consent") };
     assert_eq!(page, "https://shop.example/thé?a=1&amp;b=2");
@@ -47,60 +47,67 @@ async fn who_has_consented_is_tracked_by_links_that_lead_nowhere_else() {
     let [page, unsubscribe, image] = &ada[..] else { panic!("{ada:?}") };
     assert!(unsubscribe.starts_with("/unsubscribe/") && !page.contains("shop"), "{ada:?}");
     for (link, words) in [(&withdrawn[0], &[][..]), (page, &["--head"])] {
-        let reply = stage.visit(1, link, words).await;
+        let reply = fixture.visit(1, link, words).await;
         assert_eq!((reply.status, reply.header("location")), (302, Some("https://shop.example/th%C3%A9?a=1&b=2")));
     }
-    let reply = stage.visit(1, image, &["--output", "/dev/null"]).await;
+    let reply = fixture.visit(1, image, &["--output", "/dev/null"]).await;
     assert_eq!((reply.header("content-type"), reply.header("cache-control")), (Some("image/gif"), Some("no-store")));
-    eventually("the open", async || stage.newest("ada").await.open_time).await;
-    assert_eq!((stage.newest("ada").await.click_time, stage.newest("cleo").await.click_time), (None, None));
+    eventually("the open", async || fixture.newest("ada").await.open_time).await;
+    assert_eq!((fixture.newest("ada").await.click_time, fixture.newest("cleo").await.click_time), (None, None));
 
-    stage.visit(1, page, &[]).await;
-    eventually("the click", async || stage.newest("ada").await.click_time).await;
-    let stats: serde_json::Value = stage.operator.does("journey stats resend --by step -o json").await.parse().unwrap();
+    fixture.visit(1, page, &[]).await;
+    eventually("the click", async || fixture.newest("ada").await.click_time).await;
+    let stats: serde_json::Value =
+        fixture.operator.run("journey stats resend --by step -o json").await.parse().unwrap();
     assert_eq!(
-        crate::figures::columns(&stats["rows"][1]["links"], &["name", "count"]),
+        crate::statistics::columns(&stats["rows"][1]["links"], &["name", "count"]),
         json!([["https://shop.example/thé", 1]])
     );
     let of_another_kind = unsubscribe.replace("/unsubscribe/", "/track/");
     for link in [&page[..page.len() - 4], &format!("{page}AAAA"), &of_another_kind] {
-        assert_eq!(stage.visit(1, link, &[]).await.status, 404, "{link}");
+        assert_eq!(fixture.visit(1, link, &[]).await.status, 404, "{link}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_mail_that_is_opened_again_and_again_is_noted_once() {
-    let accounts = [Account::of("resend").await];
-    let stage = Stage::start(1, &accounts, "").await;
-    stage.meet("ada", &accounts[0], &json!({})).await;
-    let message = stage.send("ada", "resend").await;
+async fn repeated_opens_are_recorded_once() {
+    let accounts = [FakeAccount::start("resend").await];
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
+    fixture.add_customer("ada", &accounts[0], &json!({})).await;
+    let message = fixture.send("ada", "resend").await;
     for _ in 0..3 {
-        stage.operator.does(&format!("message report ada {} opened", message.id)).await;
+        fixture.operator.run(&format!("message report ada {} opened", message.id)).await;
     }
-    assert_eq!(stage.operator.does("customer timeline ada").await.matches("reported as opened").count(), 1);
+    assert_eq!(fixture.operator.run("customer timeline ada").await.matches("reported as opened").count(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_channel_can_ignore_clicks_by_machines() {
-    let accounts = [Account::of("resend").await];
-    let stage = Stage::start(1, &accounts, "\n[clock]\ntest_start = '2026-03-02T09:00:00Z'").await;
+    let accounts = [FakeAccount::start("resend").await];
+    let fixture = ProviderFixture::start(1, &accounts, "\n[clock]\ntest_start = '2026-03-02T09:00:00Z'").await;
     let channel = "{kind: Channel, id: resend, type: email, providers: [resend], ignore_machines: true}";
-    stage.operator.applies(&format!("{DOCUMENTS}---\n{channel}")).await;
-    stage
+    fixture.operator.apply(&format!("{DOCUMENTS}---\n{channel}")).await;
+    fixture
         .ingest(vec![track("ada", "yes", "Consent Changed", &json!({"purpose": "analytics", "status": "granted"}))])
         .await;
-    stage.meet("ada", &accounts[0], &json!({})).await;
-    let id = stage.send("ada", "resend").await.id;
-    let link = body(&accounts[0].asked()[0])["html"].as_str().unwrap().split('"').nth(1).unwrap().replace(PUBLIC, "");
+    fixture.add_customer("ada", &accounts[0], &json!({})).await;
+    let id = fixture.send("ada", "resend").await.id;
+    let link = body(&accounts[0].take_requests()[0])["html"]
+        .as_str()
+        .unwrap()
+        .split('"')
+        .nth(1)
+        .unwrap()
+        .replace(PUBLIC_URL, "");
     let browser = ["--user-agent", "Mozilla/5.0 (X11; Linux x86_64) Firefox/140.0"];
 
-    assert_eq!(stage.visit(1, &link, &browser).await.status, 302);
-    eventually("the delivery", async || stage.newest("ada").await.deliver_time).await;
-    stage.operator.does(&format!("message report ada {id} clicked --machine")).await;
-    assert_eq!(stage.newest("ada").await.open_time, None);
-    assert_eq!(stage.operator.does("customer timeline ada").await.matches("(machine click)").count(), 1);
+    assert_eq!(fixture.visit(1, &link, &browser).await.status, 302);
+    eventually("the delivery", async || fixture.newest("ada").await.deliver_time).await;
+    fixture.operator.run(&format!("message report ada {id} clicked --machine")).await;
+    assert_eq!(fixture.newest("ada").await.open_time, None);
+    assert_eq!(fixture.operator.run("customer timeline ada").await.matches("(machine click)").count(), 1);
 
-    stage.operator.does("cluster advance-clock 2026-03-02T09:01:00Z").await;
-    stage.visit(1, &link, &browser).await;
-    eventually("the click", async || stage.newest("ada").await.click_time).await;
+    fixture.operator.run("cluster advance-clock 2026-03-02T09:01:00Z").await;
+    fixture.visit(1, &link, &browser).await;
+    eventually("the click", async || fixture.newest("ada").await.click_time).await;
 }

@@ -1,11 +1,14 @@
-//! Each opt-out route, followed by any two changes, on each channel. Every combination has its own customer on one node, and a publish,
-//! a split, a `kill -9` and a restore come between the two changes. Without `BATON_FULL`, the channels take turns.
+//! Each opt-out route, followed by any two changes, on each channel. Every combination has its own customer on one
+//! node, and a publish, a split, a `kill -9` and a restore come between the two changes. Without `BATON_FULL`, the
+//! channels take turns.
 
 use baton_wire::pb::v1 as pb;
 use futures::{StreamExt, stream};
 use serde_json::json;
 
-use super::shop::{CHANNELS, Shop, archive_settings, consent, event, recipients, subscription, traits, unique};
+use super::fixture::{
+    CHANNELS, RecipientFixture, archive_settings, consent, event, recipients, subscription, traits, unique,
+};
 
 /// Customers enter this before they opt out.
 const WELCOME: &str = "---
@@ -13,10 +16,10 @@ const WELCOME: &str = "---
   {id: wait, wait_for: {event: Shipped}}, {id: allow, consent: {add: ads}}, {id: subscribe, subscription: {add: offers}}]}
 ";
 
-const AT_ONCE: usize = 24;
+const CONCURRENCY: usize = 24;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Route {
+enum OptOutRoute {
     None,
     TopicEvent,
     AllTopicsEvent,
@@ -41,9 +44,9 @@ enum Change {
 }
 
 /// What may be sent: an offer, and a receipt. This model shares no code with Baton.
-fn permitted(route: Route, changes: &[Change]) -> [bool; 2] {
-    let mut is_address_banned = matches!(route, Route::Complaint | Route::Bounce | Route::Stop);
-    let mut has_opted_out = !matches!(route, Route::None | Route::Bounce);
+fn permitted(route: OptOutRoute, changes: &[Change]) -> [bool; 2] {
+    let mut is_address_banned = matches!(route, OptOutRoute::Complaint | OptOutRoute::Bounce | OptOutRoute::Stop);
+    let mut has_opted_out = !matches!(route, OptOutRoute::None | OptOutRoute::Bounce);
     for change in changes {
         match change {
             Change::None | Change::UndatedImport | Change::Step => {}
@@ -52,8 +55,13 @@ fn permitted(route: Route, changes: &[Change]) -> [bool; 2] {
             Change::ErasureAndReturn => {
                 is_address_banned = false;
                 // An opt-in to one topic is erased, whereas the opt-out from all topics is not.
-                has_opted_out |=
-                    matches!(route, Route::AllTopicsEvent | Route::ImportedList | Route::Complaint | Route::Stop);
+                has_opted_out |= matches!(
+                    route,
+                    OptOutRoute::AllTopicsEvent
+                        | OptOutRoute::ImportedList
+                        | OptOutRoute::Complaint
+                        | OptOutRoute::Stop
+                );
             }
         }
     }
@@ -63,7 +71,7 @@ fn permitted(route: Route, changes: &[Change]) -> [bool; 2] {
 #[derive(Debug)]
 struct Case {
     channel: &'static str,
-    route: Route,
+    route: OptOutRoute,
     changes: [Change; 2],
     id: String,
     address: String,
@@ -73,15 +81,16 @@ struct Case {
 async fn no_forbidden_message_arrives_and_every_permitted_one_does() {
     let settings = "delivery.bounces_percent_max = 100\ndelivery.complaints_percent_max = 100";
     let archive = tempfile::tempdir().unwrap();
-    let mut shop = Shop::with_settings(&format!("{settings}\n{}", archive_settings(&archive)), WELCOME).await;
+    let mut shop =
+        RecipientFixture::with_settings(&format!("{settings}\n{}", archive_settings(&archive)), WELCOME).await;
     let mut cases = cases();
     let begin = async |case: &mut Case| {
         case.opt_out(&shop).await;
         case.change(&shop, case.changes[0]).await;
     };
-    stream::iter(&mut cases).for_each_concurrent(AT_ONCE, |case| Box::pin(begin(case))).await;
-    shop.operator.applies("{kind: Topic, id: offers, name: Our offers, default: subscribed}").await;
-    shop.operator.does("cluster split --to-count 5 --wait").await;
+    stream::iter(&mut cases).for_each_concurrent(CONCURRENCY, |case| Box::pin(begin(case))).await;
+    shop.operator.apply("{kind: Topic, id: offers, name: Our offers, default: subscribed}").await;
+    shop.operator.run("cluster split --to-count 5 --wait").await;
     shop.crash().await;
     shop.restore("").await;
     shop.operator.release().await;
@@ -89,7 +98,7 @@ async fn no_forbidden_message_arrives_and_every_permitted_one_does() {
         case.change(&shop, case.changes[1]).await;
         case.faults(&shop).await
     };
-    let faults = stream::iter(&mut cases).map(|case| Box::pin(finish(case))).buffered(AT_ONCE).concat().await;
+    let faults = stream::iter(&mut cases).map(|case| Box::pin(finish(case))).buffered(CONCURRENCY).concat().await;
     assert!(faults.is_empty(), "{} faults in {} combinations:\n{}", faults.len(), cases.len(), faults.join("\n"));
 }
 
@@ -105,22 +114,22 @@ fn cases() -> Vec<Case> {
         Change::OptIn,
     ];
     let routes = [
-        Route::None,
-        Route::TopicEvent,
-        Route::AllTopicsEvent,
-        Route::ConsentEvent,
-        Route::Support,
-        Route::Link,
-        Route::ImportedList,
-        Route::Complaint,
-        Route::Bounce,
-        Route::Stop,
+        OptOutRoute::None,
+        OptOutRoute::TopicEvent,
+        OptOutRoute::AllTopicsEvent,
+        OptOutRoute::ConsentEvent,
+        OptOutRoute::Support,
+        OptOutRoute::Link,
+        OptOutRoute::ImportedList,
+        OptOutRoute::Complaint,
+        OptOutRoute::Bounce,
+        OptOutRoute::Stop,
     ];
     let mut cases = Vec::new();
     for route in routes {
         let channels = match route {
-            Route::Stop => &CHANNELS[1..3],
-            Route::ImportedList | Route::Complaint | Route::Bounce => &CHANNELS[..4],
+            OptOutRoute::Stop => &CHANNELS[1..3],
+            OptOutRoute::ImportedList | OptOutRoute::Complaint | OptOutRoute::Bounce => &CHANNELS[..4],
             _ => &CHANNELS[..],
         };
         for (number, changes) in changes.into_iter().flat_map(|first| changes.map(|second| [first, second])).enumerate()
@@ -159,33 +168,36 @@ impl Case {
             .map(|event| pb::Event { historical, ..event })
     }
 
-    async fn opt_out(&mut self, shop: &Shop) {
+    async fn opt_out(&mut self, shop: &RecipientFixture) {
         shop.ingest([self.new_address(), consent(&self.id, "granted"), event(&self.id, "Signed Up", &json!({}))]).await;
         let Self { id, channel, address, .. } = &*self;
         let offer = async || shop.trigger(id, &format!("offer-{channel}")).await.remove(0);
         let (method, request) = match self.route {
-            Route::None => return,
-            Route::TopicEvent => return drop(shop.ingest([subscription(id, "offers", "unsubscribed")]).await),
-            Route::AllTopicsEvent => return drop(shop.ingest([subscription(id, "*", "unsubscribed")]).await),
-            Route::ConsentEvent => return drop(shop.ingest([consent(id, "denied")]).await),
-            Route::Link => return drop(shop.follow(&offer().await, Some("List-Unsubscribe=One-Click")).await),
-            Route::Support => (
+            OptOutRoute::None => return,
+            OptOutRoute::TopicEvent => return drop(shop.ingest([subscription(id, "offers", "unsubscribed")]).await),
+            OptOutRoute::AllTopicsEvent => return drop(shop.ingest([subscription(id, "*", "unsubscribed")]).await),
+            OptOutRoute::ConsentEvent => return drop(shop.ingest([consent(id, "denied")]).await),
+            OptOutRoute::Link => return drop(shop.follow(&offer().await, Some("List-Unsubscribe=One-Click")).await),
+            OptOutRoute::Support => (
                 "Customer/UpdateContact",
                 json!({"customer_id": id, "unsubscribe": "offers", "by": "sam", "reason": "asked", "request_id": id}),
             ),
-            Route::ImportedList => {
+            OptOutRoute::ImportedList => {
                 let row = json!({"address": address, "channel_type": channel, "cause": "unsubscribe"});
                 ("Suppression/Import", json!({"suppressions": [row], "by": "sam", "name": "list.csv"}))
             }
-            Route::Complaint | Route::Bounce => {
-                let outcome =
-                    if self.route == Route::Bounce { "MESSAGE_OUTCOME_BOUNCED" } else { "MESSAGE_OUTCOME_COMPLAINED" };
+            OptOutRoute::Complaint | OptOutRoute::Bounce => {
+                let outcome = if self.route == OptOutRoute::Bounce {
+                    "MESSAGE_OUTCOME_BOUNCED"
+                } else {
+                    "MESSAGE_OUTCOME_COMPLAINED"
+                };
                 (
                     "Message/ReportOutcome",
                     json!({"customer_id": id, "message_id": offer().await.id, "outcome": outcome}),
                 )
             }
-            Route::Stop => (
+            OptOutRoute::Stop => (
                 "Message/SetOptOut",
                 json!({"channel_type": channel, "phone": address, "opt_out": {"stopped": true, "by": "sam"}}),
             ),
@@ -193,7 +205,7 @@ impl Case {
         shop.call(method, &request).await;
     }
 
-    async fn change(&mut self, shop: &Shop, change: Change) {
+    async fn change(&mut self, shop: &RecipientFixture, change: Change) {
         match change {
             Change::None => {}
             Change::NewAddress => drop(shop.ingest([self.new_address()]).await),
@@ -225,7 +237,7 @@ impl Case {
         }
     }
 
-    async fn faults(&self, shop: &Shop) -> Vec<String> {
+    async fn faults(&self, shop: &RecipientFixture) -> Vec<String> {
         let mut faults = Vec::new();
         for (kind, is_permitted) in ["offer", "receipt"].into_iter().zip(permitted(self.route, &self.changes)) {
             let received = shop.trigger(&self.id, &format!("{kind}-{}", self.channel)).await;

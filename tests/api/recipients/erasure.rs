@@ -7,10 +7,10 @@ use baton_ports::record_store::{KeyRange, RecordStore};
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::engine::fjall::FjallStore;
 use serde_json::json;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::forensics::files_with;
 
-use super::shop::{Shop, consent, event, traits};
+use super::fixture::{RecipientFixture, consent, event, traits};
 
 const COPIES: &str = "---
 {kind: Template, id: invoice, subject: Invoice, text: '{{ context.mark }} due', cc: '{{ context.copies }}'}
@@ -22,7 +22,7 @@ const COPIES: &str = "---
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_the_receipt_no_call_and_no_file_has_an_address() {
-    let shop = Shop::start(COPIES).await;
+    let shop = RecipientFixture::start(COPIES).await;
     shop.ingest([
         traits("ada", &json!({"email": "zq-former@example.org", "phone": "(415) 555-0177"})),
         consent("ada", "granted"),
@@ -31,10 +31,10 @@ async fn after_the_receipt_no_call_and_no_file_has_an_address() {
     let offer = shop.trigger("ada", "offer-email").await.remove(0);
     shop.ingest([traits("ada", &json!({"email": "zq-current@example.org"}))]).await;
     shop.operator
-        .does("template send-test offer --customer ada --to zq-current@example.org --channel email --allow-missing")
+        .run("template send-test offer --customer ada --to zq-current@example.org --channel email --allow-missing")
         .await;
     for address in ["zq-former@example.org", "zq-copy@example.org", "+14155550177"] {
-        shop.operator.does(&format!("suppression add {address} --reason {address}")).await;
+        shop.operator.run(&format!("suppression add {address} --reason {address}")).await;
     }
     shop.ingest([event(
         "ada",
@@ -44,24 +44,24 @@ async fn after_the_receipt_no_call_and_no_file_has_an_address() {
     .await;
     let invoice = shop.received("ada", "invoice").await.remove(0);
     assert_eq!(invoice.cc, json!(["a@example.org", "b@example.org"]));
-    assert!(!shop.operator.does(&format!("message show ada {}", invoice.id)).await.contains("zq-copy"));
-    let desk = Caller::to(shop.cluster.node(1).socket()).with_key("create desk --role ingest").await;
+    assert!(!shop.operator.run(&format!("message show ada {}", invoice.id)).await.contains("zq-copy"));
+    let desk = TestCaller::new(shop.cluster.node(1).socket()).with_key("create desk --role ingest").await;
     let url = format!("http://{}/in/desk", tests::curl::public_address(shop.cluster.node(1).log()));
     assert_eq!(desk.curl(&url, &["--json", r#"{"type": 2, "email": "zq-current@example.org"}"#]).await.status, 200);
     let files = || files_with(&shop.cluster.node(1).home().join("data"), &["zq-former", "zq-current", "zq-copy"]);
     assert!(!files().is_empty());
     let views = ["suppression list", "cluster audit", "source show desk"];
     for view in views {
-        assert!(shop.operator.does(&format!("{view} -o json")).await.contains("zq-"), "{view}");
+        assert!(shop.operator.run(&format!("{view} -o json")).await.contains("zq-"), "{view}");
     }
 
-    shop.operator.does("customer erase ada --reason asked").await;
-    shop.operator.does("cluster scrub --wait").await;
+    shop.operator.run("customer erase ada --reason asked").await;
+    shop.operator.run("cluster scrub --wait").await;
     shop.follow(&offer, Some("wish=all")).await;
     let bounce = json!({"customer_id": "ada", "message_id": invoice.id, "outcome": "MESSAGE_OUTCOME_BOUNCED", "recipients": ["zq-current@example.org"]});
     shop.call("Message/ReportOutcome", &bounce).await;
     for view in views {
-        let shown = shop.operator.does(&format!("{view} -o json")).await;
+        let shown = shop.operator.run(&format!("{view} -o json")).await;
         assert!(!shown.contains("zq-") && !shown.contains("5550177"), "{view}: {shown}");
     }
     assert_eq!(files(), Vec::<PathBuf>::new());
@@ -69,36 +69,36 @@ async fn after_the_receipt_no_call_and_no_file_has_an_address() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_complaint_is_listed_after_its_customer_was_erased_or_merged() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     shop.join("primary").await;
     for (customer, command) in [("erased", "erase erased"), ("merged", "merge merged primary")] {
         shop.join(customer).await;
         let offer = shop.trigger(customer, "offer-email").await.remove(0);
-        shop.operator.does(&format!("customer {command} --reason asked")).await;
-        shop.operator.does(&format!("message report {customer} {} complained", offer.id)).await;
+        shop.operator.run(&format!("customer {command} --reason asked")).await;
+        shop.operator.run(&format!("message report {customer} {} complained", offer.id)).await;
         let again = format!("{customer}-again");
         shop.ingest([traits(&again, &json!({"email": offer.to})), consent(&again, "granted")]).await;
         assert!(shop.trigger(&again, "offer-email").await.is_empty(), "{customer}");
     }
-    shop.operator.does("customer allow erased").await;
+    shop.operator.run("customer allow erased").await;
     shop.ingest([traits("erased", &json!({"email": "new@example.org"})), consent("erased", "granted")]).await;
     assert!(shop.trigger("erased", "offer-email").await.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_is_not_erased_as_an_id_and_is_concealed_with_its_last_holder() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     shop.ingest(["ada", "twin"].map(|customer| traits(customer, &json!({"email": "shared@example.org"})))).await;
-    shop.operator.does("suppression add shared@example.org --reason asked").await;
-    let refusal = shop.operator.tries("customer erase shared@example.org --reason asked").await.unwrap_err();
+    shop.operator.run("suppression add shared@example.org --reason asked").await;
+    let refusal = shop.operator.try_run("customer erase shared@example.org --reason asked").await.unwrap_err();
     assert!(refusal.contains("is the address of ada, twin"), "{refusal}");
 
     let request = json!({"customer_id": "shared@example.org", "by": "sam", "reason": "asked"}).to_string();
     assert!(shop.operator.post("/baton.v1.CustomerService/Erase", &request).await.body.contains("ada, twin"));
 
     for (customer, is_readable) in [("twin", true), ("ada", false)] {
-        shop.operator.does(&format!("customer erase {customer} --reason asked")).await;
-        assert_eq!(shop.operator.does("suppression list").await.contains("shared@"), is_readable, "{customer}");
+        shop.operator.run(&format!("customer erase {customer} --reason asked")).await;
+        assert_eq!(shop.operator.run("suppression list").await.contains("shared@"), is_readable, "{customer}");
     }
 }
 
@@ -108,11 +108,11 @@ async fn an_inbox_key_ends_with_an_erasure() {
 {kind: Channel, id: app, type: inbox}
 ---
 {kind: Journey, id: news, category: transactional, entry: {event: News}, steps: [{id: send, message: {channel: app, template: note}}]}";
-    let shop = Shop::start(inbox).await;
+    let shop = RecipientFixture::start(inbox).await;
     let issue = async || shop.call("Inbox/CreateKey", &json!({"customer_id": "ada"})).await["inbox_key"].clone();
     let old = issue().await;
-    shop.operator.does("customer erase ada --reason asked").await;
-    shop.operator.does("customer allow ada").await;
+    shop.operator.run("customer erase ada --reason asked").await;
+    shop.operator.run("customer allow ada").await;
     shop.trigger("ada", "News").await;
     for (key, messages) in [(old, 0), (issue().await, 1)] {
         let inbox = shop.call("Inbox/List", &json!({"inbox_key": key})).await;
@@ -122,10 +122,10 @@ async fn an_inbox_key_ends_with_an_erasure() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_customer_with_corrupt_rows_can_be_erased() {
-    let mut shop = Shop::start("").await;
+    let mut shop = RecipientFixture::start("").await;
     shop.join("zq-ada").await;
     // After this checkpoint, the log does not write the rows again.
-    shop.operator.does("cluster scrub --wait").await;
+    shop.operator.run("cluster scrub --wait").await;
     let node = shop.cluster.node_mut(1);
     let data = node.home().join("data");
     node.stop().await.unwrap();
@@ -140,9 +140,9 @@ async fn a_customer_with_corrupt_rows_can_be_erased() {
     drop(store);
     node.start().unwrap();
     node.wait_until_ready(Duration::from_mins(1)).await.unwrap();
-    assert!(shop.operator.tries("customer get zq-ada").await.is_err());
+    assert!(shop.operator.try_run("customer get zq-ada").await.is_err());
 
-    shop.operator.does("customer erase zq-ada --reason asked").await;
-    shop.operator.does("cluster scrub --wait").await;
+    shop.operator.run("customer erase zq-ada --reason asked").await;
+    shop.operator.run("cluster scrub --wait").await;
     assert_eq!(files_with(&data, &["zq-ada"]), Vec::<PathBuf>::new());
 }

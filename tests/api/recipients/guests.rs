@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::shop::{Shop, consent, event, recipients, subscription, traits, with_traits};
+use super::fixture::{RecipientFixture, consent, event, recipients, subscription, traits, with_traits};
 
 const FORMS: &str = "---
 {kind: Journey, id: address, category: service, entry: {event: Form Sent}, steps: [{id: set, update_profile: {set: {email: context.email}}}]}
@@ -17,8 +17,8 @@ const FORMS: &str = "---
   steps: [{id: send, message: {channel: email, template: invoice, vars: {name: customer.traits.name}}}]}
 ";
 
-async fn shared_browser() -> Shop {
-    let shop = Shop::start(FORMS).await;
+async fn shared_browser() -> RecipientFixture {
+    let shop = RecipientFixture::start(FORMS).await;
     shop.join("owner").await;
     shop.ingest([traits("owner", &json!({"name": "Ada", "phone": "+14155550101"}))]).await;
     shop.sign_in("owner", "v7").await;
@@ -59,7 +59,7 @@ async fn steps_and_traits_have_only_the_trust_of_their_event() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sign_in_takes_neither_a_strangers_receipt_nor_their_consent() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     shop.respond_with(503);
     shop.ingest([
         traits("owner", &json!({"email": "owner@example.org", "name": "Ada"})),
@@ -78,8 +78,8 @@ async fn a_sign_in_takes_neither_a_strangers_receipt_nor_their_consent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_visitor_does_not_lift_the_unsubscribe_of_an_address() {
-    let shop = Shop::start("").await;
-    shop.operator.does("suppression add ada@example.org --cause unsubscribe --reason asked").await;
+    let shop = RecipientFixture::start("").await;
+    shop.operator.run("suppression add ada@example.org --cause unsubscribe --reason asked").await;
     let form = [
         traits("anonymous:v7", &json!({"email": "ada@example.org"})),
         consent("anonymous:v7", "granted"),
@@ -95,7 +95,7 @@ async fn a_guest_who_identifies_first_neither_reads_the_customers_rules_nor_ends
     let journey = "{kind: Journey, id: parcel, category: transactional, entry: {event: Packed}, exit: [{event: Cancelled}], steps: [
   {id: who, branch: {cases: [{when: \"customer.traits.name == 'Ada'\", then: wait}], else: send}},
   {id: wait, wait_for: {event: Shipped}}, {id: send, message: {channel: email, template: note}}]}";
-    shop.operator.applies(journey).await;
+    shop.operator.apply(journey).await;
     shop.ingest([event("owner", "Packed", &json!({"mark": "own"}))]).await;
     shop.ingest([traits("anonymous:v7", &json!({"email": "guest@example.org"}))]).await;
     assert_eq!(recipients(&shop.trigger("anonymous:v7", "Packed").await), ["guest@example.org"]);
@@ -110,7 +110,7 @@ async fn a_guest_who_identifies_first_neither_reads_the_customers_rules_nor_ends
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_customer_with_only_a_phone_number_does_not_get_a_visitors_email_address() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     shop.ingest([
         traits("owner", &json!({"phone": "+14155550101"})),
         traits("anonymous:v7", &json!({"email": "guest@example.org"})),

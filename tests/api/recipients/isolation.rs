@@ -1,14 +1,14 @@
 //! Neither a campaign nor attachments keep a login code from its recipient.
 
 use serde_json::json;
-use tests::stand_in::{StandIn, Told};
+use tests::fake_http::{FakeHttpServer, FakeResponse};
 use tests::waiting::eventually;
 
-use super::shop::{Shop, consent, event, recipients, traits};
+use super::fixture::{RecipientFixture, consent, event, recipients, traits};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_campaigns_complaints_pause_only_marketing() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     let events = (0..200).map(|number| number.to_string()).flat_map(|id| {
         [
             traits(&id, &json!({"email": format!("{id}@example.org")})),
@@ -22,10 +22,10 @@ async fn a_campaigns_complaints_pause_only_marketing() {
     for offer in &offers[..5] {
         let customer = offer.to.trim_end_matches("@example.org");
         shop.received(customer, "sale").await;
-        shop.operator.does(&format!("message report {customer} {} complained", offer.id)).await;
+        shop.operator.run(&format!("message report {customer} {} complained", offer.id)).await;
     }
     eventually("the pause", async || {
-        shop.operator.does("cluster kill-switch").await.contains("reputation").then_some(())
+        shop.operator.run("cluster kill-switch").await.contains("reputation").then_some(())
     })
     .await;
 
@@ -36,7 +36,7 @@ async fn a_campaigns_complaints_pause_only_marketing() {
     assert!(shop.received_so_far("late").is_empty());
 }
 
-async fn with_files(files: &StandIn) -> Shop {
+async fn with_files(files: &FakeHttpServer) -> RecipientFixture {
     let origin = files.origin();
     let settings = format!("delivery.providers.files = {{type = 'call', hosts = ['{origin}'], timeout_seconds = 60}}");
     let documents = "---
@@ -44,15 +44,19 @@ async fn with_files(files: &StandIn) -> Shop {
   attachments: [{url: 'ORIGIN/{{ customer.id }}', name: invoice.pdf, provider: files}]}
 ---
 {kind: Journey, id: invoice, category: transactional, entry: {event: Invoiced}, steps: [{id: send, message: {channel: email, template: invoice}}]}";
-    Shop::with_settings(&settings, &documents.replace("ORIGIN", &origin)).await
+    RecipientFixture::with_settings(&settings, &documents.replace("ORIGIN", &origin)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sign_in_page_is_not_attached_as_a_pdf() {
-    let files =
-        StandIn::start(|_| Told { status: 200, body: "\n<!DOCTYPE html><form>".to_owned(), ..Told::default() }).await;
+    let files = FakeHttpServer::start(|_| FakeResponse {
+        status: 200,
+        body: "\n<!DOCTYPE html><form>".to_owned(),
+        ..FakeResponse::default()
+    })
+    .await;
     let shop = with_files(&files).await;
     shop.join("ada").await;
     assert!(shop.trigger("ada", "Invoiced").await.is_empty());
-    assert!(shop.operator.does("message list --customer ada -o json").await.contains("an HTML page"));
+    assert!(shop.operator.run("message list --customer ada -o json").await.contains("an HTML page"));
 }

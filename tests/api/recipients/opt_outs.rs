@@ -4,11 +4,11 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::waiting::eventually;
 
-use super::shop::{Shop, TIMEOUT, consent, event, recipients, subscription, traits};
+use super::fixture::{RecipientFixture, TIMEOUT, consent, event, recipients, subscription, traits};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_reverses_an_opt_out_only_with_a_later_date_and_counts_its_conflicts() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     let rows = [
         ("undated", None),
         ("older", Some(2019)),
@@ -31,12 +31,12 @@ async fn an_import_reverses_an_opt_out_only_with_a_later_date_and_counts_its_con
         let properties = json!({"topic": "offers", "status": "subscribed"});
         lines.push(json!({"customer_id": customer, "name": "Subscription Changed", "timestamp": timestamp, "properties": properties}).to_string());
     }
-    shop.operator.does("suppression add listed@example.org --cause unsubscribe --reason asked").await;
+    shop.operator.run("suppression add listed@example.org --cause unsubscribe --reason asked").await;
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("list.jsonl");
     std::fs::write(&file, lines.join("\n")).unwrap();
 
-    let summary = shop.operator.does(&format!("event import {}", file.display())).await;
+    let summary = shop.operator.run(&format!("event import {}", file.display())).await;
     assert!(summary.contains("5 conflicts with an opt-out"), "{summary}");
     for (customer, _) in rows {
         assert_eq!(shop.trigger(customer, "offer-email").await.len(), usize::from(customer == "newer"), "{customer}");
@@ -51,7 +51,7 @@ async fn a_step_counts_from_the_reply_that_it_waited_for_and_can_undo_its_own_op
 ---
 {kind: Journey, id: snooze, category: service, entry: {event: Snoozed}, steps: [{id: leave, subscription: {remove: offers}},
   {id: wait, wait_for: {event: Month Ended}}, {id: add, subscription: {add: offers}}]}";
-    let shop = Shop::start(journeys).await;
+    let shop = RecipientFixture::start(journeys).await;
     let table: [(&str, &[&str], usize); 3] = [
         ("replies", &["Asked", "no", "Message Received"], 1),
         ("snoozes", &["Snoozed", "Month Ended"], 1),
@@ -73,7 +73,7 @@ async fn a_step_counts_from_the_reply_that_it_waited_for_and_can_undo_its_own_op
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_profile_accepts_an_opt_out() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     shop.join("ada").await;
     for (number, size) in [14, 14, 14].into_iter().chain((0..14).rev()).enumerate() {
         // Those that no longer fit are rejected.
@@ -85,34 +85,34 @@ async fn a_full_profile_accepts_an_opt_out() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_opt_out_at_a_former_address_follows_only_the_person_who_made_it() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     for customer in ["complains", "moves"] {
         shop.join(customer).await;
         let offer = shop.trigger(customer, "offer-email").await.remove(0);
         shop.ingest([traits(customer, &json!({"email": format!("{customer}@example.com")}))]).await;
         if customer == "complains" {
-            shop.operator.does(&format!("message report complains {} complained", offer.id)).await;
+            shop.operator.run(&format!("message report complains {} complained", offer.id)).await;
         }
     }
-    shop.operator.does("suppression add moves@example.org --reason successor").await;
+    shop.operator.run("suppression add moves@example.org --reason successor").await;
     assert!(shop.trigger("complains", "offer-email").await.is_empty());
     assert_eq!(recipients(&shop.trigger("moves", "offer-email").await), ["moves@example.com"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_unsubscribe_through_the_same_message_counts() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     shop.join("ada").await;
     let report = format!("message report ada {} unsubscribed", shop.trigger("ada", "offer-email").await[0].id);
-    shop.operator.does(&report).await;
+    shop.operator.run(&report).await;
     shop.ingest([subscription("ada", "offers", "subscribed")]).await;
-    shop.operator.does(&report).await;
+    shop.operator.run(&report).await;
     assert!(shop.trigger("ada", "offer-email").await.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_offer_with_an_unknown_outcome_is_retried_only_with_the_primarys_consent() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     shop.respond_with(TIMEOUT);
     for customer in ["granted", "denied"] {
         let visitor = format!("anonymous:{customer}");
@@ -133,10 +133,10 @@ async fn an_offer_with_an_unknown_outcome_is_retried_only_with_the_primarys_cons
 
 #[tokio::test(flavor = "multi_thread")]
 async fn turning_merging_on_keeps_the_opt_outs_and_erasures_of_visitors() {
-    let shop = Shop::with_settings("", "").await;
+    let shop = RecipientFixture::with_settings("", "").await;
     shop.ingest(["v1", "v2", "v3"].map(|visitor| subscription(visitor, "offers", "unsubscribed"))).await;
-    shop.operator.does("customer erase v3 --reason asked").await;
-    shop.operator.does("cluster settings --merge on").await;
+    shop.operator.run("customer erase v3 --reason asked").await;
+    shop.operator.run("cluster settings --merge on").await;
 
     for (visitor, offers) in [("anonymous:v1", 0), ("anonymous:new", 1)] {
         shop.ingest([traits(visitor, &json!({"email": "visitor@example.org"})), consent(visitor, "granted")]).await;
@@ -145,24 +145,24 @@ async fn turning_merging_on_keeps_the_opt_outs_and_erasures_of_visitors() {
     shop.join("ada").await;
     shop.sign_in("ada", "v2").await;
     assert!(shop.trigger("ada", "offer-email").await.is_empty());
-    assert!(shop.operator.tries("event send anonymous:v3 Viewed").await.unwrap_err().contains("erased"));
+    assert!(shop.operator.try_run("event send anonymous:v3 Viewed").await.unwrap_err().contains("erased"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lookup_finds_a_number_as_the_list_matches_it() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     shop.ingest(
         [("fritz", "DE"), ("franz", "AT")]
             .map(|(id, country)| traits(id, &json!({"phone": "0151 12345678", "country": country}))),
     )
     .await;
-    let found = shop.operator.does("customer find +4915112345678").await;
+    let found = shop.operator.run("customer find +4915112345678").await;
     assert!(found.contains("fritz") && !found.contains("franz"), "{found}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn neither_a_publish_nor_an_undated_import_reverses_an_opt_out_through_a_step() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     shop.join("ada").await;
     shop.ingest([subscription("ada", "offers", "unsubscribed")]).await;
     let journeys = "{kind: Segment, id: all, rule: 'has(customer.traits.email)'}
@@ -172,30 +172,30 @@ async fn neither_a_publish_nor_an_undated_import_reverses_an_opt_out_through_a_s
 ---
 {kind: Journey, id: welcome, category: service, entry: {event: Joined},
   steps: [{id: add, subscription: {add: offers}}, {id: wait, delay: {for: 1h}}]}";
-    shop.operator.applies(journeys).await;
+    shop.operator.apply(journeys).await;
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("list.jsonl");
     std::fs::write(&file, r#"{"customer_id": "ada", "name": "Joined"}"#).unwrap();
-    shop.operator.does(&format!("event import {}", file.display())).await;
+    shop.operator.run(&format!("event import {}", file.display())).await;
     eventually("both entries", async || shop.customer("ada").await.filter(|ada| ada.enrolments.len() == 2)).await;
     assert!(shop.trigger("ada", "offer-email").await.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lift_ends_the_opt_out_of_its_own_address_alone_even_after_an_erasure() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     for customer in ["old", "new"] {
         shop.join(customer).await;
-        shop.operator.does(&format!("suppression add {customer}@example.org --reason asked")).await;
+        shop.operator.run(&format!("suppression add {customer}@example.org --reason asked")).await;
     }
     for command in
         ["customer erase new --reason asked", "customer allow new", "suppression lift new@example.org --reason asked"]
     {
-        shop.operator.does(command).await;
+        shop.operator.run(command).await;
     }
     shop.join("new").await;
     assert_eq!(shop.trigger("new", "offer-email").await.len(), 1);
-    shop.operator.does("customer merge old new --reason twice").await;
+    shop.operator.run("customer merge old new --reason twice").await;
     assert!(shop.trigger("new", "offer-email").await.is_empty());
 }
 
@@ -206,7 +206,7 @@ async fn a_double_opt_in_counts_after_a_merge_only_for_the_confirmed_address() {
 ---
 {kind: Journey, id: ask, category: transactional, entry: {event: Joined},
   steps: [{id: send, message: {channel: email, template: ask, confirm: {purpose: ads}}}]}";
-    let shop = Shop::start(confirmation).await;
+    let shop = RecipientFixture::start(confirmation).await;
     for (customer, confirmed, offers) in [("ada", "ada@example.org", 1), ("bob", "other@example.org", 0)] {
         let old = format!("{customer}-old");
         shop.join(customer).await;
@@ -215,7 +215,7 @@ async fn a_double_opt_in_counts_after_a_merge_only_for_the_confirmed_address() {
         let page = shop.follow(&request, None).await;
         let agreed = page.split(r#"name="agreed" value=""#).nth(1).unwrap().split('"').next().unwrap();
         shop.follow(&request, Some(&format!("agreed={agreed}"))).await;
-        shop.operator.does(&format!("customer merge {old} {customer} --reason twice")).await;
+        shop.operator.run(&format!("customer merge {old} {customer} --reason twice")).await;
         assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
     }
 }

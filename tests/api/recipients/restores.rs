@@ -4,25 +4,25 @@ use baton_client::Answer;
 use serde_json::{Value, json};
 use tests::waiting::{eventually, now};
 
-use super::shop::{Shop, archive_settings, consent, event, recipients, traits};
+use super::fixture::{RecipientFixture, archive_settings, consent, event, recipients, traits};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_supplement_brings_what_no_service_can_send_again() {
-    let folder = tempfile::tempdir().unwrap();
-    let backups = folder.path().display();
-    let mut shop = Shop::start("").await;
+    let directory = tempfile::tempdir().unwrap();
+    let backups = directory.path().display();
+    let mut shop = RecipientFixture::start("").await;
     for customer in ["ada", "ben", "cleo", "dan", "eve", "finn"] {
         shop.join(customer).await;
     }
     shop.ingest([traits("gus", &json!({"email": "gus@example.org"}))]).await;
     let supplement = format!("backup {backups} --supplement");
-    assert!(shop.operator.tries(&supplement).await.unwrap_err().contains("take one first"));
-    shop.operator.does(&format!("backup {backups}")).await;
+    assert!(shop.operator.try_run(&supplement).await.unwrap_err().contains("take one first"));
+    shop.operator.run(&format!("backup {backups}")).await;
     shop.follow(&shop.trigger("ada", "offer-email").await[0], Some("List-Unsubscribe=One-Click")).await;
-    shop.operator.does(&supplement).await;
+    shop.operator.run(&supplement).await;
     let undated = baton_wire::pb::v1::Event { historical: true, ..consent("ben", "granted") };
     shop.ingest([consent("ben", "denied"), undated, consent("gus", "granted")]).await;
-    shop.operator.does("suppression add cleo@example.org --reason asked").await;
+    shop.operator.run("suppression add cleo@example.org --reason asked").await;
     shop.call("Customer/Erase", &json!({"customer_id": "dan", "by": "sam", "reason": "asked"})).await;
     shop.call(
         "Customer/Merge",
@@ -30,12 +30,12 @@ async fn a_supplement_brings_what_no_service_can_send_again() {
     )
     .await;
     shop.until_merged("eve", "finn").await;
-    shop.operator.does(&supplement).await;
+    shop.operator.run(&supplement).await;
 
     for shard_count in [3, 2] {
         shop.replace(shard_count).await;
-        shop.operator.does("cluster kill-switch --everything --reason restored").await;
-        shop.operator.does(&format!("restore {backups}")).await;
+        shop.operator.run("cluster kill-switch --everything --reason restored").await;
+        shop.operator.run(&format!("restore {backups}")).await;
         shop.operator.release().await;
         shop.until_merged("eve", "finn").await;
         assert!(matches!(shop.client.ingest(vec![consent("dan", "granted")]).await[0], Answer::Rejected(_)));
@@ -48,26 +48,26 @@ async fn a_supplement_brings_what_no_service_can_send_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_that_may_have_left_become_unknown_and_are_resent_once() {
     let archive = tempfile::tempdir().unwrap();
-    let mut shop = Shop::with_settings(&archive_settings(&archive), "").await;
+    let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), "").await;
     shop.respond_with(503);
     for customer in ["ada", "ben"] {
         shop.join(customer).await;
     }
     shop.ingest([event("ada", "receipt-email", &json!({"mark": "before"}))]).await;
-    shop.operator.does("suppression add ben@example.org --reason asked").await;
+    shop.operator.run("suppression add ben@example.org --reason asked").await;
     shop.restore("").await;
     shop.respond_with(200);
     let release = format!("cluster release --failed-at {}", now());
-    assert!(shop.operator.does("cluster kill-switch --everything --off").await.contains("cluster release"));
+    assert!(shop.operator.run("cluster kill-switch --everything --off").await.contains("cluster release"));
     shop.ingest(["ada", "ben"].map(|customer| event(customer, "receipt-email", &json!({"mark": "after"})))).await;
-    let preview = shop.operator.does(&release).await;
+    let preview = shop.operator.run(&release).await;
     assert!(preview.contains("would send 1 message and drop 1"), "{preview}");
-    shop.operator.does(&format!("{release} --yes")).await;
+    shop.operator.run(&format!("{release} --yes")).await;
     assert_eq!(recipients(&shop.received("ada", "after").await), ["ada@example.org"]);
     assert!(shop.received_so_far("before").is_empty());
     for expected in ["sending again", "already resent"] {
         let output =
-            shop.operator.does("message resend --state unknown --journey receipt-email --reason restored").await;
+            shop.operator.run("message resend --state unknown --journey receipt-email --reason restored").await;
         assert!(output.contains(expected), "{output}");
         assert_eq!(shop.received("ada", "before").await.len(), 1);
     }
@@ -76,34 +76,35 @@ async fn messages_that_may_have_left_become_unknown_and_are_resent_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rehearsal_sends_and_archives_nothing() {
     let archive = tempfile::tempdir().unwrap();
-    let mut shop = Shop::with_settings(&archive_settings(&archive), "").await;
+    let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), "").await;
     shop.join("ada").await;
     shop.restore("--rehearsal").await;
     shop.crash().await;
     eventually("the customer is read", async || shop.customer("ada").await).await;
     let tested = shop
         .operator
-        .tries("template send-test note --allow-missing --customer ada --channel email --to ada@example.org")
+        .try_run("template send-test note --allow-missing --customer ada --channel email --to ada@example.org")
         .await;
     assert!(format!("{tested:?}").contains("rehearsal"), "{tested:?}");
     for release in ["cluster kill-switch --everything --off", &format!("cluster release --failed-at {} --yes", now())] {
-        assert!(shop.operator.tries(release).await.unwrap_err().contains("rehearsal cannot be released"));
+        assert!(shop.operator.try_run(release).await.unwrap_err().contains("rehearsal cannot be released"));
     }
     let listed: Value =
-        shop.operator.does(&format!("backup list {} -o json", archive.path().display())).await.parse().unwrap();
+        shop.operator.run(&format!("backup list {} -o json", archive.path().display())).await.parse().unwrap();
     assert_eq!(listed["archives"].as_array().unwrap().len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_erasure_during_the_catch_up_covers_a_visitor_whose_sign_in_is_only_stored() {
     let archive = tempfile::tempdir().unwrap();
-    let mut shop = Shop::with_settings(&format!("cluster.merge = 'on'\n{}", archive_settings(&archive)), "").await;
+    let mut shop =
+        RecipientFixture::with_settings(&format!("cluster.merge = 'on'\n{}", archive_settings(&archive)), "").await;
     shop.join("ada").await;
     shop.ingest([traits("anonymous:phone", &json!({"name": "Ada"}))]).await;
     shop.restore("").await;
     shop.ingest([baton_wire::pb::v1::Event { anonymous_id: "phone".to_owned(), ..traits("ada", &json!({})) }]).await;
     assert!(shop.customer("anonymous:phone").await.is_some());
-    shop.operator.does("customer erase ada --reason asked").await;
+    shop.operator.run("customer erase ada --reason asked").await;
     shop.operator.release().await;
     assert_eq!(shop.customer("anonymous:phone").await, None);
 }
@@ -111,7 +112,7 @@ async fn an_erasure_during_the_catch_up_covers_a_visitor_whose_sign_in_is_only_s
 #[tokio::test(flavor = "multi_thread")]
 async fn customers_whose_rows_arrive_in_several_pieces_keep_their_profiles() {
     let archive = tempfile::tempdir().unwrap();
-    let mut shop = Shop::with_settings(&archive_settings(&archive), "").await;
+    let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), "").await;
     let ids: Vec<_> = (0..100).map(|number| format!("c{number}")).collect();
     let for_all = |make: &dyn Fn(&str) -> _| ids.iter().map(|id| make(id)).collect::<Vec<_>>();
     shop.ingest(for_all(&|id| traits(id, &json!({"name": id})))).await;
@@ -124,7 +125,7 @@ async fn customers_whose_rows_arrive_in_several_pieces_keep_their_profiles() {
     for id in &ids {
         assert_eq!(shop.customer(id).await.unwrap().traits.unwrap().fields.len(), 2, "{id}");
     }
-    shop.operator.does("cluster check").await;
+    shop.operator.run("cluster check").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -133,7 +134,9 @@ async fn a_visitor_who_signed_in_and_ordered_during_the_outage_gets_no_reminder(
 {kind: Journey, id: cart, category: service, entry: {event: Cart}, exit: [{event: Ordered}], steps: [
   {id: wait, delay: {for: 2s}}, {id: send, message: {channel: email, template: note}}]}";
     let archive = tempfile::tempdir().unwrap();
-    let mut shop = Shop::with_settings(&format!("cluster.merge = 'on'\n{}", archive_settings(&archive)), journey).await;
+    let mut shop =
+        RecipientFixture::with_settings(&format!("cluster.merge = 'on'\n{}", archive_settings(&archive)), journey)
+            .await;
     shop.restore("").await;
     let release = format!("cluster release --failed-at {} --yes", now());
     for customer in ["ada", "ben"] {
@@ -149,7 +152,7 @@ async fn a_visitor_who_signed_in_and_ordered_during_the_outage_gets_no_reminder(
     shop.ingest([event("ada", "Ordered", &json!({}))]).await;
     // Both reminders become overdue.
     tokio::time::sleep(std::time::Duration::from_secs(3)).await;
-    shop.operator.does(&release).await;
+    shop.operator.run(&release).await;
     for customer in ["ada", "ben"] {
         shop.until_merged(&format!("anonymous:{customer}"), customer).await;
         shop.received(customer, "cart").await;

@@ -6,15 +6,15 @@ use futures::future::join_all;
 use serde_json::{Value, json};
 use tests::waiting::eventually;
 
-use super::shop::{Shop, TIMEOUT, archive_settings, event, traits};
+use super::fixture::{RecipientFixture, TIMEOUT, archive_settings, event, traits};
 
 const SEGMENT: &str = "---\n{kind: Segment, id: pro, rule: customer.traits.plan == 'pro'}";
 
-async fn json_of(shop: &Shop, words: &str) -> Value {
-    shop.operator.does(&format!("{words} -o json")).await.parse().unwrap()
+async fn json_of(shop: &RecipientFixture, words: &str) -> Value {
+    shop.operator.run(&format!("{words} -o json")).await.parse().unwrap()
 }
 
-async fn shard_ids(shop: &Shop) -> Vec<Value> {
+async fn shard_ids(shop: &RecipientFixture) -> Vec<Value> {
     json_of(shop, "cluster status").await["shards"]
         .as_array()
         .unwrap()
@@ -24,7 +24,7 @@ async fn shard_ids(shop: &Shop) -> Vec<Value> {
 }
 
 /// Every `step`th of 300 customers is in the segment.
-async fn set_plans(shop: &Shop, step: usize) {
+async fn set_plans(shop: &RecipientFixture, step: usize) {
     let plan = |number: usize| {
         traits(&format!("c{number}"), &json!({"plan": if number.is_multiple_of(step) { "pro" } else { "free" }}))
     };
@@ -33,32 +33,32 @@ async fn set_plans(shop: &Shop, step: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_counts_and_backups_are_complete_after_splits() {
-    let mut shop = Shop::start(SEGMENT).await;
+    let mut shop = RecipientFixture::start(SEGMENT).await;
     set_plans(&shop, 1).await;
     for number in 0..12 {
-        shop.operator.does(&format!("customer erase gone{number} --reason asked")).await;
+        shop.operator.run(&format!("customer erase gone{number} --reason asked")).await;
     }
     let members = shop.call("Customer/ListMembers", &json!({"segment": "pro", "page_size": 10})).await;
     let mut erasures = shop.call("Customer/ListErasures", &json!({"page_size": 1})).await;
 
-    let preview = shop.operator.does("cluster split --to-count 7 --dry-run").await;
+    let preview = shop.operator.run("cluster split --to-count 7 --dry-run").await;
     assert!(preview.contains("4 splits would copy") && preview.contains("shards 9, 10"), "{preview}");
-    assert_eq!(shop.operator.does("cluster operations").await, "no operations");
-    shop.operator.does("cluster split --to-count 7").await;
-    let folder = tempfile::tempdir().unwrap();
-    let backup = format!("backup {} --keep 1", folder.path().display());
+    assert_eq!(shop.operator.run("cluster operations").await, "no operations");
+    shop.operator.run("cluster split --to-count 7").await;
+    let directory = tempfile::tempdir().unwrap();
+    let backup = format!("backup {} --keep 1", directory.path().display());
     eventually("the splits end", async || {
         let is_done = shard_ids(&shop).await.len() == 7;
-        tokio::join!(shop.operator.does(&backup), set_plans(&shop, 2));
+        tokio::join!(shop.operator.run(&backup), set_plans(&shop, 2));
         set_plans(&shop, 3).await;
         is_done.then_some(())
     })
     .await;
     assert_eq!(shard_ids(&shop).await, [4, 5, 6, 7, 8, 9, 10]);
-    assert!(shop.operator.does("cluster audit").await.contains("shard 0 into shards 3 and 4"));
+    assert!(shop.operator.run("cluster audit").await.contains("shard 0 into shards 3 and 4"));
     assert!(
         shop.operator
-            .tries("cluster split 0")
+            .try_run("cluster split 0")
             .await
             .unwrap_err()
             .contains("shard 0 was already split into shards 3 and 4")
@@ -75,14 +75,14 @@ async fn lists_counts_and_backups_are_complete_after_splits() {
         erasures = shop.call("Customer/ListErasures", &json!({"page_size": 1, "page_token": token})).await;
     }
     assert_eq!((ids.len(), BTreeSet::from_iter(&ids).len()), (12, 12));
-    shop.operator.does("cluster scrub --wait").await;
+    shop.operator.run("cluster scrub --wait").await;
 
-    shop.operator.does(&backup).await;
+    shop.operator.run(&backup).await;
     for is_restored in [false, true] {
         if is_restored {
             // As many shards as the backup has, but with other slots.
             shop.replace(7).await;
-            shop.operator.does(&format!("restore {}", folder.path().display())).await;
+            shop.operator.run(&format!("restore {}", directory.path().display())).await;
         }
         assert_eq!(json_of(&shop, "segment list").await["segments"][0]["members"], 100);
         assert_eq!(json_of(&shop, "cluster check").await["customers"], 300);
@@ -97,7 +97,7 @@ async fn lists_counts_and_backups_are_complete_after_splits() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_throttled_split_can_be_cancelled_and_continues_after_a_crash() {
-    let mut shop = Shop::start("").await;
+    let mut shop = RecipientFixture::start("").await;
     let noise = |seed: u64| {
         (seed * 1_000..)
             .take(1_000)
@@ -108,21 +108,21 @@ async fn a_throttled_split_can_be_cancelled_and_continues_after_a_crash() {
         let large = |number| event(&format!("c{number}"), "Uploaded", &json!({"text": noise(number)}));
         shop.ingest((first..first + 100).map(large).collect::<Vec<_>>()).await;
     }
-    shop.operator.does("cluster throttle --snapshot-mib-per-second 1").await;
-    let until_copying = async |shop: &Shop| {
+    shop.operator.run("cluster throttle --snapshot-mib-per-second 1").await;
+    let until_copying = async |shop: &RecipientFixture| {
         eventually("the copy begins", async || {
-            shop.operator.does("cluster operations").await.contains("copying").then_some(())
+            shop.operator.run("cluster operations").await.contains("copying").then_some(())
         })
         .await;
     };
-    shop.operator.does("cluster split 1").await;
+    shop.operator.run("cluster split 1").await;
     until_copying(&shop).await;
-    assert!(shop.operator.does("cluster cancel 1").await.contains("cancelled"));
-    shop.operator.does("cluster split 1").await;
+    assert!(shop.operator.run("cluster cancel 1").await.contains("cancelled"));
+    shop.operator.run("cluster split 1").await;
     until_copying(&shop).await;
     shop.crash().await;
-    shop.operator.does("cluster throttle --snapshot-mib-per-second 0").await;
-    shop.operator.does("cluster watch 2").await;
+    shop.operator.run("cluster throttle --snapshot-mib-per-second 0").await;
+    shop.operator.run("cluster watch 2").await;
     shop.crash().await;
     assert_eq!(shard_ids(&shop).await, [0, 2, 5, 6]);
     assert_eq!(json_of(&shop, "cluster check").await["customers"], 1_500);
@@ -130,11 +130,11 @@ async fn a_throttled_split_can_be_cancelled_and_continues_after_a_crash() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hanging_provider_delays_a_split_and_loses_no_message() {
-    let shop = Shop::start("").await;
+    let shop = RecipientFixture::start("").await;
     shop.join("ada").await;
     shop.respond_with(TIMEOUT);
     shop.ingest([event("ada", "receipt-email", &json!({"mark": "slow"}))]).await;
-    shop.operator.does("cluster split --to-count 6 --wait").await;
+    shop.operator.run("cluster split --to-count 6 --wait").await;
     shop.respond_with(200);
     assert_eq!(shop.received("ada", "slow").await.len(), 1);
 }
@@ -142,10 +142,10 @@ async fn a_hanging_provider_delays_a_split_and_loses_no_message() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_archive_keeps_up_with_a_series_of_splits() {
     let archive = tempfile::tempdir().unwrap();
-    let mut shop = Shop::with_settings(&archive_settings(&archive), SEGMENT).await;
+    let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), SEGMENT).await;
     shop.operator.until_archived().await;
-    shop.operator.does("cluster split --to-count 1000").await;
-    shop.operator.does("cluster watch 1 2").await;
+    shop.operator.run("cluster split --to-count 1000").await;
+    shop.operator.run("cluster watch 1 2").await;
     set_plans(&shop, 3).await;
     shop.restore("").await;
     assert_eq!(json_of(&shop, "segment list").await["segments"][0]["members"], 100);

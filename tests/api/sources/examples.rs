@@ -3,14 +3,15 @@
 use serde_json::{Value, json};
 
 use super::{now, signature};
-use crate::harness::Shop;
+use crate::harness::IngressFixture;
 
-pub(super) const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../sources");
+pub(super) const EXAMPLES_DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../sources");
 
 /// The day of the oldest payload, which today would be too old.
 const OLDEST: &str = "2009-02-14T00:00:00Z";
 
-/// Each payload, in the order in which they are posted, with the customer, the name and the properties of its event. An identify has no name.
+/// Each payload, in the order in which they are posted, with the customer, the name and the properties of its event. An
+/// identify has no name.
 fn payloads() -> Value {
     let ticket = json!({"ticket_id": "5158"});
     json!([
@@ -44,10 +45,10 @@ fn payloads() -> Value {
 async fn each_payload_becomes_its_event() {
     let secrets =
         ["shopify", "stripe", "zendesk", "intercom"].map(|name| format!("sources.secrets.{name}.secret = 's'"));
-    let shop = Shop::start(1, &format!("{}\nclock.test_start = '{OLDEST}'", secrets.join("\n"))).await;
-    shop.operator.does(&format!("apply -f {FOLDER}")).await;
-    shop.operator.does("event send 70 --trait email=example@example.com").await;
-    shop.operator.does("event send bill --trait email=bill@bill.bill").await;
+    let shop = IngressFixture::start(1, &format!("{}\nclock.test_start = '{OLDEST}'", secrets.join("\n"))).await;
+    shop.operator.run(&format!("apply -f {EXAMPLES_DIRECTORY}")).await;
+    shop.operator.run("event send 70 --trait email=example@example.com").await;
+    shop.operator.run("event send bill --trait email=bill@bill.bill").await;
     for expected in payloads().as_array().unwrap() {
         let name = expected[0].as_str().unwrap();
         let (sender, topic) = name.split_once('/').unwrap();
@@ -66,17 +67,17 @@ async fn each_payload_becomes_its_event() {
         let event = shop.events(customer).await.pop().unwrap_or_default();
         assert_eq!(json!([name, customer, event["name"], event["properties"]]), *expected);
     }
-    assert!(shop.operator.does("customer find bob@biller.com").await.contains("shopify-706405506930370084"));
+    assert!(shop.operator.run("customer find bob@biller.com").await.contains("shopify-706405506930370084"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn variants_of_the_payloads_make_the_right_event_or_none() {
     let secrets =
         ["shopify", "stripe", "zendesk", "intercom"].map(|name| format!("sources.secrets.{name}.secret = 's'"));
-    let shop = Shop::start(1, &format!("{}\nclock.test_start = '{OLDEST}'", secrets.join("\n"))).await;
-    shop.operator.does(&format!("apply -f {FOLDER}")).await;
-    shop.operator.does("event send agent --trait email=admin219@email.com").await;
-    shop.operator.does("event send jon --trait email=jon@example.com").await;
+    let shop = IngressFixture::start(1, &format!("{}\nclock.test_start = '{OLDEST}'", secrets.join("\n"))).await;
+    shop.operator.run(&format!("apply -f {EXAMPLES_DIRECTORY}")).await;
+    shop.operator.run("event send agent --trait email=admin219@email.com").await;
+    shop.operator.run("event send jon --trait email=jon@example.com").await;
     let changed = "zendesk/ticket-status-changed";
     let requester = "zendesk-8447388090494";
     for (name, field, value, expected) in [
@@ -103,8 +104,10 @@ async fn variants_of_the_payloads_make_the_right_event_or_none() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shopify_reaches_guests_and_follows_their_consent() {
-    let shop = Shop::start(1, "sources.secrets.shopify.secret = 's'\nclock.test_start = '2026-03-02T09:00:00Z'").await;
-    shop.operator.does(&format!("apply -f {FOLDER}/shopify.yaml")).await;
+    let shop =
+        IngressFixture::start(1, "sources.secrets.shopify.secret = 's'\nclock.test_start = '2026-03-02T09:00:00Z'")
+            .await;
+    shop.operator.run(&format!("apply -f {EXAMPLES_DIRECTORY}/shopify.yaml")).await;
     let at = |minute: u8| format!("2026-03-02T08:{minute:02}:00Z");
     let hook = async |topic: &str, minute: u8, mut body: Value| {
         body["created_at"] = at(0).into();
@@ -113,9 +116,9 @@ async fn shopify_reaches_guests_and_follows_their_consent() {
         let headers = [signature("shopify", "s", &body, now()), vec![format!("X-Shopify-Topic: {topic}")]].concat();
         assert_eq!(shop.deliver("shopify", &headers, &body).await.json()["set_aside"], 0, "{topic} at {minute}");
     };
-    let has = async |customer: &str, words: &[&str]| {
-        let known = shop.operator.does(&format!("customer get {customer}")).await;
-        assert!(words.iter().all(|word| known.contains(word)), "{words:?}: {known}");
+    let has = async |customer: &str, args: &[&str]| {
+        let known = shop.operator.run(&format!("customer get {customer}")).await;
+        assert!(args.iter().all(|word| known.contains(word)), "{args:?}: {known}");
     };
     let guest = "shopify-guest-t1";
     let email = "gus@example.org";
@@ -126,7 +129,10 @@ async fn shopify_reaches_guests_and_follows_their_consent() {
     ticked["buyer_accepts_marketing"] = true.into();
     hook("checkouts/update", 2, ticked).await;
     has(guest, &[email]).await;
-    assert!(!shop.each(guest, "name").await.to_string().contains("Consent Changed"), "the box can still be unticked");
+    assert!(
+        !shop.event_fields(guest, "name").await.to_string().contains("Consent Changed"),
+        "the box can still be unticked"
+    );
     let consent = |state: &str, minute| json!({"state": state, "consent_updated_at": at(minute)});
     let changed = |state, minute| json!({"customer_id": 9, "email_address": email, "email_marketing_consent": consent(state, minute)});
     hook("customers_email_marketing_consent/update", 2, changed("subscribed", 2)).await;
@@ -138,7 +144,7 @@ async fn shopify_reaches_guests_and_follows_their_consent() {
     let timeless = json!({"state": "subscribed", "consent_updated_at": null});
     hook("customers/update", 5, json!({"id": 9, "email": email, "email_marketing_consent": timeless})).await;
     has(guest, &[email, "denied"]).await;
-    let names = shop.each(guest, "name").await.to_string();
+    let names = shop.event_fields(guest, "name").await.to_string();
     assert_eq!((names.matches("Checkout Started").count(), names.matches("Order Completed").count()), (1, 1));
 
     let buyer = json!({"id": 72, "email": "new@example.org"});
@@ -146,7 +152,7 @@ async fn shopify_reaches_guests_and_follows_their_consent() {
     hook("customers_marketing_consent/update", 7, json!({"id": 72, "sms_marketing_consent": consent("subscribed", 7)}))
         .await;
     has("shopify-72", &["new@example.org", "sms_marketing", "granted"]).await;
-    assert!(!shop.each("shopify-72", "name").await.to_string().contains("Checkout Started"));
+    assert!(!shop.event_fields("shopify-72", "name").await.to_string().contains("Checkout Started"));
 
     // One buyer becomes two customers with the same phone number.
     let twin = "shopify-guest-t3";
@@ -163,7 +169,7 @@ async fn shopify_reaches_guests_and_follows_their_consent() {
     has(twin, &["denied"]).await;
 
     // And with the same email address.
-    shop.operator.does(&format!("event send shopify-3 --trait email={email}")).await;
+    shop.operator.run(&format!("event send shopify-3 --trait email={email}")).await;
     hook("orders/create", 13, json!({"id": 2, "email": email, "customer": {"id": 3, "email": email}})).await;
-    assert!(shop.each("shopify-3", "name").await.to_string().contains("Order Completed"));
+    assert!(shop.event_fields("shopify-3", "name").await.to_string().contains("Order Completed"));
 }

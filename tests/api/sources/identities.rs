@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::harness::{Shop, eventually};
+use crate::harness::{IngressFixture, eventually};
 
 const ORDERS: &str =
     "{kind: Source, id: orders, webhook: {}, each: body, events: [{customer: item.user, event: Ordered, id: item.id}]}";
 
-impl Shop {
+impl IngressFixture {
     async fn deliver_with_key(&self, source: &str, more: Option<&str>, body: &Value) {
         let headers = [Some(format!("authorization: Bearer {}", self.key)), more.map(str::to_owned)];
         let headers: Vec<String> = headers.into_iter().flatten().collect();
@@ -20,27 +20,27 @@ impl Shop {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_id_counts_once_at_any_position_and_across_an_upgrade() {
-    let mut shop = Shop::start(1, "cluster.format_max = 7").await;
-    shop.operator.applies(ORDERS).await;
+    let mut shop = IngressFixture::start(1, "cluster.format_max = 7").await;
+    shop.operator.apply(ORDERS).await;
     let orders = |ids: &[u8]| ids.iter().map(|id| json!({"user": "ada", "id": id})).collect::<Value>();
     shop.deliver_with_key("orders", None, &orders(&[1, 2])).await;
-    let settings = shop.cluster.folder().join("node-1.toml");
+    let settings = shop.cluster.directory().join("node-1.toml");
     std::fs::write(&settings, std::fs::read_to_string(&settings).unwrap().replace("format_max = 7", "")).unwrap();
     shop.cluster.node_mut(1).restart().await.unwrap();
-    eventually("the format is 8", async || shop.operator.tries("suppression list").await.ok()).await;
+    eventually("the format is 8", async || shop.operator.try_run("suppression list").await.ok()).await;
     shop.address = tests::curl::public_address(shop.cluster.node(1).log());
     for ids in [&[1, 2][..], &[3, 4], &[4], &[5, 3, 5]] {
         shop.deliver_with_key("orders", None, &orders(ids)).await;
     }
     let expected = ["orders/0/0/1", "orders/0/1/2", "orders/0//3", "orders/0//4", "orders/0//5"];
-    assert_eq!(shop.each("ada", "message_id").await, json!(expected));
+    assert_eq!(shop.event_fields("ada", "message_id").await, json!(expected));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeated_opt_out_without_an_id_is_applied_and_a_retry_undoes_nothing() {
-    let shop = Shop::start(1, "").await;
+    let shop = IngressFixture::start(1, "").await;
     let line = "{customer: item.user, event: Subscription Changed, id: item.id, properties: {topic: {value: offers}, status: item.status}}";
-    shop.operator.applies(&format!("{{kind: Source, id: prefs, webhook: {{}}, each: body, events: [{line}]}}")).await;
+    shop.operator.apply(&format!("{{kind: Source, id: prefs, webhook: {{}}, each: body, events: [{line}]}}")).await;
     // Each word is a request: `-` unsubscribes, `+` subscribes.
     for (customer, requests, expected) in [
         ("again", "- + -", "unsubscribed"),
@@ -55,16 +55,16 @@ async fn a_repeated_opt_out_without_an_id_is_applied_and_a_retry_undoes_nothing(
             let key = (customer == "with-key").then(|| format!("idempotency-key: {request}"));
             shop.deliver_with_key("prefs", key.as_deref(), &request.chars().map(item).collect()).await;
         }
-        let known = shop.operator.does(&format!("customer get {customer}")).await;
+        let known = shop.operator.run(&format!("customer get {customer}")).await;
         assert!(known.contains(&format!(" {expected} since")), "{customer}: {known}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retry_does_not_renew_an_unsubscribe_from_all_that_has_an_exception() {
-    let shop = Shop::start(1, "").await;
+    let shop = IngressFixture::start(1, "").await;
     let line = "{customer: item.user, event: Subscription Changed, properties: item}";
-    shop.operator.applies(&format!("{{kind: Source, id: prefs, webhook: {{}}, each: body, events: [{line}]}}")).await;
+    shop.operator.apply(&format!("{{kind: Source, id: prefs, webhook: {{}}, each: body, events: [{line}]}}")).await;
     for (customer, status, events) in [("ada", "subscribed", 2), ("bo", "unsubscribed", 4)] {
         let item = |topic, status| json!({"user": customer, "topic": topic, "status": status});
         for _ in 0..2 {
@@ -76,22 +76,22 @@ async fn a_retry_does_not_renew_an_unsubscribe_from_all_that_has_an_exception() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_same_id_in_two_inner_lists_is_two_events() {
-    let shop = Shop::start(1, "").await;
+    let shop = IngressFixture::start(1, "").await;
     let fields = "each: [body, item.lines], events: [{customer: parent.user, event: Line, id: item.n}]";
-    shop.operator.applies(&format!("{{kind: Source, id: lines, webhook: {{}}, {fields}}}")).await;
+    shop.operator.apply(&format!("{{kind: Source, id: lines, webhook: {{}}, {fields}}}")).await;
     let order =
         |lines: &[u8]| json!({"user": "ada", "lines": lines.iter().map(|n| json!({"n": n})).collect::<Value>()});
     let both = json!([order(&[1]), order(&[1, 2])]);
     for body in [&both, &both, &json!([order(&[2])])] {
         shop.deliver_with_key("lines", None, body).await;
     }
-    assert_eq!(shop.each("ada", "message_id").await, json!(["lines/0//1", "lines/0/1.0/1", "lines/0//2"]));
+    assert_eq!(shop.event_fields("ada", "message_id").await, json!(["lines/0//1", "lines/0/1.0/1", "lines/0//2"]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_header_in_latin1_names_its_customer() {
-    let shop = Shop::start(1, "").await;
-    shop.operator.applies("{kind: Source, id: bus, webhook: {}, format: cloudevents}").await;
+    let shop = IngressFixture::start(1, "").await;
+    shop.operator.apply("{kind: Source, id: bus, webhook: {}, format: cloudevents}").await;
     for (id, subject, customer) in [(1, &b"Zo\xeb"[..], "Zoë"), (2, "Zoé".as_bytes(), "Zoé")] {
         let head = format!(
             "POST /in/bus HTTP/1.1\r\nHost: shop\r\nAuthorization: Bearer {}\r\nContent-Length: 0\r\n\
@@ -106,6 +106,6 @@ async fn a_header_in_latin1_names_its_customer() {
             (&status == b"HTTP/1.1 200").then_some(())
         };
         eventually("it is taken", is_taken).await;
-        assert_eq!(shop.each(customer, "name").await, json!(["Seen"]));
+        assert_eq!(shop.event_fields(customer, "name").await, json!(["Seen"]));
     }
 }

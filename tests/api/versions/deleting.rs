@@ -4,7 +4,7 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
 use super::{DOCUMENTS, enrol, operator, outline, sent_by, start};
-use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, identify, life, track};
+use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, eventually, identify, read_timeline, track};
 
 /// Each document but the journey `offer` and the source is used by another one.
 const LINKED: &str = "
@@ -44,12 +44,12 @@ steps:
   - {id: more, start_journey: {journey: next}}
 ";
 
-async fn live(node: &Node) -> u64 {
+async fn live(node: &NodeProcess) -> u64 {
     let stats = node.connection().journeys().get_stats(pb::GetStatsRequest::default()).await.unwrap();
     stats.into_inner().steps.iter().map(|step| step.live).sum()
 }
 
-async fn until_live(node: &Node, count: u64) {
+async fn until_live(node: &NodeProcess, count: u64) {
     eventually("the enrolments are counted", async || (live(node).await == count).then_some(())).await;
 }
 
@@ -75,20 +75,20 @@ async fn a_document_that_is_still_used_is_not_deleted() {
         ("Template offer", "Journey/offer"),
         ("Journey next", "Journey/offer"),
     ] {
-        let refused = operator.tries(&format!("delete {name}")).await.unwrap_err();
+        let refused = operator.try_run(&format!("delete {name}")).await.unwrap_err();
         has(&refused, &format!("{} is used by {user}", name.replace(' ', "/")));
     }
-    has(&operator.tries("delete journey ofer").await.unwrap_err(), "Journey `ofer` does not exist");
+    has(&operator.try_run("delete journey ofer").await.unwrap_err(), "Journey `ofer` does not exist");
 
     // An enrolment that finishes has its own templates, and needs everything else.
     enrol(&node, "ada").await;
     until_live(&node, 1).await;
-    has(&operator.does("delete journey offer").await, "version 2: 1 document deleted");
-    operator.does("delete template offer footer").await;
+    has(&operator.run("delete journey offer").await, "version 2: 1 document deleted");
+    operator.run("delete template offer footer").await;
     for name in
         ["Channel app", "Topic news", "Purpose ads", "Catalog teas", "Policy gap", "Segment others", "Journey next"]
     {
-        let refused = operator.tries(&format!("delete {name} --dry-run")).await.unwrap_err();
+        let refused = operator.try_run(&format!("delete {name} --dry-run")).await.unwrap_err();
         has(
             &refused,
             &format!(
@@ -97,8 +97,8 @@ async fn a_document_that_is_still_used_is_not_deleted() {
             ),
         );
     }
-    has(&operator.does("delete journey offer --running exit").await, "1 enrolment will exit");
-    operator.does("delete channel app").await;
+    has(&operator.run("delete journey offer --running exit").await, "1 enrolment will exit");
+    operator.run("delete channel app").await;
     until_live(&node, 0).await;
 }
 
@@ -108,14 +108,14 @@ async fn customers_finish_a_deleted_journey_and_its_statistics_remain() {
     apply(&node, DOCUMENTS).await;
     enrol(&node, "ada").await;
     until_live(&node, 1).await;
-    has(&operator(&node).does("delete journey course --dry-run").await, "would be deleted: 1 enrolment will finish");
+    has(&operator(&node).run("delete journey course --dry-run").await, "would be deleted: 1 enrolment will finish");
     assert_eq!(outline(&node, "course").await.state, "running");
     let deleted = operator(&node)
         .post("/baton.v1.DefinitionService/Delete", r#"{"names": ["Journey/course"], "by": "eve"}"#)
         .await;
     assert_eq!(deleted.status, 200, "{}", deleted.body);
-    has(&operator(&node).does("delete journey course").await, "the current version is still 2");
-    operator(&node).does("delete template note footer").await;
+    has(&operator(&node).run("delete journey course").await, "the current version is still 2");
+    operator(&node).run("delete template note footer").await;
     enrol(&node, "bob").await;
     node.kill().await;
     node.start_again().await;
@@ -123,19 +123,19 @@ async fn customers_finish_a_deleted_journey_and_its_statistics_remain() {
     let sent = sent_by(&node, "2026-01-02T10:00:00Z", 1).await;
     let operator = operator(&node);
     assert!(sent.len() == 1 && sent[0].contains("ada") && sent[0].contains("Hello, first footer"), "{sent:?}");
-    assert!(!operator.does("list").await.contains("course"));
+    assert!(!operator.run("list").await.contains("course"));
     assert_eq!(outline(&node, "course").await.state, "deleted");
-    has(&operator.does("journey stats course --by step").await, "tell");
-    has(&operator.does("customer explain ada --journey course").await, "completed");
-    has(&operator.tries("get journey course").await.unwrap_err(), "was deleted in version 2");
-    has(&operator.does("cluster audit").await, "deleted in version 2, enrolments finish");
+    has(&operator.run("journey stats course --by step").await, "tell");
+    has(&operator.run("customer explain ada --journey course").await, "completed");
+    has(&operator.try_run("get journey course").await.unwrap_err(), "was deleted in version 2");
+    has(&operator.run("cluster audit").await, "deleted in version 2, enrolments finish");
 
     // A rollback publishes the old texts again.
     let mut texts = Vec::new();
     for name in ["journey course", "template note", "template footer"] {
-        texts.push(operator.does(&format!("get {name} --version 1")).await);
+        texts.push(operator.run(&format!("get {name} --version 1")).await);
     }
-    operator.applies(&texts.join("\n---\n")).await;
+    operator.apply(&texts.join("\n---\n")).await;
     let again = outline(&node, "course").await;
     assert_eq!((again.state.as_str(), again.version, again.versions.len()), ("running", 4, 2));
 }
@@ -145,21 +145,21 @@ async fn customers_exit_even_if_the_id_is_published_again_at_once() {
     let node = start().await;
     apply(&node, DOCUMENTS).await;
     enrol(&node, "ada").await;
-    operator(&node).does("delete journey course --running exit --no-wait").await;
+    operator(&node).run("delete journey course --running exit --no-wait").await;
     apply(&node, DOCUMENTS).await;
     enrol(&node, "bob").await;
     let backups = node.sink().with_file_name("backups");
-    operator(&node).does(&format!("backup {}", backups.display())).await;
+    operator(&node).run(&format!("backup {}", backups.display())).await;
     let restored = start().await;
-    operator(&restored).does(&format!("restore {}", backups.display())).await;
+    operator(&restored).run(&format!("restore {}", backups.display())).await;
     for node in [node, restored] {
         let exited = async || {
-            let life = life(node.connection(), "ada").await;
-            life.verdicts("exited").first().map(|record| format!("{record:?}"))
+            let timeline = read_timeline(node.connection(), "ada").await;
+            timeline.verdicts("exited").first().map(|record| format!("{record:?}"))
         };
         has(&eventually("the idle customer exits", exited).await, "journey_deleted");
         until_live(&node, 1).await;
-        has(&operator(&node).tries("get journey course --version 2").await.unwrap_err(), "was deleted in version 2");
+        has(&operator(&node).try_run("get journey course --version 2").await.unwrap_err(), "was deleted in version 2");
     }
 }
 
@@ -175,35 +175,38 @@ async fn pruning_deletes_what_is_not_in_the_files_and_keeps_opt_outs() {
     accepted(node.connection(), events).await;
     let items = file.with_extension("csv");
     std::fs::write(&items, "id,name\ngreen,Green\nblack,Black\n").unwrap();
-    operator.does(&format!("catalog upload teas {}", items.display())).await;
+    operator.run(&format!("catalog upload teas {}", items.display())).await;
     let prune = format!("apply --prune -f {}", file.display());
 
     std::fs::write(&file, "# nothing").unwrap();
-    has(&operator.tries(&prune).await.unwrap_err(), "the files contain no documents");
+    has(&operator.try_run(&prune).await.unwrap_err(), "the files contain no documents");
     std::fs::write(&file, "{kind: Segment, id: others, rule: {not: {segment: pros}}}").unwrap();
-    has(&operator.tries(&prune).await.unwrap_err(), "Segment/pros is used by");
+    has(&operator.try_run(&prune).await.unwrap_err(), "Segment/pros is used by");
     std::fs::write(&file, "{kind: Topic, id: tips, default: subscribed}").unwrap();
-    let planned = operator.does(&format!("{prune} --dry-run")).await;
+    let planned = operator.run(&format!("{prune} --dry-run")).await;
     has(&planned, "Source/shop would be deleted");
     has(&planned, "deleting Catalog/teas also deletes its 2 uploaded items");
-    has(&operator.does(&prune).await, "version 2: 1 document published, 12 deleted");
-    has(&operator.does(&prune).await, "nothing changed");
-    assert_eq!(operator.does("list").await.lines().count(), 2);
-    let customer = async || operator.does("customer get ada -o json").await;
+    has(&operator.run(&prune).await, "version 2: 1 document published, 12 deleted");
+    has(&operator.run(&prune).await, "nothing changed");
+    assert_eq!(operator.run("list").await.lines().count(), 2);
+    let customer = async || operator.run("customer get ada -o json").await;
     eventually("the membership ends", async || (!customer().await.contains("pros")).then_some(())).await;
 
     apply(&node, LINKED).await;
-    assert!(!operator.does("catalog list teas").await.contains("Green"));
+    assert!(!operator.run("catalog list teas").await.contains("Green"));
     has(&customer().await, "unsubscribed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_is_deleted_while_older_nodes_may_run() {
-    let node =
-        Node::start_in(Node::folder(), ["env", "BATON__CLUSTER__FORMAT_MAX=7"].map(str::to_owned).into(), FILE_SINK)
-            .await;
+    let node = NodeProcess::start_in(
+        NodeProcess::directory(),
+        ["env", "BATON__CLUSTER__FORMAT_MAX=7"].map(str::to_owned).into(),
+        FILE_SINK,
+    )
+    .await;
     apply(&node, DOCUMENTS).await;
-    has(&operator(&node).tries("delete journey course").await.unwrap_err(), "requires data format 8");
+    has(&operator(&node).try_run("delete journey course").await.unwrap_err(), "requires data format 8");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -212,14 +215,14 @@ async fn a_deleted_segment_leaves_no_timer_for_a_customer_who_would_have_joined_
     let operator = operator(&node);
     apply(&node, "{kind: Segment, id: quiet, rule: {not: {did: {event: Enrolled, within: 1d}}}}").await;
     enrol(&node, "ada").await;
-    operator.does("delete segment quiet").await;
-    operator.does("cluster advance-clock 2026-01-05T00:00:00Z").await;
-    let timeline = operator.does("customer timeline ada").await;
+    operator.run("delete segment quiet").await;
+    operator.run("cluster advance-clock 2026-01-05T00:00:00Z").await;
+    let timeline = operator.run("customer timeline ada").await;
     assert!(!timeline.contains("2026-01-02"), "{timeline}");
 }
 
 /// The id of Ada's only message in that state, once there is one.
-async fn message(node: &Node, state: &str) -> String {
+async fn message(node: &NodeProcess, state: &str) -> String {
     let request =
         pb::ListMessagesRequest { customer_id: "ada".to_owned(), state: state.to_owned(), ..Default::default() };
     let listed = async || node.connection().messages().list(request.clone()).await.unwrap().into_inner().messages.pop();
@@ -238,10 +241,10 @@ async fn a_complaint_counts_after_its_channel_was_renamed() {
     let sent = message(&node, "accepted").await;
     until_live(&node, 0).await;
     apply(&node, &by_email.replace("app", "post")).await;
-    operator.does("delete channel app").await;
-    operator.does(&format!("message report ada {sent} complained")).await;
-    has(&operator.does("suppression list").await, "ada@example.org");
-    let customer = operator.does("customer get ada -o json").await;
+    operator.run("delete channel app").await;
+    operator.run(&format!("message report ada {sent} complained")).await;
+    has(&operator.run("suppression list").await, "ada@example.org");
+    let customer = operator.run("customer get ada -o json").await;
     assert!(customer.contains("complained") && customer.contains("post"), "{customer}");
 }
 
@@ -255,7 +258,7 @@ async fn a_catalog_is_in_use_even_if_only_a_template_has_changed() {
     enrol(&node, "ada").await;
     until_live(&node, 1).await;
     apply(&node, DOCUMENTS).await;
-    let refused = operator(&node).tries("delete catalog teas").await.unwrap_err();
+    let refused = operator(&node).try_run("delete catalog teas").await.unwrap_err();
     has(&refused, "Catalog/teas is used by enrolments or pending messages of Journey/course, version 2");
 }
 
@@ -266,18 +269,18 @@ async fn a_channel_is_in_use_until_a_retry_on_it_is_sent() {
     let documents = DOCUMENTS.replace("Hello", "{{ customer.nickname }}");
     apply(&node, &documents).await;
     enrol(&node, "ada").await;
-    operator.does("cluster advance-clock 2026-01-02T10:00:00Z").await;
+    operator.run("cluster advance-clock 2026-01-02T10:00:00Z").await;
     let failed = message(&node, "render_error").await;
     until_live(&node, 0).await;
     accepted(node.connection(), vec![identify("ada", "is", &json!({"nickname": "Ada"}))]).await;
-    operator.does("cluster kill-switch --channel app --for 1d --reason test").await;
-    operator.does(&format!("message retry ada {failed}")).await;
+    operator.run("cluster kill-switch --channel app --for 1d --reason test").await;
+    operator.run(&format!("message retry ada {failed}")).await;
     apply(&node, &documents.replace("app", "post")).await;
-    let refused = operator.tries("delete channel app").await.unwrap_err();
+    let refused = operator.try_run("delete channel app").await.unwrap_err();
     has(&refused, "Channel/app is used by enrolments or pending messages of Journey/course, version 1");
-    operator.does("cluster kill-switch --channel app --off").await;
+    operator.run("cluster kill-switch --channel app --off").await;
     message(&node, "accepted").await;
-    operator.does("delete channel app").await;
+    operator.run("delete channel app").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -296,12 +299,12 @@ async fn a_message_is_not_sent_again_without_a_document_that_it_uses() {
     until_live(&node, 0).await;
     apply(&node, DOCUMENTS).await;
     for name in ["Segment blocked", "Catalog teas"] {
-        operator.does(&format!("delete {name}")).await;
-        let refused = operator.tries(&resend).await.unwrap_err();
+        operator.run(&format!("delete {name}")).await;
+        let refused = operator.try_run(&resend).await.unwrap_err();
         has(&refused, &format!("it uses {}, which was deleted", name.replace(' ', "/")));
         apply(&node, &format!("{used}{DOCUMENTS}")).await;
     }
-    operator.does(&resend).await;
+    operator.run(&resend).await;
     sent_by(&node, "2026-01-02T10:00:01Z", 2).await;
 }
 
@@ -314,14 +317,14 @@ async fn a_pending_resend_is_cancelled_when_its_policy_was_deleted() {
     enrol(&node, "ada").await;
     sent_by(&node, "2026-01-02T10:00:00Z", 1).await;
     let resend = format!("message resend ada {} --reason asked", message(&node, "accepted").await);
-    operator.does("cluster kill-switch --channel app --for 1d --reason test").await;
+    operator.run("cluster kill-switch --channel app --for 1d --reason test").await;
     // What the deletion has ended does not count as a reference, and neither does a resend of it.
-    operator.does("delete journey course --running exit").await;
-    operator.does(&resend).await;
-    operator.does("delete policy gap").await;
-    operator.does("cluster kill-switch --channel app --off").await;
+    operator.run("delete journey course --running exit").await;
+    operator.run(&resend).await;
+    operator.run("delete policy gap").await;
+    operator.run("cluster kill-switch --channel app --off").await;
     message(&node, "cancelled").await;
-    has(&operator.tries(&resend).await.unwrap_err(), "it uses Policy/gap, which was deleted");
+    has(&operator.try_run(&resend).await.unwrap_err(), "it uses Policy/gap, which was deleted");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -330,8 +333,8 @@ async fn a_question_about_a_deleted_journey_says_that_it_was_deleted() {
     let operator = operator(&node);
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![identify("ada", "is", &json!({"plan": "pro"}))]).await;
-    operator.does("delete journey course").await;
-    has(&operator.tries("customer explain ada --journey course").await.unwrap_err(), "journey `course` was deleted");
+    operator.run("delete journey course").await;
+    has(&operator.try_run("customer explain ada --journey course").await.unwrap_err(), "journey `course` was deleted");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -340,20 +343,20 @@ async fn an_exit_cancels_a_waiting_retry_and_no_other_is_accepted() {
     let operator = operator(&node);
     apply(&node, &DOCUMENTS.replace("Hello", "{{ customer.nickname }}")).await;
     enrol(&node, "ada").await;
-    operator.does("cluster advance-clock 2026-01-02T10:00:00Z").await;
+    operator.run("cluster advance-clock 2026-01-02T10:00:00Z").await;
     let retry = format!("message retry ada {}", message(&node, "render_error").await);
-    operator.does("cluster kill-switch --channel app --for 1d --reason test").await;
-    operator.does(&retry).await;
-    operator.does("delete journey course --running exit").await;
+    operator.run("cluster kill-switch --channel app --for 1d --reason test").await;
+    operator.run(&retry).await;
+    operator.run("delete journey course --running exit").await;
     message(&node, "cancelled").await;
-    has(&operator.tries(&retry).await.unwrap_err(), "journey `course` was deleted");
+    has(&operator.try_run(&retry).await.unwrap_err(), "journey `course` was deleted");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_catalog_has_all_its_items_until_it_is_deleted_and_none_after_a_crash() {
     const CATALOG: &str = "{kind: Catalog, id: teas}";
     const ITEMS: u32 = 20_000;
-    let count = async |node: &Node| {
+    let count = async |node: &NodeProcess| {
         let request = pb::ListItemsRequest { catalog: "teas".to_owned(), page_size: 1, ..Default::default() };
         let page = node.connection().client().ask(request, async |node, request| node.catalogs().list(request).await);
         page.await.map(|page| page.item_count)
@@ -362,14 +365,14 @@ async fn a_catalog_has_all_its_items_until_it_is_deleted_and_none_after_a_crash(
     apply(&node, CATALOG).await;
     let file = node.sink().with_file_name("teas.csv");
     std::fs::write(&file, (0..ITEMS).fold("id,name\n".to_owned(), |rows, id| rows + &format!("t{id},Tea\n"))).unwrap();
-    operator(&node).does(&format!("catalog upload teas {}", file.display())).await;
+    operator(&node).run(&format!("catalog upload teas {}", file.display())).await;
 
-    let _deleting = node.begin(&["delete", "catalog", "teas"]);
+    let _deleting = node.spawn_command(&["delete", "catalog", "teas"]);
     let has_changed = async || (count(&node).await.ok() != Some(ITEMS)).then_some(());
     eventually("the deletion begins", has_changed).await;
     node.kill().await;
     node.start_again().await;
-    has(&operator(&node).tries("get catalog teas").await.unwrap_err(), "deleted");
+    has(&operator(&node).try_run("get catalog teas").await.unwrap_err(), "deleted");
     apply(&node, CATALOG).await;
     assert_eq!(count(&node).await.unwrap(), 0);
 }

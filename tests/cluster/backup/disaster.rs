@@ -1,13 +1,13 @@
 //! The whole cluster is lost after a backup, and the runbook brings it back in a different number of shards.
 //!
-//! Shoppers fill a cart, get a confirmation, and are reminded unless they order in time. Their stories begin before, during and after the
-//! backup, beside the usual load. Every timeout has passed by the time of the restore.
+//! Shoppers fill a cart, get a confirmation, and are reminded unless they order in time. Their stories begin before,
+//! during and after the backup, beside the usual load. Every timeout has passed by the time of the restore.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{Config, Elections, LocalCluster};
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
 use baton_model::ids::SendId;
 use baton_providers::sink::HttpSink;
 use baton_wire::pb::v1 as pb;
@@ -17,9 +17,9 @@ use tests::binary::baton;
 use tests::events::track;
 use tokio::time::sleep;
 
-use crate::arena::{Arena, READY_MAX, SHARDS, add_channel, settings, sink, turn};
-use crate::operators_day::say;
-use crate::verdict::{now, settled};
+use crate::checker::{now, settled};
+use crate::fixture::{ClusterFixture, READY_MAX, SHARDS, add_channel, lock_cluster_tests, settings, sink};
+use crate::operator_session::run_cli;
 
 const SHOPPERS: u32 = 300;
 const SHOPPER_EVERY: Duration = Duration::from_millis(20);
@@ -50,19 +50,19 @@ async fn a_lost_cluster_catches_up_in_a_different_number_of_shards() {
     let after = sink().await;
     let mut events = run_and_lose(&backups, &before).await;
 
-    let _turn = turn().await;
-    let mut config = Config::new(baton(), 3);
+    let _turn = lock_cluster_tests().await;
+    let mut config = LocalClusterConfig::new(baton(), 3);
     config.shard_count = SHARDS - 2;
-    config.elections = Some(Elections::CALM);
+    config.elections = Some(ElectionTimeouts::RELAXED);
     let load = sink().await;
     config.every_node.settings = settings(&load).parse().unwrap();
     add_channel(&mut config, "shop", &after);
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
     let endpoint = cluster.endpoints()[0].clone();
-    say("baton cluster kill-switch --everything --reason restored", &endpoint).await;
-    let said = say(&format!("baton restore {backups}"), &endpoint).await;
-    assert!(said.contains("the cluster is catching up"), "{said}");
+    run_cli("baton cluster kill-switch --everything --reason restored", &endpoint).await;
+    let output = run_cli(&format!("baton restore {backups}"), &endpoint).await;
+    assert!(output.contains("the cluster is catching up"), "{output}");
 
     // The newest first, and a leader is lost in between.
     events.reverse();
@@ -74,7 +74,7 @@ async fn a_lost_cluster_catches_up_in_a_different_number_of_shards() {
     let accepted = answers.iter().filter(|answer| matches!(answer, Answer::Accepted(_))).count();
     let duplicates = answers.iter().filter(|answer| matches!(answer, Answer::Duplicate)).count();
     assert!(accepted > 0 && duplicates > 0 && accepted + duplicates == events.len(), "{accepted} and {duplicates}");
-    let preview: Value = serde_json::from_str(&say("baton cluster catch-up -o json", &endpoint).await).unwrap();
+    let preview: Value = serde_json::from_str(&run_cli("baton cluster catch-up -o json", &endpoint).await).unwrap();
     assert_eq!(after.receipts().sends(), 0, "nothing is sent before the operator finishes");
 
     // Another leader is lost while the events are applied.
@@ -84,13 +84,13 @@ async fn a_lost_cluster_catches_up_in_a_different_number_of_shards() {
         }
         cluster.node_mut(3).kill().await.unwrap();
     };
-    let finish = say("baton cluster kill-switch --everything --off", &endpoint);
+    let finish = run_cli("baton cluster kill-switch --everything --off", &endpoint);
     tokio::time::timeout(3 * READY_MAX, async { tokio::join!(finish, lose) }).await.unwrap();
     restart(&mut cluster, 3).await;
-    judge_events(&client, &events).await;
-    judge_messages(&before, &after, &preview);
-    let said = say("baton cluster check", &endpoint).await;
-    assert!(said.ends_with("no problems found\n"), "{said}");
+    check_events(&client, &events).await;
+    check_messages(&before, &after, &preview);
+    let output = run_cli("baton cluster check", &endpoint).await;
+    assert!(output.ends_with("no problems found\n"), "{output}");
     println!(
         "{accepted} events were resent, {duplicates} were in the backup, {} messages followed",
         after.receipts().sends()
@@ -100,24 +100,24 @@ async fn a_lost_cluster_catches_up_in_a_different_number_of_shards() {
 
 /// Runs the first cluster until every story has ended, and returns the events that it acknowledged, in time order.
 async fn run_and_lose(backups: &str, shop: &HttpSink) -> Vec<pb::Event> {
-    let mut arena = Arena::start_with(|config| add_channel(config, "shop", shop)).await;
-    arena.publish("shop.yaml", DOCUMENTS.to_owned()).await;
+    let mut fixture = ClusterFixture::start_with(|config| add_channel(config, "shop", shop)).await;
+    fixture.publish("shop.yaml", DOCUMENTS.to_owned()).await;
     let mut events = Vec::new();
-    let phase = arena.phase("a backup is taken", async |arena| {
-        let stories = join_all((0..SHOPPERS).map(|number| story(&arena.client, number)));
+    let phase = fixture.phase("a backup is taken", async |fixture| {
+        let stories = join_all((0..SHOPPERS).map(|number| story(&fixture.client, number)));
         let back_up = async {
             sleep(SHOPPER_EVERY * SHOPPERS / 2).await;
-            say(&format!("baton backup {backups}"), &arena.cluster.endpoints()[0]).await
+            run_cli(&format!("baton backup {backups}"), &fixture.cluster.endpoints()[0]).await
         };
-        let (stories, said) = tokio::join!(stories, back_up);
-        assert!(said.starts_with(&format!("backed up {SHARDS} shards")), "{said}");
+        let (stories, output) = tokio::join!(stories, back_up);
+        assert!(output.starts_with(&format!("backed up {SHARDS} shards")), "{output}");
         events = stories.concat();
     });
     phase.await;
     for number in 0..SHOPPERS {
-        settled(&arena.client, &shopper(number)).await;
+        settled(&fixture.client, &shopper(number)).await;
     }
-    for node in arena.cluster.nodes_mut() {
+    for node in fixture.cluster.nodes_mut() {
         node.kill().await.unwrap();
     }
     events.sort_by(|one, other| one.timestamp.cmp(&other.timestamp));
@@ -145,7 +145,7 @@ async fn restart(cluster: &mut LocalCluster, number: usize) {
 }
 
 /// Every acknowledged event exists once, in time order.
-async fn judge_events(client: &Client, newest_first: &[pb::Event]) {
+async fn check_events(client: &Client, newest_first: &[pb::Event]) {
     for customer in (0..SHOPPERS).map(shopper) {
         let expected = newest_first.iter().rev().filter(|event| event.customer_id == customer);
         let expected: Vec<&str> = expected.map(|event| event.message_id.as_str()).collect();
@@ -154,7 +154,7 @@ async fn judge_events(client: &Client, newest_first: &[pb::Event]) {
 }
 
 /// The new cluster sends only what the old one sent, under the same ids, and as many as the preview said.
-fn judge_messages(before: &HttpSink, after: &HttpSink, preview: &Value) {
+fn check_messages(before: &HttpSink, after: &HttpSink, preview: &Value) {
     let before = messages(before);
     let after = messages(after);
     let new: Vec<_> = after.iter().filter(|(id, message)| before.get(id) != Some(message)).collect();

@@ -1,12 +1,12 @@
-//! How far a client has come, for those who wait until it is served.
+//! Counts a load client's acknowledgements, so that a test can wait for it to make progress.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Counts what was acknowledged.
 #[derive(Debug, Default)]
-pub(crate) struct Progress(AtomicUsize);
+pub(crate) struct AckCounter(AtomicUsize);
 
-impl Progress {
+impl AckCounter {
     pub(super) fn add(&self, acknowledged: usize) {
         self.0.fetch_add(acknowledged, Ordering::Relaxed);
     }

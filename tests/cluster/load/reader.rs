@@ -1,5 +1,4 @@
-//! A program that reads one customer again and again, with the defaults of the client: it is to notice nothing of what the
-//! client can wait out.
+//! Reads one customer repeatedly with the client's default retries, which should hide short outages.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,25 +9,25 @@ use tokio::sync::watch;
 use tonic::Code;
 
 use super::cluster;
-use super::progress::Progress;
+use super::progress::AckCounter;
 
 /// Between two reads.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// The reader, and what it was told.
-pub(crate) struct Reader {
+/// A repeated read of one customer, and its failures.
+pub(crate) struct LoadReader {
     customer: String,
-    progress: Arc<Progress>,
+    progress: Arc<AckCounter>,
     /// Why reads failed.
     pub(crate) failures: Vec<String>,
 }
 
-impl Reader {
+impl LoadReader {
     pub(super) fn new(customer: String) -> Self {
         Self { customer, progress: Arc::default(), failures: Vec::new() }
     }
 
-    pub(super) fn progress(&self) -> Arc<Progress> {
+    pub(super) fn progress(&self) -> Arc<AckCounter> {
         Arc::clone(&self.progress)
     }
 
@@ -41,7 +40,7 @@ impl Reader {
                 cluster.ask_about(&self.customer, request, async |node, request| node.customers().get(request).await);
             match get.await {
                 Ok(_) => self.progress.add(1),
-                // Nobody has written about the customer yet, which is an answer.
+                // The customer does not exist yet, which is a valid response.
                 Err(status) if status.code() == Code::NotFound => self.progress.add(1),
                 Err(status) => self.failures.push(format!("read of {}: {status}", self.customer)),
             }

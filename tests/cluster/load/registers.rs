@@ -16,56 +16,56 @@ use tokio::sync::watch;
 use tonic::Code;
 
 use super::cluster;
-use super::progress::Progress;
-use linearizability::{Action, Operation};
+use super::progress::AckCounter;
+use linearizability::{RegisterAction, RegisterOperation};
 
-/// Who write and read one register at the same time.
+/// Concurrent workers per register.
 const WORKERS: u64 = 3;
 
 /// Between two operations of one worker.
 const PAUSE: Duration = Duration::from_millis(60);
 
 /// How long a worker waits for one operation.
-const PATIENCE: Duration = Duration::from_secs(2);
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The trait that is written.
 const TRAIT: &str = "value";
 
-/// One customer, and everything that was done about it.
-pub(crate) struct Register {
+/// One customer's trait, and the history of the operations on it.
+pub(crate) struct TraitRegister {
     customer: String,
-    book: Arc<Book>,
+    log: Arc<OperationLog>,
 }
 
 #[derive(Default)]
-struct Book {
+struct OperationLog {
     /// Orders beginnings and ends of operations.
     clock: AtomicU64,
-    history: Mutex<Vec<Operation>>,
-    progress: Arc<Progress>,
+    history: Mutex<Vec<RegisterOperation>>,
+    progress: Arc<AckCounter>,
 }
 
-impl Register {
+impl TraitRegister {
     pub(super) fn new(load: &str, number: usize) -> Self {
-        Self { customer: format!("{load}-register-{number}"), book: Arc::default() }
+        Self { customer: format!("{load}-register-{number}"), log: Arc::default() }
     }
 
-    pub(super) fn progress(&self) -> Arc<Progress> {
-        Arc::clone(&self.book.progress)
+    pub(super) fn progress(&self) -> Arc<AckCounter> {
+        Arc::clone(&self.log.progress)
     }
 
     /// Writes and reads until it is told to stop.
     pub(super) async fn run(self, endpoints: Vec<String>, stop: watch::Receiver<bool>) -> Self {
         let workers = (0..WORKERS)
-            .map(|worker| work(self.customer.clone(), worker, endpoints.clone(), Arc::clone(&self.book), stop.clone()));
+            .map(|worker| work(self.customer.clone(), worker, endpoints.clone(), Arc::clone(&self.log), stop.clone()));
         futures::future::join_all(workers).await;
         self
     }
 
-    /// There is an order of all operations, each within its time, in which every read gives what was written last. Gives
-    /// how many operations there were, and how many of them never ended.
-    pub(crate) fn judge(&self) -> (usize, usize) {
-        let history = self.book.history.lock().unwrap();
+    /// Asserts that the history is linearizable. Returns the number of operations, and the number with an unknown
+    /// outcome.
+    pub(crate) fn assert_linearizable(&self) -> (usize, usize) {
+        let history = self.log.history.lock().unwrap();
         if let Err(stuck) = linearizability::check(&history) {
             panic!("{} is not linearizable: {stuck}", self.customer);
         }
@@ -73,38 +73,44 @@ impl Register {
     }
 }
 
-/// Each worker begins at another node, and anew after each failure: so some are at a node that believes it leads, while others
-/// have found the one that does.
-async fn work(customer: String, worker: u64, mut endpoints: Vec<String>, book: Arc<Book>, stop: watch::Receiver<bool>) {
+/// Runs one worker. Each starts at a different node and reconnects after a failure, so some call a stale leader while
+/// others have found the new one.
+async fn work(
+    customer: String,
+    worker: u64,
+    mut endpoints: Vec<String>,
+    log: Arc<OperationLog>,
+    stop: watch::Receiver<bool>,
+) {
     let mut choices = SimRng::new(worker + 1);
     let mut written = 0;
     let first = usize::try_from(worker).unwrap() % endpoints.len();
     endpoints.rotate_left(first);
-    let mut client = cluster(endpoints.clone(), PATIENCE);
+    let mut client = cluster(endpoints.clone(), OPERATION_TIMEOUT);
     while !*stop.borrow() {
-        let begin = book.now();
+        let begin = log.now();
         let done = if choices.once_in(2) {
             written += 1;
             let value = written * WORKERS + worker;
-            let end = write(&client, &customer, value).await.then(|| book.now());
-            Some(Operation { action: Action::Write(value), begin, end })
+            let end = write(&client, &customer, value).await.then(|| log.now());
+            Some(RegisterOperation { action: RegisterAction::Write(value), begin, end })
         } else {
-            // A read that failed says nothing.
+            // A failed read constrains nothing.
             let value = read(&client, &customer).await;
-            value.map(|value| Operation { action: Action::Read(value), begin, end: Some(book.now()) })
+            value.map(|value| RegisterOperation { action: RegisterAction::Read(value), begin, end: Some(log.now()) })
         };
         if done.is_none_or(|operation| operation.end.is_none()) {
-            client = cluster(endpoints.clone(), PATIENCE);
+            client = cluster(endpoints.clone(), OPERATION_TIMEOUT);
         }
         if let Some(operation) = done {
-            book.progress.add(operation.end.iter().count());
-            book.history.lock().unwrap().push(operation);
+            log.progress.add(operation.end.iter().count());
+            log.history.lock().unwrap().push(operation);
         }
         tokio::time::sleep(PAUSE).await;
     }
 }
 
-/// Whether it was taken; if not, it may have been.
+/// Returns whether the write was acknowledged. If not, its outcome is unknown.
 async fn write(cluster: &Cluster, customer: &str, value: u64) -> bool {
     let event = identify(customer, &format!("{customer}-{value}"), &json!({TRAIT: value}));
     match cluster.ingest(vec![event]).await.remove(0) {
@@ -114,7 +120,7 @@ async fn write(cluster: &Cluster, customer: &str, value: u64) -> bool {
     }
 }
 
-/// What is written; the inner nothing if nothing is.
+/// Returns `None` if the read fails, and `Some(None)` if the trait is unset.
 async fn read(cluster: &Cluster, customer: &str) -> Option<Option<u64>> {
     let request = pb::GetCustomerRequest { customer_id: customer.to_owned(), ..Default::default() };
     let get = cluster.ask_about(customer, request, async |node, request| node.customers().get(request).await);
@@ -133,7 +139,7 @@ async fn read(cluster: &Cluster, customer: &str) -> Option<Option<u64>> {
     }
 }
 
-impl Book {
+impl OperationLog {
     fn now(&self) -> u64 {
         self.clock.fetch_add(1, Ordering::SeqCst)
     }

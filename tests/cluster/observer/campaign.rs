@@ -1,4 +1,4 @@
-//! One SMS and one mail for each of many recipients, and what the API says about them.
+//! A campaign that sends each recipient one SMS and one email, and reads their outcomes from the API.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -7,15 +7,15 @@ use std::time::Duration;
 use baton_client::{Answer, Client};
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
 use tests::waiting::eventually;
 use tokio::time::{sleep, timeout};
 
 use super::merges;
-use super::opt_outs::{self, Route};
-use super::providers::Providers;
-use crate::arena::Arena;
+use super::opt_outs::{self, OptOutRoute};
+use super::providers::CampaignProviders;
+use crate::fixture::ClusterFixture;
 
 /// Enough to keep the providers busy through all faults.
 pub(super) const RECIPIENTS: usize = 900;
@@ -77,12 +77,12 @@ steps: [{id: spread, delay: {random: {min: 1s, max: 45s}}}, {id: send, message: 
 ";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Medium {
+pub(super) enum CampaignChannel {
     Sms,
     Email,
 }
 
-impl Medium {
+impl CampaignChannel {
     pub(super) const ALL: [Self; 2] = [Self::Sms, Self::Email];
 
     /// The id of its channel and of its journey.
@@ -111,35 +111,36 @@ impl Medium {
 }
 
 /// What the API says once all messages on one medium have ended.
-pub(super) struct Account {
+pub(super) struct CampaignReport {
     /// The state of each recipient's message.
     pub(super) states: BTreeMap<usize, String>,
     pub(super) sent: usize,
     pub(super) unknown: usize,
 }
 
-pub(super) struct Campaign {
-    pub(super) operator: Caller,
+pub(super) struct TestCampaign {
+    pub(super) operator: TestCaller,
     pub(super) client: Client,
     /// The logs of the nodes, which name their public addresses.
     pub(super) logs: Vec<PathBuf>,
 }
 
-impl Campaign {
+impl TestCampaign {
     /// Publishes the journeys and introduces that many recipients.
-    pub(super) async fn prepare_for(arena: &Arena, recipients: usize) -> Self {
-        arena.publish("campaign.yaml", DOCUMENTS.to_owned()).await;
-        let operator = Caller::to(arena.cluster.endpoints().join(","));
-        let logs = arena.cluster.nodes().iter().map(|node| node.log().to_owned()).filter(|log| log.exists()).collect();
+    pub(super) async fn prepare_for(fixture: &ClusterFixture, recipients: usize) -> Self {
+        fixture.publish("campaign.yaml", DOCUMENTS.to_owned()).await;
+        let operator = TestCaller::new(fixture.cluster.endpoints().join(","));
+        let logs =
+            fixture.cluster.nodes().iter().map(|node| node.log().to_owned()).filter(|log| log.exists()).collect();
         let campaign = Self { client: operator.client(), operator, logs };
         campaign.ingest((0..recipients).map(|recipient| introduce(&first_id(recipient), recipient)).collect()).await;
         campaign
     }
 
-    /// The same for all recipients. Those who will opt out through a mail get one.
-    pub(super) async fn prepare(arena: &Arena, providers: &Providers) -> Self {
-        let campaign = Self::prepare_for(arena, RECIPIENTS).await;
-        campaign.operator.does("cluster settings --merge on").await;
+    /// Prepares the campaign for all recipients. Those who will opt out through an email are sent one.
+    pub(super) async fn prepare(fixture: &ClusterFixture, providers: &CampaignProviders) -> Self {
+        let campaign = Self::prepare_for(fixture, RECIPIENTS).await;
+        campaign.operator.run("cluster settings --merge on").await;
         let readers: Vec<_> =
             opt_outs::plan().filter_map(|(recipient, route)| Some((recipient, route.reader(recipient)?))).collect();
         let welcome = |(recipient, reader): &(usize, String)| {
@@ -159,7 +160,7 @@ impl Campaign {
     }
 
     /// Waits until every message has ended and is counted.
-    pub(super) async fn account(&self, medium: Medium) -> Account {
+    pub(super) async fn report(&self, medium: CampaignChannel) -> CampaignReport {
         let settled = async {
             loop {
                 if let Some(account) = self.settled(medium).await {
@@ -171,8 +172,8 @@ impl Campaign {
         timeout(DRAIN_MAX, settled).await.unwrap_or_else(|_| panic!("the {medium:?} campaign does not end"))
     }
 
-    async fn settled(&self, medium: Medium) -> Option<Account> {
-        let stats = self.operator.tries(&format!("journey stats {} -o json", medium.id())).await.ok()?;
+    async fn settled(&self, medium: CampaignChannel) -> Option<CampaignReport> {
+        let stats = self.operator.try_run(&format!("journey stats {} -o json", medium.id())).await.ok()?;
         let stats: Value = serde_json::from_str(&stats).unwrap();
         let rows = stats["rows"].as_array()?;
         let count =
@@ -189,18 +190,18 @@ impl Campaign {
             states.extend(page.messages.into_iter().map(|it| (recipient(&it.customer_id), it.state)));
             request.page_token = page.next_page_token;
             if request.page_token.is_empty() {
-                return Some(Account { states, sent: count("sent"), unknown: count("unknown") });
+                return Some(CampaignReport { states, sent: count("sent"), unknown: count("unknown") });
             }
         }
     }
 
     pub(super) async fn ingest(&self, events: Vec<pb::Event>) {
         let answers = self.client.ingest(events).await;
-        assert!(answers.iter().all(is_taken), "{answers:?}");
+        assert!(answers.iter().all(is_acknowledged), "{answers:?}");
     }
 }
 
-pub(super) fn is_taken(answer: &Answer) -> bool {
+pub(super) fn is_acknowledged(answer: &Answer) -> bool {
     matches!(answer, Answer::Accepted(_) | Answer::Duplicate)
 }
 
@@ -220,11 +221,12 @@ pub(super) fn recipient(id: &str) -> usize {
 /// The id that has the recipient's addresses, and enters the campaign.
 pub(super) fn first_id(recipient: usize) -> String {
     let signs_in = merges::plan().any(|it| it == recipient)
-        || opt_outs::plan().any(|it| it == (recipient, Route::ErasureDuringMerge));
+        || opt_outs::plan().any(|it| it == (recipient, OptOutRoute::ErasureDuringMerge));
     if signs_in { visitor(recipient) } else { customer(recipient) }
 }
 
 fn introduce(customer: &str, recipient: usize) -> pb::Event {
-    let traits = json!({"phone": Medium::Sms.address(recipient), "email": Medium::Email.address(recipient)});
+    let traits =
+        json!({"phone": CampaignChannel::Sms.address(recipient), "email": CampaignChannel::Email.address(recipient)});
     identify(customer, "traits", &traits)
 }

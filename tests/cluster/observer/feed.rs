@@ -1,4 +1,5 @@
-//! A consumer that rebuilds every customer's permissions and messages, and the suppression list, from the change feed alone.
+//! A consumer that rebuilds every customer's permissions and messages, and the suppression list, from the change feed
+//! alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -9,9 +10,9 @@ use baton_wire::pb::v1 as pb;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::campaign::{CAMPAIGN_MAX, Campaign, RECIPIENTS, customer, visitor};
+use super::campaign::{CAMPAIGN_MAX, RECIPIENTS, TestCampaign, customer, visitor};
 
-pub(super) struct Consumer {
+pub(super) struct TestFeedConsumer {
     copy: Arc<Mutex<FeedCopy>>,
     _task: JoinSet<()>,
 }
@@ -33,9 +34,9 @@ struct CustomerState {
     messages: BTreeMap<String, String>,
 }
 
-impl Consumer {
-    pub(super) async fn start(campaign: &Campaign) -> Self {
-        campaign.operator.does("feed create observer").await;
+impl TestFeedConsumer {
+    pub(super) async fn start(campaign: &TestCampaign) -> Self {
+        campaign.operator.run("feed create observer").await;
         let copy = Arc::<Mutex<FeedCopy>>::default();
         let shared = Arc::clone(&copy);
         let mut changes = campaign.client.changes("observer", None);
@@ -55,7 +56,7 @@ impl Consumer {
     }
 
     /// Describes how the copy differs from the answers of the API, unless it becomes equal.
-    pub(super) async fn judge(self, campaign: &Campaign) -> Vec<String> {
+    pub(super) async fn violations(self, campaign: &TestCampaign) -> Vec<String> {
         let end = Instant::now() + CAMPAIGN_MAX / 4;
         loop {
             let copy = self.copy.lock().unwrap().clone();

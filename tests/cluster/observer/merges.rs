@@ -11,15 +11,16 @@ use serde_json::json;
 use tests::events::{identify, track};
 use tokio::time::{Instant, sleep};
 
-use super::campaign::{CAMPAIGN_MAX, Campaign, RECIPIENTS, customer, visitor};
-use super::providers::{PER_SECOND, Providers};
-use crate::verdict::settled;
+use super::campaign::{CAMPAIGN_MAX, RECIPIENTS, TestCampaign, customer, visitor};
+use super::providers::{CampaignProviders, PER_SECOND};
+use crate::checker::settled;
 
-/// The limit of the frequency cap. One offer goes to each id before the merge, so only one of the two offers after it fits.
+/// The limit of the frequency cap. One offer goes to each id before the merge, so only one of the two offers after it
+/// fits.
 const OFFERS_MAX: usize = 3;
 
 /// A merge that is complete.
-pub(super) struct Merge {
+pub(super) struct ObservedMerge {
     recipient: usize,
     /// From the sign-in until the API showed the merge as complete.
     pub(super) lasted: Range<Instant>,
@@ -32,10 +33,11 @@ pub(super) fn plan() -> impl Iterator<Item = usize> {
     (105..RECIPIENTS).step_by(10)
 }
 
-/// Carries out the plan. People sign in up to three seconds early, so a merge finds their messages waiting, in flight or sent.
-pub(super) async fn run(campaign: &Campaign, providers: &Providers) -> Vec<Merge> {
+/// Carries out the plan. People sign in up to three seconds early, so a merge finds their messages waiting, in flight
+/// or sent.
+pub(super) async fn run(campaign: &TestCampaign, providers: &CampaignProviders) -> Vec<ObservedMerge> {
     let person = async |(recipient, seconds): (usize, usize)| {
-        providers.reaches(recipient - seconds * PER_SECOND).await;
+        providers.wait_until_reached(recipient - seconds * PER_SECOND).await;
         merge(campaign, recipient).await
     };
     join_all(plan().zip((0..=3).cycle()).map(person)).await
@@ -48,11 +50,15 @@ pub(super) fn sign_in(recipient: usize) -> pb::Event {
 }
 
 /// Describes each person who lacks an event, has one twice, or did not get exactly the offers that the cap allows.
-pub(super) async fn judge(merges: &[Merge], campaign: &Campaign, providers: &Providers) -> Vec<String> {
+pub(super) async fn find_violations(
+    merges: &[ObservedMerge],
+    campaign: &TestCampaign,
+    providers: &CampaignProviders,
+) -> Vec<String> {
     let mut violations = Vec::new();
-    for Merge { recipient, events, .. } in merges {
-        let life = settled(&campaign.client, &customer(*recipient)).await;
-        let stored = life.entries.iter().filter_map(|entry| entry.event.as_ref());
+    for ObservedMerge { recipient, events, .. } in merges {
+        let timeline = settled(&campaign.client, &customer(*recipient)).await;
+        let stored = timeline.entries.iter().filter_map(|entry| entry.event.as_ref());
         let (notes, stored): (Vec<_>, Vec<_>) = stored.partition(|event| event.name == "Customer Merged");
         let mut stored: Vec<&str> = stored.iter().map(|event| event.message_id.as_str()).collect();
         let mut sent: Vec<&str> = events.iter().map(String::as_str).chain(["traits", "sale"]).collect();
@@ -69,7 +75,7 @@ pub(super) async fn judge(merges: &[Merge], campaign: &Campaign, providers: &Pro
     violations
 }
 
-async fn merge(campaign: &Campaign, recipient: usize) -> Merge {
+async fn merge(campaign: &TestCampaign, recipient: usize) -> ObservedMerge {
     let known = customer(recipient);
     let visitor = visitor(recipient);
     let granted = json!({"purpose": "ads", "status": "granted"});
@@ -93,13 +99,14 @@ async fn merge(campaign: &Campaign, recipient: usize) -> Merge {
     }
     let lasted = began..Instant::now();
 
-    // The cap counts both pasts only from here on. The earlier events are sent again, and must be recognised as duplicates.
+    // The cap counts both pasts only from here on. The earlier events are sent again, and must be recognised as
+    // duplicates.
     events.extend([offer(&visitor, "third"), offer(&known, "fourth")]);
     campaign.ingest(events.clone()).await;
-    Merge { recipient, lasted, events: events.into_iter().map(|event| event.message_id).collect() }
+    ObservedMerge { recipient, lasted, events: events.into_iter().map(|event| event.message_id).collect() }
 }
 
-async fn is_merged(campaign: &Campaign, customer: &str) -> bool {
+async fn is_merged(campaign: &TestCampaign, customer: &str) -> bool {
     let request = pb::GetCustomerRequest { customer_id: customer.to_owned(), ..Default::default() };
     let found = campaign.client.ask(request, async |node, request| node.customers().get(request).await).await;
     found.is_ok_and(|customer| customer.aliases.iter().any(|alias| !alias.in_progress))

@@ -14,9 +14,9 @@ use tests::curl::{curl, public_address};
 use tests::events::track;
 use tokio::time::{Instant, sleep};
 
-use super::campaign::{Campaign, Medium, RECIPIENTS, customer, first_id, is_taken};
+use super::campaign::{CampaignChannel, RECIPIENTS, TestCampaign, customer, first_id, is_acknowledged};
 use super::merges::sign_in;
-use super::providers::{PER_SECOND, PUBLIC_URL, Providers, TWILIO_TOKEN};
+use super::providers::{CampaignProviders, PER_SECOND, PUBLIC_URL, TWILIO_TOKEN};
 
 /// How often a recipient tries before giving up.
 const TRIES: usize = 8;
@@ -25,7 +25,7 @@ const TRIES: usize = 8;
 const HEAD_START: usize = 3 * PER_SECOND;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Route {
+pub(super) enum OptOutRoute {
     StopReply,
     OptOutCommand,
     SuppressionAdd,
@@ -39,20 +39,21 @@ pub(super) enum Route {
     /// Another customer with the same address unsubscribes.
     OneClickOfTwin,
     Erasure,
-    /// The messages belong to a visitor, who signs in. The customer is erased at once, whether or not the merge is complete.
+    /// The messages belong to a visitor, who signs in. The customer is erased at once, whether or not the merge is
+    /// complete.
     ErasureDuringMerge,
 }
 
 /// An opt-out that Baton has acknowledged.
 #[derive(Debug)]
-pub(super) struct OptOut {
+pub(super) struct AcknowledgedOptOut {
     pub(super) recipient: usize,
-    pub(super) route: Route,
+    pub(super) route: OptOutRoute,
     /// From the first attempt until the acknowledgement.
     pub(super) lasted: Range<Instant>,
 }
 
-impl Route {
+impl OptOutRoute {
     const OPT_OUTS: [Self; 10] = [
         Self::StopReply,
         Self::OptOutCommand,
@@ -72,11 +73,11 @@ impl Route {
         Self::ERASURES.contains(&self)
     }
 
-    pub(super) fn covers(self, medium: Medium) -> bool {
+    pub(super) fn covers(self, medium: CampaignChannel) -> bool {
         match self {
-            Self::StopReply | Self::OptOutCommand | Self::SuppressionAdd => medium == Medium::Sms,
+            Self::StopReply | Self::OptOutCommand | Self::SuppressionAdd => medium == CampaignChannel::Sms,
             Self::SuppressionImport | Self::Bounce | Self::ComplaintOfTwin | Self::OneClickOfTwin => {
-                medium == Medium::Email
+                medium == CampaignChannel::Email
             }
             Self::SubscriptionEvent
             | Self::OneClick
@@ -86,7 +87,7 @@ impl Route {
         }
     }
 
-    /// The customer whose welcome mail this route needs.
+    /// Returns the customer whose welcome email this route needs.
     pub(super) fn reader(self, recipient: usize) -> Option<String> {
         match self {
             Self::OneClick | Self::PreferencePage | Self::Bounce => Some(customer(recipient)),
@@ -96,13 +97,19 @@ impl Route {
     }
 
     /// Tries once, and returns whether Baton acknowledged it.
-    async fn take(self, recipient: usize, campaign: &Campaign, providers: &Providers, node: usize) -> bool {
-        let phone = Medium::Sms.address(recipient);
-        let email = Medium::Email.address(recipient);
-        let command = async |words: String| campaign.operator.tries(&words).await.is_ok();
-        let post = async |path: &str, words: &[&str]| {
+    async fn attempt(
+        self,
+        recipient: usize,
+        campaign: &TestCampaign,
+        providers: &CampaignProviders,
+        node: usize,
+    ) -> bool {
+        let phone = CampaignChannel::Sms.address(recipient);
+        let email = CampaignChannel::Email.address(recipient);
+        let command = async |args: String| campaign.operator.try_run(&args).await.is_ok();
+        let post = async |path: &str, args: &[&str]| {
             let url = format!("http://{}{path}", public_address(&campaign.logs[node]));
-            curl(&[&[url.as_str(), "--max-time", "3"], words].concat(), b"").await.status == 200
+            curl(&[&[url.as_str(), "--max-time", "3"], args].concat(), b"").await.status == 200
         };
         match self {
             Self::StopReply => {
@@ -119,7 +126,7 @@ impl Route {
             Self::SubscriptionEvent => {
                 let statement = json!({"topic": "offers", "status": "unsubscribed"});
                 let event = track(&customer(recipient), "no-more", "Subscription Changed", &statement);
-                campaign.client.ingest(vec![event]).await.iter().all(is_taken)
+                campaign.client.ingest(vec![event]).await.iter().all(is_acknowledged)
             }
             Self::OneClick | Self::OneClickOfTwin => {
                 post(&providers.links()[&recipient], &["--data", "List-Unsubscribe=One-Click"]).await
@@ -138,26 +145,26 @@ impl Route {
             Self::ErasureDuringMerge => {
                 // The sign-in is rejected if an earlier attempt has erased the customer.
                 let answers = campaign.client.ingest(vec![sign_in(recipient)]).await;
-                answers.iter().all(|it| is_taken(it) || is_erased(it)) && erase(campaign, recipient).await
+                answers.iter().all(|it| is_acknowledged(it) || is_erased(it)) && erase(campaign, recipient).await
             }
         }
     }
 }
 
 /// The recipients who opt out, and how. The first ones get their messages too soon for that.
-pub(super) fn plan() -> impl Iterator<Item = (usize, Route)> {
-    let erasures = (123..RECIPIENTS).step_by(10).zip(Route::ERASURES.into_iter().cycle());
-    (100..RECIPIENTS).step_by(10).zip(Route::OPT_OUTS.into_iter().cycle()).chain(erasures)
+pub(super) fn plan() -> impl Iterator<Item = (usize, OptOutRoute)> {
+    let erasures = (123..RECIPIENTS).step_by(10).zip(OptOutRoute::ERASURES.into_iter().cycle());
+    (100..RECIPIENTS).step_by(10).zip(OptOutRoute::OPT_OUTS.into_iter().cycle()).chain(erasures)
 }
 
 /// Carries out the plan. An opt-out that fails is repeated at the next node.
-pub(super) async fn run(campaign: &Campaign, providers: &Providers) -> Vec<OptOut> {
-    let opt_out = async |(recipient, route): (usize, Route)| {
-        providers.reaches(recipient - HEAD_START).await;
+pub(super) async fn run(campaign: &TestCampaign, providers: &CampaignProviders) -> Vec<AcknowledgedOptOut> {
+    let opt_out = async |(recipient, route): (usize, OptOutRoute)| {
+        providers.wait_until_reached(recipient - HEAD_START).await;
         let began = Instant::now();
         for attempt in recipient..recipient + TRIES {
-            if route.take(recipient, campaign, providers, attempt % campaign.logs.len()).await {
-                return Some(OptOut { recipient, route, lasted: began..Instant::now() });
+            if route.attempt(recipient, campaign, providers, attempt % campaign.logs.len()).await {
+                return Some(AcknowledgedOptOut { recipient, route, lasted: began..Instant::now() });
             }
             sleep(Duration::from_secs(1)).await;
         }
@@ -167,14 +174,14 @@ pub(super) async fn run(campaign: &Campaign, providers: &Providers) -> Vec<OptOu
 }
 
 /// Describes the routes that never worked, and so prove nothing.
-pub(super) fn untried(opt_outs: &[OptOut]) -> Vec<String> {
-    let routes = Route::OPT_OUTS.into_iter().chain(Route::ERASURES);
+pub(super) fn untried(opt_outs: &[AcknowledgedOptOut]) -> Vec<String> {
+    let routes = OptOutRoute::OPT_OUTS.into_iter().chain(OptOutRoute::ERASURES);
     let untried = routes.filter(|route| opt_outs.iter().all(|it| it.route != *route));
     untried.map(|route| format!("no opt-out by {route:?} was acknowledged")).collect()
 }
 
 /// Describes the ids of erased people that accept an event again.
-pub(super) async fn revived(opt_outs: &[OptOut], campaign: &Campaign) -> Vec<String> {
+pub(super) async fn revived(opt_outs: &[AcknowledgedOptOut], campaign: &TestCampaign) -> Vec<String> {
     let erased = opt_outs.iter().filter(|it| it.route.erases());
     let ids: BTreeSet<String> = erased.flat_map(|it| [customer(it.recipient), first_id(it.recipient)]).collect();
     let answers = campaign.client.ingest(ids.iter().map(|id| track(id, "back", "Viewed", &json!({}))).collect()).await;
@@ -182,7 +189,7 @@ pub(super) async fn revived(opt_outs: &[OptOut], campaign: &Campaign) -> Vec<Str
     revived.map(|(id, answer)| format!("{id} was erased, but its event got {answer:?}")).collect()
 }
 
-async fn erase(campaign: &Campaign, recipient: usize) -> bool {
+async fn erase(campaign: &TestCampaign, recipient: usize) -> bool {
     let by = "ada".to_owned();
     let reason = "a request".to_owned();
     let request = pb::EraseCustomerRequest { customer_id: customer(recipient), by, reason, ..Default::default() };

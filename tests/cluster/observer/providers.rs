@@ -1,22 +1,23 @@
 //! A slow, rate-limited SMS provider without idempotency keys, and a mail server. Both note when each message arrives.
-//! A webhook receiver takes the offers that are subject to a frequency cap, and another those that are subject to a budget.
+//! A webhook receiver takes the offers that are subject to a frequency cap, and another those that are subject to a
+//! budget.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use baton_local_cluster::Config;
+use baton_local_cluster::LocalClusterConfig;
 use baton_providers::sink::{HttpSink, SinkReceipts, SmtpSink};
 use serde_json::{Value, json};
-use tests::ad_platform::AdPlatform;
-use tests::stand_in::{Asked, StandIn, Told};
+use tests::ad_platform::FakeAdPlatform;
+use tests::fake_http::{FakeHttpServer, FakeResponse, RecordedRequest};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use toml::Table;
 
-use super::campaign::{self, CAMPAIGN_MAX, Medium, SALE};
-use crate::arena::{add_channel, sink};
+use super::campaign::{self, CAMPAIGN_MAX, CampaignChannel, SALE};
+use crate::fixture::{add_channel, sink};
 
 pub(super) const PUBLIC_URL: &str = "https://news.shop.example";
 pub(super) const TWILIO_TOKEN: &str = "twilio-secret";
@@ -26,50 +27,53 @@ pub(super) const PER_SECOND: usize = 20;
 pub(super) const IN_FLIGHT_MAX: usize = 4;
 
 /// The SMS provider answers 429 above this rate.
-const PER_SECOND_TAKEN: usize = PER_SECOND * 3 / 2;
+const SMS_PER_SECOND_MAX: usize = PER_SECOND * 3 / 2;
 
 /// A message of the campaign that a provider has taken.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Arrival {
+pub(super) struct ProviderArrival {
     pub(super) recipient: usize,
     pub(super) at: Instant,
 }
 
 #[derive(Default)]
-struct Log {
-    arrivals: BTreeMap<Medium, Vec<Arrival>>,
+struct ArrivalLog {
+    arrivals: BTreeMap<CampaignChannel, Vec<ProviderArrival>>,
     /// The path of the unsubscribe link in each recipient's welcome mail.
     links: BTreeMap<usize, String>,
     /// The SMS requests of the last second.
     recent: VecDeque<Instant>,
 }
 
-pub(super) struct Providers {
-    pub(super) ads: AdPlatform,
-    sms: StandIn,
-    mail: SmtpSink,
+pub(super) struct CampaignProviders {
+    pub(super) ads: FakeAdPlatform,
+    sms: FakeHttpServer,
+    email: SmtpSink,
     app: HttpSink,
     paid: HttpSink,
-    log: Arc<Mutex<Log>>,
+    log: Arc<Mutex<ArrivalLog>>,
     _watcher: JoinSet<()>,
 }
 
-impl Providers {
+impl CampaignProviders {
     pub(super) async fn start() -> Self {
-        Self::answering_after(Duration::from_millis(300)).await
+        Self::with_latency(Duration::from_millis(300)).await
     }
 
-    pub(super) async fn answering_after(latency: Duration) -> Self {
-        let log = Arc::<Mutex<Log>>::default();
+    pub(super) async fn with_latency(latency: Duration) -> Self {
+        let log = Arc::<Mutex<ArrivalLog>>::default();
         let shared = Arc::clone(&log);
-        let sms = StandIn::start(move |asked| Told { after: latency, ..take_sms(&mut shared.lock().unwrap(), &asked) });
+        let sms = FakeHttpServer::start(move |received| FakeResponse {
+            delay: latency,
+            ..handle_sms(&mut shared.lock().unwrap(), &received)
+        });
         let mail = SmtpSink::start(SocketAddr::from(([127, 0, 0, 1], 0))).await.unwrap();
         let mut watcher = JoinSet::new();
-        watcher.spawn(watch_mail(mail.receipts().clone(), Arc::clone(&log)));
+        watcher.spawn(watch_emails(mail.receipts().clone(), Arc::clone(&log)));
         Self {
             ads: super::sync::platform().await,
             sms: sms.await,
-            mail,
+            email: mail,
             app: sink().await,
             paid: sink().await,
             log,
@@ -77,10 +81,10 @@ impl Providers {
         }
     }
 
-    pub(super) fn configure(&self, config: &mut Config) {
+    pub(super) fn configure(&self, config: &mut LocalClusterConfig) {
         let limits = format!("per_second = {PER_SECOND}, in_flight_max = {IN_FLIGHT_MAX}, timeout_seconds = 60");
         let origin = self.sms.origin();
-        let port = self.mail.address().port();
+        let port = self.email.address().port();
         let mut more: Table = format!(
             "public = {{listen = '127.0.0.1:0', url = '{PUBLIC_URL}'}}\n\
              twilio = {{type = 'http', recipe = 'twilio', endpoint = '{origin}', account = 'AC1', token = '{TWILIO_TOKEN}', from = '+15017250604', {limits}}}\n\
@@ -103,17 +107,17 @@ impl Providers {
         self.paid.receipts().attempts()
     }
 
-    pub(super) fn arrivals(&self, medium: Medium) -> Vec<Arrival> {
+    pub(super) fn arrivals(&self, medium: CampaignChannel) -> Vec<ProviderArrival> {
         self.log.lock().unwrap().arrivals.get(&medium).cloned().unwrap_or_default()
     }
 
     /// Waits until that recipient or a later one has got a message, and at least half that many messages have arrived.
     ///
-    /// Messages of different customers can overtake each other. Without the second condition, one early message to a late
-    /// recipient would end all waits before the first fault.
-    pub(super) async fn reaches(&self, recipient: usize) {
+    /// Messages of different customers can overtake each other. Without the second condition, one early message to a
+    /// late recipient would end all waits before the first fault.
+    pub(super) async fn wait_until_reached(&self, recipient: usize) {
         let began = Instant::now();
-        let is_far_enough = |arrivals: &Vec<Arrival>| {
+        let is_far_enough = |arrivals: &Vec<ProviderArrival>| {
             arrivals.len() >= recipient / 2 && arrivals.iter().any(|it| it.recipient >= recipient)
         };
         let has_reached = || self.log.lock().unwrap().arrivals.values().any(is_far_enough);
@@ -122,7 +126,8 @@ impl Providers {
         }
     }
 
-    /// The number of offers that a recipient has got under any id. A webhook may get one message twice, so this counts message ids.
+    /// The number of offers that a recipient has got under any id. A webhook may get one message twice, so this counts
+    /// message ids.
     pub(super) fn offers(&self, recipient: usize) -> usize {
         let receipts = self.app.receipts();
         let body = |send| serde_json::from_slice::<Value>(&receipts.get(send).unwrap().body.unwrap()).unwrap();
@@ -135,24 +140,28 @@ impl Providers {
     }
 }
 
-fn take_sms(log: &mut Log, asked: &Asked) -> Told {
+fn handle_sms(log: &mut ArrivalLog, received: &RecordedRequest) -> FakeResponse {
     let at = Instant::now();
     log.recent.retain(|earlier| at - *earlier < Duration::from_secs(1));
-    if log.recent.len() >= PER_SECOND_TAKEN {
-        return Told { status: 429, body: json!({"code": 20429}).to_string(), ..Told::default() };
+    if log.recent.len() >= SMS_PER_SECOND_MAX {
+        return FakeResponse { status: 429, body: json!({"code": 20429}).to_string(), ..FakeResponse::default() };
     }
     log.recent.push_back(at);
-    let form: BTreeMap<_, _> = form_urlencoded::parse(&asked.body).collect();
-    let arrivals = log.arrivals.entry(Medium::Sms).or_default();
+    let form: BTreeMap<_, _> = form_urlencoded::parse(&received.body).collect();
+    let arrivals = log.arrivals.entry(CampaignChannel::Sms).or_default();
     // The other messages confirm a STOP.
     if form["Body"] == SALE {
-        arrivals.push(Arrival { recipient: Medium::Sms.recipient(&form["To"]), at });
+        arrivals.push(ProviderArrival { recipient: CampaignChannel::Sms.recipient(&form["To"]), at });
     }
-    Told { status: 201, body: json!({"sid": format!("SM{}", arrivals.len())}).to_string(), ..Told::default() }
+    FakeResponse {
+        status: 201,
+        body: json!({"sid": format!("SM{}", arrivals.len())}).to_string(),
+        ..FakeResponse::default()
+    }
 }
 
-/// The mail server keeps no times, so this notes when each mail is first seen.
-async fn watch_mail(receipts: SinkReceipts, log: Arc<Mutex<Log>>) {
+/// Records when each email is first seen, because the SMTP sink keeps no times.
+async fn watch_emails(receipts: SinkReceipts, log: Arc<Mutex<ArrivalLog>>) {
     let mut seen = BTreeMap::new();
     let mut total = 0;
     loop {
@@ -164,10 +173,10 @@ async fn watch_mail(receipts: SinkReceipts, log: Arc<Mutex<Log>>) {
             for _ in seen.insert(send, receipt.attempts).unwrap_or(0)..receipt.attempts {
                 let mail = String::from_utf8_lossy(receipt.body.as_ref().unwrap());
                 let header = |name: &str| mail.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim();
-                let recipient = Medium::Email.recipient(header("To:"));
+                let recipient = CampaignChannel::Email.recipient(header("To:"));
                 let mut log = log.lock().unwrap();
                 if header("Subject:") == SALE {
-                    log.arrivals.entry(Medium::Email).or_default().push(Arrival { recipient, at });
+                    log.arrivals.entry(CampaignChannel::Email).or_default().push(ProviderArrival { recipient, at });
                 } else {
                     log.links.insert(
                         recipient,

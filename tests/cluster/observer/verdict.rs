@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::campaign::{Account, Medium, RECIPIENTS};
-use super::opt_outs::{self, OptOut};
-use super::providers::{Arrival, IN_FLIGHT_MAX};
+use super::campaign::{CampaignChannel, CampaignReport, RECIPIENTS};
+use super::opt_outs::{self, AcknowledgedOptOut};
+use super::providers::{IN_FLIGHT_MAX, ProviderArrival};
 
 /// No attempt is admitted later than this after an opt-out or an erasure was acknowledged.
 const OPT_OUT_DELAY_MAX: Duration = Duration::from_secs(1);
@@ -20,14 +20,14 @@ const TRANSIT_MAX: Duration = Duration::from_millis(500);
 const DISTURBED_MIN: usize = 5;
 
 /// What was done to the cluster.
-pub(super) struct Faults {
+pub(super) struct FaultPeriods {
     /// When a node was lost without notice.
     pub(super) crashes: Vec<Range<Instant>>,
     /// When a node was suspended.
     pub(super) pause: Range<Instant>,
 }
 
-impl Faults {
+impl FaultPeriods {
     /// Describes the lack of evidence if too few of these operations were in progress while a node was lost.
     pub(super) fn undisturbed<'a>(&self, what: &str, all: impl Iterator<Item = &'a Range<Instant>>) -> Option<String> {
         let is_disturbed =
@@ -38,7 +38,8 @@ impl Faults {
         (count < DISTURBED_MIN).then(|| format!("only {count} {what} were in progress during a fault"))
     }
 
-    /// The latest time at which a request may arrive that was admitted by `admitted`. A suspended node finishes its requests afterwards.
+    /// The latest time at which a request may arrive that was admitted by `admitted`. A suspended node finishes its
+    /// requests afterwards.
     fn arrival_max(&self, admitted: Instant, arrived: Instant) -> Instant {
         let was_suspended = (admitted..arrived).contains(&self.pause.end) && self.pause.start < admitted + TRANSIT_MAX;
         (if was_suspended { self.pause.end } else { admitted }) + TRANSIT_MAX
@@ -46,14 +47,14 @@ impl Faults {
 }
 
 /// Describes each promise that was broken.
-pub(super) fn judge(
-    medium: Medium,
-    arrivals: &[Arrival],
-    account: &Account,
-    opt_outs: &[OptOut],
-    faults: &Faults,
+pub(super) fn find_violations(
+    medium: CampaignChannel,
+    arrivals: &[ProviderArrival],
+    report: &CampaignReport,
+    opt_outs: &[AcknowledgedOptOut],
+    faults: &FaultPeriods,
 ) -> Vec<String> {
-    let Account { states, sent, unknown } = account;
+    let CampaignReport { states, sent, unknown } = report;
     let received: BTreeSet<usize> = arrivals.iter().map(|arrival| arrival.recipient).collect();
     let in_state = |state: &str| {
         states.iter().filter(|(_, it)| *it == state).map(|(recipient, _)| *recipient).collect::<BTreeSet<_>>()
@@ -73,7 +74,7 @@ pub(super) fn judge(
     let lost: Vec<_> = (0..RECIPIENTS).filter(|it| !received.contains(it) && !is_explained(it)).collect();
     let unlisted: Vec<_> =
         received.difference(&erased).filter(|it| !accepted.contains(it) && !listed_unknown.contains(it)).collect();
-    let is_ignored = |opt_out: &&OptOut| {
+    let is_ignored = |opt_out: &&AcknowledgedOptOut| {
         let is_late = |at| at > faults.arrival_max(opt_out.lasted.end + OPT_OUT_DELAY_MAX, at);
         opt_out.route.covers(medium) && arrivals.iter().any(|it| it.recipient == opt_out.recipient && is_late(it.at))
     };
@@ -82,7 +83,8 @@ pub(super) fn judge(
     let unknown_max = IN_FLIGHT_MAX * faults.crashes.len();
     let count = received.len();
     let unknowns = listed_unknown.len();
-    // An erasure deletes the recipient's messages, and counts one that is in flight as cancelled although it may arrive.
+    // An erasure deletes the recipient's messages, and counts one that is in flight as cancelled although it may
+    // arrive.
     let too_late = erased.intersection(&received).count();
     println!(
         "{medium:?}: {count} received, {sent} sent, {unknown} unknown; opt-outs stopped {stopped} of {}",

@@ -3,16 +3,16 @@
 use baton_providers::sink::SmtpSink;
 use tests::waiting::eventually;
 
-use super::shell::Shell;
-use crate::arena::turn;
+use super::shell::OperatorShell;
+use crate::fixture::lock_cluster_tests;
 
 const MESSAGES: &str = "docs/operations/messages.md";
 const TROUBLESHOOTING: &str = "docs/operations/troubleshooting.md";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_are_held_retried_and_resent_as_the_manual_says() {
-    let _turn = turn().await;
-    let shell = Shell::new();
+    let _turn = lock_cluster_tests().await;
+    let shell = OperatorShell::new();
     shell.set_up();
     publish(&shell);
 
@@ -64,12 +64,12 @@ async fn messages_are_held_retried_and_resent_as_the_manual_says() {
     assert!(shell.run("tar -tzf baton-diagnose.tar.gz").contains("metrics"));
 }
 
-pub(super) fn publish(shell: &Shell) {
+pub(super) fn publish(shell: &OperatorShell) {
     std::fs::write(shell.path("shop.yaml"), include_str!("shop.yaml")).unwrap();
     shell.run("baton apply -f shop.yaml");
 }
 
-pub(super) fn order(shell: &Shell, customer: &str, parts: u8) {
+pub(super) fn order(shell: &OperatorShell, customer: &str, parts: u8) {
     let traits = format!("--trait email={customer}@example.com --trait parts={parts}");
     shell.run(&format!("baton event send {customer} 'Order Completed' --property total=40 {traits}"));
 }
@@ -79,7 +79,7 @@ pub(super) async fn received(relay: &SmtpSink, count: usize) {
     assert_eq!(relay.receipts().sends(), count);
 }
 
-fn newest_message(shell: &Shell, customer: &str) -> String {
+fn newest_message(shell: &OperatorShell, customer: &str) -> String {
     let list = shell.json(&format!("baton message list --customer {customer}"));
     list["messages"][0]["id"].as_str().unwrap().to_owned()
 }

@@ -3,9 +3,9 @@
 use tests::waiting::eventually;
 
 use super::messages::{order, publish, received};
-use super::shell::Shell;
+use super::shell::OperatorShell;
 use super::{CLUSTER, SECURITY};
-use crate::arena::turn;
+use crate::fixture::lock_cluster_tests;
 
 /// Installs a fourth host as the first three were.
 const FOURTH_HOST: &str = "
@@ -23,8 +23,8 @@ const FOURTH_HOST: &str = "
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_are_restarted_added_and_removed_as_the_manual_says() {
-    let _turn = turn().await;
-    let shell = Shell::new();
+    let _turn = lock_cluster_tests().await;
+    let shell = OperatorShell::new();
     shell.set_up();
 
     let runbook = shell.runbook(CLUSTER, "Restart a node");
@@ -77,8 +77,8 @@ baton cluster health --wait=1m"#;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_packaged_node_grows_to_three_as_the_manual_says() {
-    let _turn = turn().await;
-    let shell = Shell::new();
+    let _turn = lock_cluster_tests().await;
+    let shell = OperatorShell::new();
     let relay = shell.start_relay().await;
     shell.run(PACKAGED_NODE);
     shell.run("baton event send ada --trait plan=gold");

@@ -2,8 +2,8 @@
 
 use super::SECURITY;
 use super::messages::{order, publish, received};
-use super::shell::Shell;
-use crate::arena::turn;
+use super::shell::OperatorShell;
+use crate::fixture::lock_cluster_tests;
 
 const BACKUP: &str = "docs/operations/backup.md";
 const RESTORE: &str = "Restore a backup";
@@ -16,8 +16,8 @@ const EVENTS: &str = r#"
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_cluster_is_restored_as_the_manual_says() {
-    let _turn = turn().await;
-    let shell = Shell::new();
+    let _turn = lock_cluster_tests().await;
+    let shell = OperatorShell::new();
     let relay = shell.start_relay().await;
     shell.set_up();
     publish(&shell);
@@ -62,7 +62,7 @@ async fn a_lost_cluster_is_restored_as_the_manual_says() {
 }
 
 /// Loses all disks, and sets up a new cluster on the same hosts.
-fn replace_cluster(shell: &Shell) {
+fn replace_cluster(shell: &OperatorShell) {
     (1..=3).for_each(|host| shell.lose_disk(host));
     shell.run("for n in 1 2 3; do ssh root@node-$n.example.internal rm /etc/baton/join.env; done");
     shell.runbook(SECURITY, "Set up a secured cluster").begin_at("**2. ").run_blocks();

@@ -14,13 +14,13 @@ use tests::waiting::eventually;
 use super::SECURITY;
 
 /// The operator's shell, in a checkout.
-pub(super) struct Shell {
+pub(super) struct OperatorShell {
     directory: tempfile::TempDir,
     /// The first three numbers of the hosts' addresses.
     pub(super) network: String,
 }
 
-impl Shell {
+impl OperatorShell {
     pub(super) fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster");
@@ -81,7 +81,7 @@ impl Shell {
     }
 }
 
-impl Drop for Shell {
+impl Drop for OperatorShell {
     #[expect(clippy::print_stderr, reason = "the logs follow the message of the panic")]
     fn drop(&mut self) {
         if std::thread::panicking() {
@@ -94,7 +94,7 @@ impl Drop for Shell {
 
 /// A section of the manual.
 pub(super) struct Runbook<'s> {
-    shell: &'s Shell,
+    shell: &'s OperatorShell,
     text: String,
 }
 

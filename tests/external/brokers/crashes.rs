@@ -1,5 +1,6 @@
-//! The node that reads is killed twice. Before its successor gets a record, the source has changed so that its events have other message
-//! ids, and the second time addresses lead to other customers. Still each record is one event, in the order of its customer.
+//! The node that reads is killed twice. Before its successor gets a record, the source has changed so that its events
+//! have other message ids, and the second time addresses lead to other customers. Still each record is one event, in
+//! the order of its customer.
 //!
 //! `BATON_RECORDS=1000000` sets the size of the topic.
 
@@ -9,20 +10,20 @@ use serde_json::json;
 use tests::events::identify;
 use tests::waiting::eventually;
 
-use super::{Kind, LINE, Shop, start_broker};
+use super::{BrokerFixture, EVENT_MAPPING, TestBrokerKind, start_broker};
 use crate::Skipped;
 
 const RECORDS: usize = 9_000;
 const RECORDS_OF_A_CUSTOMER: usize = 250;
 
-pub(crate) async fn each_record_counts_once(kind: Kind) -> Result<String, Skipped> {
+pub(crate) async fn each_record_counts_once(kind: TestBrokerKind) -> Result<String, Skipped> {
     let records = std::env::var("BATON_RECORDS").map_or(RECORDS, |records| records.parse().unwrap());
     let customers = (records / RECORDS_OF_A_CUSTOMER).next_multiple_of(2);
     let server = start_broker(kind, stream::Config::default()).await?;
-    let mut shop = Shop::start(3, &server.connection()).await;
-    state_addresses(&shop, customers, true).await;
+    let mut shop = BrokerFixture::start(3, &server.connection()).await;
+    set_addresses(&shop, customers, true).await;
     server.produce(vec![("c0".to_owned(), "no JSON".to_owned())]).await;
-    shop.reads(&server, "").await;
+    shop.publish_source(&server, "").await;
     let record = |n: usize| {
         let id = format!("c{}", n % customers);
         let heir = format!("heir{}", n % customers);
@@ -38,10 +39,10 @@ pub(crate) async fn each_record_counts_once(kind: Kind) -> Result<String, Skippe
         shop.cluster.node_mut(reader).kill().await.unwrap();
         server.signal("STOP").await;
         shop.cluster.node_mut(reader).start().unwrap();
-        let lines = format!("{}{LINE}", "{when: 'false', customer: item.user, event: Never}, ".repeat(kills));
-        shop.operator.applies(&format!("{{kind: Source, id: orders, {}, events: [{lines}]}}", server.origin(""))).await;
+        let lines = format!("{}{EVENT_MAPPING}", "{when: 'false', customer: item.user, event: Never}, ".repeat(kills));
+        shop.operator.apply(&format!("{{kind: Source, id: orders, {}, events: [{lines}]}}", server.origin(""))).await;
         if kills == 2 {
-            state_addresses(&shop, customers, false).await;
+            set_addresses(&shop, customers, false).await;
         }
         server.signal("CONT").await;
     }
@@ -59,8 +60,8 @@ pub(crate) async fn each_record_counts_once(kind: Kind) -> Result<String, Skippe
     Ok(format!("{records} records are one event each, in order"))
 }
 
-/// Each customer has their id as their address, or none any more.
-async fn state_addresses(shop: &Shop, customers: usize, have: bool) {
+/// Sets each customer's address to their id if `have` is true, and removes it otherwise.
+async fn set_addresses(shop: &BrokerFixture, customers: usize, have: bool) {
     let state = |n| {
         let id = format!("c{n}");
         identify(&id, &have.to_string(), &json!({"email": have.then_some(&id)}))

@@ -1,7 +1,7 @@
 //! Runs the pods of rendered manifests as local processes, with their arguments, environment and volumes.
 //!
-//! Each pod gets a loopback address in place of `0.0.0.0`, and a directory in front of its mount paths. In a private mount namespace, its
-//! `/etc/hosts` has the names that Kubernetes' DNS would serve.
+//! Each pod gets a loopback address in place of `0.0.0.0`, and a directory in front of its mount paths. In a private
+//! mount namespace, its `/etc/hosts` has the names that Kubernetes' DNS would serve.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -15,8 +15,9 @@ use tokio::process::Command;
 
 pub(super) const NAMESPACE: &str = "messaging";
 
-pub(super) struct Release {
-    pub(super) folder: PathBuf,
+/// The rendered Kubernetes objects of the chart, and the directory for their pods.
+pub(super) struct HelmRelease {
+    pub(super) directory: PathBuf,
     pub(super) objects: Vec<Value>,
 }
 
@@ -34,7 +35,7 @@ pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_else(|| panic!("{value} is not a string"))
 }
 
-impl Release {
+impl HelmRelease {
     pub(super) fn object(&self, kind: &str, name: &str) -> &Value {
         let found = self.objects.iter().find(|object| object["kind"] == kind && object["metadata"]["name"] == name);
         found.unwrap_or_else(|| panic!("there is no {kind} {name}"))
@@ -49,7 +50,7 @@ impl Release {
 
     /// The directory that contains a pod's volumes.
     pub(super) fn root(&self, ordinal: u8) -> PathBuf {
-        self.folder.join(format!("pod-{ordinal}"))
+        self.directory.join(format!("pod-{ordinal}"))
     }
 
     /// Mounts the volumes of a pod template, and returns the command of its container.
@@ -57,16 +58,16 @@ impl Release {
         let container = &template["spec"]["containers"][0];
         let root = self.root(ordinal);
         for mount in items(&container["volumeMounts"]) {
-            let folder = root.join(&text(&mount["mountPath"])[1..]);
-            fs::create_dir_all(&folder).unwrap();
+            let directory = root.join(&text(&mount["mountPath"])[1..]);
+            fs::create_dir_all(&directory).unwrap();
             for volume in items(&template["spec"]["volumes"]).filter(|volume| volume["name"] == mount["name"]) {
                 let secret = volume["secret"]["secretName"].as_str().map(|name| self.secret(name));
                 for (file, contents) in secret.unwrap_or_default() {
-                    fs::write(folder.join(file), contents).unwrap();
+                    fs::write(directory.join(file), contents).unwrap();
                 }
                 for item in items(&volume["downwardAPI"]["items"]) {
                     let name = text(&item["fieldRef"]["fieldPath"]).split('\'').nth(1).unwrap();
-                    fs::write(folder.join(text(&item["path"])), text(&template["metadata"]["annotations"][name]))
+                    fs::write(directory.join(text(&item["path"])), text(&template["metadata"]["annotations"][name]))
                         .unwrap();
                 }
             }

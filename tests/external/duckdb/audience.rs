@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
 
-use crate::harness::Node;
+use crate::harness::NodeProcess;
 
 const DOCUMENTS: &str = "
 {kind: Channel, id: app, type: email}
@@ -28,21 +28,22 @@ const CUSTOMERS: [&str; 12] =
     ["stays", "offers", "lifted", "primary", "alias", "news", "all", "denies", "listed", "moves", "paused", "erased"];
 
 pub(super) async fn compare(directory: &Path, sql: &str) {
-    let node = Node::with_test_clock(2, "2026-03-02T12:00:00Z", "public.url = 'https://news.shop.example'").await;
-    let caller = Caller::to(node.endpoint().to_owned());
+    let node =
+        NodeProcess::with_test_clock(2, "2026-03-02T12:00:00Z", "public.url = 'https://news.shop.example'").await;
+    let caller = TestCaller::new(node.endpoint().to_owned());
     let client = caller.client();
     let consent = |id, status| track(id, status, "Consent Changed", &json!({"purpose": "marketing", "status": status}));
     let leaves =
         |id, topic| track(id, "leaves", "Subscription Changed", &json!({"topic": topic, "status": "unsubscribed"}));
     let export = format!("export {}/export", directory.display());
-    caller.applies(DOCUMENTS).await;
+    caller.apply(DOCUMENTS).await;
     for id in CUSTOMERS {
         client
             .ingest(vec![identify(id, "is", &json!({"email": format!("{id}@example.org")})), consent(id, "granted")])
             .await;
     }
-    caller.does("suppression add lifted@example.org").await;
-    caller.does(&export).await;
+    caller.run("suppression add lifted@example.org").await;
+    caller.run(&export).await;
 
     client
         .ingest(vec![
@@ -62,11 +63,11 @@ pub(super) async fn compare(directory: &Path, sql: &str) {
         "customer erase erased --reason asked",
         &export,
     ] {
-        caller.does(command).await;
+        caller.run(command).await;
     }
 
     client.ingest(CUSTOMERS.map(|id| track(id, "published", "Published", &json!({}))).into()).await;
-    caller.does("cluster advance-clock 2026-03-02T12:01:00Z").await;
+    caller.run("cluster advance-clock 2026-03-02T12:01:00Z").await;
     let sink = std::fs::read_to_string(node.sink()).unwrap();
     let sent: BTreeSet<_> = sink
         .lines()

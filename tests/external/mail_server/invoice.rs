@@ -6,8 +6,8 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 use tokio::process::Command;
 
-use super::{MailServer, is, write};
-use crate::harness::{Node, apply, eventually};
+use super::{EximServer, wait_for_messages, write};
+use crate::harness::{NodeProcess, apply, eventually};
 
 /// Long enough to be folded.
 const NAME: &str = "Rechnung für Zoë Müller-Lüdenscheidt über 3 × 煎茶 vom 2. März 2026.pdf";
@@ -53,7 +53,7 @@ impl FileServer {
 }
 
 /// Each customer has two letters by now.
-pub(super) async fn arrives_intact(node: &Node, server: &MailServer, files: &FileServer) {
+pub(super) async fn arrives_intact(node: &NodeProcess, server: &EximServer, files: &FileServer) {
     let template = json!({
         "kind": "Template", "id": "letter", "subject": "Invoice", "text": "Anbei", "html": "<p>Anbei</p>",
         "cc": "ben@example.org", "bcc": ["nobody@elsewhere.example", "cleo@example.org"], "headers": {"X-Order": "Nº 7"},
@@ -61,11 +61,12 @@ pub(super) async fn arrives_intact(node: &Node, server: &MailServer, files: &Fil
     });
     apply(node, &template.to_string()).await;
     write(node, 3, ["ada"]).await;
-    let listed = is(node, "ada", 3, "accepted").await.to_string();
+    let listed = wait_for_messages(node, "ada", 3, "accepted").await.to_string();
     assert!(listed.contains("no copy to nobody@elsewhere.example"), "{listed}");
     for customer in ["ada", "ben", "cleo"] {
         let is_whole = |mail: &String| mail.trim_end().ends_with("--");
-        let mail = eventually("the invoice", async || server.mails(customer).into_iter().nth(2).filter(is_whole)).await;
+        let mail =
+            eventually("the invoice", async || server.mailbox(customer).into_iter().nth(2).filter(is_whole)).await;
         let read =
             Command::new("python3").args(["-c", READER, mail.split_once('\n').unwrap().1]).output().await.unwrap();
         let found: Value = serde_json::from_slice(&read.stdout).unwrap_or_else(|_| panic!("{read:?}"));

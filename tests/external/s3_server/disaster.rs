@@ -1,20 +1,21 @@
-//! Three nodes and their disks are destroyed during a broadcast, while recipients opt out, are merged and are erased. The restore from
-//! the bucket is judged from outside: by what the API had acknowledged, and by what the provider received.
+//! Three nodes and their disks are destroyed during a broadcast, while recipients opt out, are merged and are erased.
+//! The restore from the bucket is judged from outside: by what the API had acknowledged, and by what the provider
+//! received.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use baton_client::Answer;
-use baton_local_cluster::{Config, Elections, LocalCluster};
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
 use baton_wire::pb::v1 as pb;
 use futures::future::join_all;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use tests::binary::baton;
-use tests::caller::Caller;
+use tests::caller::TestCaller;
 use tests::events::{identify, track};
-use tests::stand_in::{StandIn, Told};
+use tests::fake_http::{FakeHttpServer, FakeResponse};
 use tests::waiting::{eventually, now};
 use tokio::process::Command;
 use tokio::time::sleep;
@@ -42,10 +43,10 @@ const SALE: &str = "{kind: Journey, id: sale, category: service, topic: offers, 
     entry: {schedule: {at: now, audience: {segment: everybody}}}, steps: [{id: send, message: {channel: email, template: sale}}]}";
 
 /// The customer and subject of each request to the provider.
-type Received = Arc<Mutex<Vec<(String, String)>>>;
+type ProviderRequests = Arc<Mutex<Vec<(String, String)>>>;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Act {
+enum CustomerAction {
     Event,
     Unsubscribe,
     Suppress,
@@ -53,18 +54,24 @@ enum Act {
     Merge,
 }
 
-const ACTS: [Act; 5] = [Act::Event, Act::Unsubscribe, Act::Suppress, Act::Erase, Act::Merge];
+const ACTIONS: [CustomerAction; 5] = [
+    CustomerAction::Event,
+    CustomerAction::Unsubscribe,
+    CustomerAction::Suppress,
+    CustomerAction::Erase,
+    CustomerAction::Merge,
+];
 
 pub(crate) async fn run() -> Result<String, Skipped> {
     let server = S3Server::start().await?;
-    let received = Received::default();
+    let received = ProviderRequests::default();
     let provider = provider(Arc::clone(&received)).await;
     let acknowledged = run_and_destroy(start(&server, &provider, (4, 5)).await, &received).await;
     let failed_at = now();
 
     let cluster = start(&server, &provider, (3, 500)).await;
     let before: BTreeSet<_> = received.lock().unwrap().drain(..).map(|(customer, _)| customer).collect();
-    let operator = Caller::to(cluster.node(2).endpoint());
+    let operator = TestCaller::new(cluster.node(2).endpoint());
     let restored = command(&server, &operator, "restore s3://shop/archive").await;
     let moment: Timestamp = restored["restored_time"].as_str().unwrap().parse().unwrap();
     let released = command(&server, &operator, &format!("cluster release --failed-at {failed_at} --yes")).await;
@@ -80,24 +87,28 @@ pub(crate) async fn run() -> Result<String, Skipped> {
     }
     assert!(["accepted", "unknown"].iter().all(|wanted| states.values().any(|state| state == wanted)), "{states:?}");
     let kept: Vec<_> = acknowledged.into_iter().filter(|(_, at)| *at < moment).map(|(number, _)| number).collect();
-    assert!(kept.len() >= 2 * ACTS.len(), "{kept:?}");
+    assert!(kept.len() >= 2 * ACTIONS.len(), "{kept:?}");
     for number in &kept {
         check(&operator, *number, &received).await;
     }
     assert!(received.lock().unwrap().iter().all(|(_, subject)| subject == "probe"), "the broadcast was repeated");
 
     let (unknown, _) = states.iter().rfind(|(_, state)| *state == "unknown").unwrap();
-    operator.does(&format!("message resend --state unknown --customer {unknown} --reason restored")).await;
+    operator.run(&format!("message resend --state unknown --customer {unknown} --reason restored")).await;
     eventually("it is resent", async || {
         received.lock().unwrap().contains(&(unknown.clone(), "sale".to_owned())).then_some(())
     })
     .await;
-    operator.does("cluster check").await;
+    operator.run("cluster check").await;
     Ok(format!("{} acts were kept, and {:#} were lost", kept.len(), failed_at.duration_since(moment)))
 }
 
-async fn start(server: &S3Server, provider: &StandIn, (shard_count, per_second): (u32, u32)) -> LocalCluster {
-    let mut config = Config { shard_count, elections: Some(Elections::CALM), ..Config::new(baton(), 3) };
+async fn start(server: &S3Server, provider: &FakeHttpServer, (shard_count, per_second): (u32, u32)) -> LocalCluster {
+    let mut config = LocalClusterConfig {
+        shard_count,
+        elections: Some(ElectionTimeouts::RELAXED),
+        ..LocalClusterConfig::new(baton(), 3)
+    };
     let settings = format!(
         "archive = {{location = 's3://shop/archive', interval_seconds = 2}}
         delivery.providers.out = {{type = 'webhook', url = '{}', secret = 'whsec_{}', per_second = {per_second}}}",
@@ -109,10 +120,10 @@ async fn start(server: &S3Server, provider: &StandIn, (shard_count, per_second):
     LocalCluster::start(config).await.unwrap()
 }
 
-/// Returns when the act of each customer was acknowledged.
-async fn run_and_destroy(mut cluster: LocalCluster, received: &Received) -> Vec<(usize, Timestamp)> {
-    let operator = Caller::to(cluster.node(2).endpoint());
-    operator.applies(DOCUMENTS).await;
+/// Returns when each customer's action was acknowledged.
+async fn run_and_destroy(mut cluster: LocalCluster, received: &ProviderRequests) -> Vec<(usize, Timestamp)> {
+    let operator = TestCaller::new(cluster.node(2).endpoint());
+    operator.apply(DOCUMENTS).await;
     let profile = |id: String| identify(&id, "joined", &json!({"email": format!("{id}@example.org"), "plan": "free"}));
     operator.client().ingest((0..CUSTOMERS).map(customer).map(profile).collect()).await;
     operator.until_archived().await;
@@ -121,11 +132,11 @@ async fn run_and_destroy(mut cluster: LocalCluster, received: &Received) -> Vec<
     operator.until_archived().await;
     cluster.node_mut(1).start().unwrap();
     cluster.wait_until_ready(Duration::from_mins(1)).await.unwrap();
-    operator.applies(SALE).await;
+    operator.apply(SALE).await;
 
     let acknowledged = Mutex::new(Vec::new());
-    let acts = join_all((0..ACTS.len()).map(async |first| {
-        for number in (first..CUSTOMERS / 2).step_by(ACTS.len()) {
+    let acts = join_all((0..ACTIONS.len()).map(async |first| {
+        for number in (first..CUSTOMERS / 2).step_by(ACTIONS.len()) {
             if act(&operator, number).await {
                 acknowledged.lock().unwrap().push((number, now()));
             }
@@ -135,7 +146,7 @@ async fn run_and_destroy(mut cluster: LocalCluster, received: &Received) -> Vec<
     }));
     let disaster = async {
         let is_under_way =
-            || received.lock().unwrap().len() >= 10 && acknowledged.lock().unwrap().len() >= 4 * ACTS.len();
+            || received.lock().unwrap().len() >= 10 && acknowledged.lock().unwrap().len() >= 4 * ACTIONS.len();
         eventually("the campaign is under way", async || is_under_way().then_some(())).await;
         operator.until_archived().await;
         sleep(Duration::from_secs(1)).await;
@@ -145,19 +156,19 @@ async fn run_and_destroy(mut cluster: LocalCluster, received: &Received) -> Vec<
     acknowledged.into_inner().unwrap()
 }
 
-async fn act(operator: &Caller, number: usize) -> bool {
+async fn act(operator: &TestCaller, number: usize) -> bool {
     let id = customer(number);
     let ingest = async |event| matches!(operator.client().ingest(vec![event]).await[0], Answer::Accepted(_));
-    let does = async |command: String| operator.tries(&format!("{command} --reason asked")).await.is_ok();
-    match ACTS[number % ACTS.len()] {
-        Act::Event => ingest(track(&id, "act", "Viewed", &json!({}))).await,
-        Act::Unsubscribe => {
+    let does = async |command: String| operator.try_run(&format!("{command} --reason asked")).await.is_ok();
+    match ACTIONS[number % ACTIONS.len()] {
+        CustomerAction::Event => ingest(track(&id, "act", "Viewed", &json!({}))).await,
+        CustomerAction::Unsubscribe => {
             ingest(track(&id, "act", "Subscription Changed", &json!({"topic": "offers", "status": "unsubscribed"})))
                 .await
         }
-        Act::Suppress => does(format!("suppression add {id}@example.org")).await,
-        Act::Erase => does(format!("customer erase {id}")).await,
-        Act::Merge => {
+        CustomerAction::Suppress => does(format!("suppression add {id}@example.org")).await,
+        CustomerAction::Erase => does(format!("customer erase {id}")).await,
+        CustomerAction::Merge => {
             let request =
                 json!({"from_customer_id": id, "customer_id": format!("{id}-main"), "by": "sam", "reason": "twice"});
             ingest(identify(&format!("{id}-main"), "main", &json!({}))).await
@@ -166,17 +177,19 @@ async fn act(operator: &Caller, number: usize) -> bool {
     }
 }
 
-/// The act has its effect, and only those who may be contacted get another message.
-async fn check(operator: &Caller, number: usize, received: &Received) {
-    let act = ACTS[number % ACTS.len()];
+/// Asserts that the customer's action took effect, and that they get another message only if they may be contacted.
+async fn check(operator: &TestCaller, number: usize, received: &ProviderRequests) {
+    let act = ACTIONS[number % ACTIONS.len()];
     let id = customer(number);
-    let person = if act == Act::Merge { format!("{id}-main") } else { id.clone() };
+    let person = if act == CustomerAction::Merge { format!("{id}-main") } else { id.clone() };
     let client = operator.client();
     let is_settled = async || {
         let request = pb::GetCustomerRequest { customer_id: id.clone(), ..Default::default() };
         let known = client.ask(request, async |node, request| node.customers().get(request).await).await;
         known
-            .map_or(act == Act::Erase, |known| known.customer_id == person && known.pending_messages.is_empty())
+            .map_or(act == CustomerAction::Erase, |known| {
+                known.customer_id == person && known.pending_messages.is_empty()
+            })
             .then_some(())
     };
     eventually(&id, &is_settled).await;
@@ -184,24 +197,24 @@ async fn check(operator: &Caller, number: usize, received: &Received) {
         client.ingest(vec![track(&id, "act", "Viewed", &json!({})), track(&id, "probe", "Probe", &json!({}))]).await;
     assert_eq!(
         matches!(answers[0], Answer::Duplicate),
-        matches!(act, Act::Event | Act::Unsubscribe),
+        matches!(act, CustomerAction::Event | CustomerAction::Unsubscribe),
         "{id}: {answers:?}"
     );
     eventually(&id, &is_settled).await;
     let is_contacted = received.lock().unwrap().iter().any(|(customer, _)| *customer == person);
-    assert_eq!(is_contacted, matches!(act, Act::Event | Act::Merge), "{id}: {act:?}");
+    assert_eq!(is_contacted, matches!(act, CustomerAction::Event | CustomerAction::Merge), "{id}: {act:?}");
 }
 
 /// The state of each customer's message of the broadcast.
-async fn states(operator: &Caller) -> BTreeMap<String, String> {
+async fn states(operator: &TestCaller) -> BTreeMap<String, String> {
     let listed: Value =
-        operator.does(&format!("message list --journey sale --limit {} -o json", 2 * CUSTOMERS)).await.parse().unwrap();
+        operator.run(&format!("message list --journey sale --limit {} -o json", 2 * CUSTOMERS)).await.parse().unwrap();
     let state =
         |message: &Value| ["customer_id", "state"].map(|field| message[field].as_str().unwrap().to_owned()).into();
     listed["messages"].as_array().unwrap().iter().map(state).collect()
 }
 
-async fn command(server: &S3Server, operator: &Caller, words: &str) -> Value {
+async fn command(server: &S3Server, operator: &TestCaller, words: &str) -> Value {
     let mut command = Command::new(baton());
     command.args(words.split(' ')).args(["--endpoint", &operator.endpoint, "-o", "json"]).envs(environment(server));
     let output = command.output().await.unwrap();
@@ -209,18 +222,18 @@ async fn command(server: &S3Server, operator: &Caller, words: &str) -> Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-async fn provider(received: Received) -> StandIn {
-    StandIn::start(move |request| {
+async fn provider(received: ProviderRequests) -> FakeHttpServer {
+    FakeHttpServer::start(move |request| {
         let body: Value = serde_json::from_slice(&request.body).unwrap();
         let fields = [&body["data"]["customer_id"], &body["data"]["message"]["subject"]];
         received.lock().unwrap().push(fields.map(|field| field.as_str().unwrap().to_owned()).into());
-        Told { status: 200, ..Told::default() }
+        FakeResponse { status: 200, ..FakeResponse::default() }
     })
     .await
 }
 
 fn environment(server: &S3Server) -> BTreeMap<String, String> {
-    let bundle = server.folder.path().join("cert.pem");
+    let bundle = server.directory.path().join("cert.pem");
     [
         ("AWS_ACCESS_KEY_ID", "baton"),
         ("AWS_SECRET_ACCESS_KEY", SECRET),

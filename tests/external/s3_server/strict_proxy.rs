@@ -1,5 +1,5 @@
-//! A proxy that makes the S3 server as strict as others are: it requires a checksum on uploads, as Amazon does with Object Lock, and has
-//! no `DeleteObjects`. The first upload of each file of an export meets a conflict.
+//! A proxy that makes the S3 server as strict as others are: it requires a checksum on uploads, as Amazon does with
+//! Object Lock, and has no `DeleteObjects`. The first upload of each file of an export meets a conflict.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,4 +1,5 @@
-//! etcd as the reference for a replicated log: each event is one put, unless its key is there, and nothing else happens.
+//! etcd as the reference for a replicated log: each event is one put, unless its key is there, and nothing else
+//! happens.
 //!
 //! `--nodes 3` starts three servers on this machine, which replicate to each other.
 

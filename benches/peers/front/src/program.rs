@@ -23,7 +23,8 @@ pub trait Peer: Send + Sync + Sized + 'static {
     /// Starts the servers, on what is in the folder, and waits until they serve.
     fn start(place: &Place, post: Post) -> impl Future<Output = anyhow::Result<(Self, Vec<Server>)>>;
 
-    /// Takes events; returns, once all of them are durable, of each whether it is new. An error says that nothing is known.
+    /// Takes events; returns, once all of them are durable, of each whether it is new. An error says that nothing is
+    /// known.
     fn take(&self, events: Vec<Event>) -> impl Future<Output = anyhow::Result<Vec<bool>>> + Send;
 }
 

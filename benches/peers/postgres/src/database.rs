@@ -19,8 +19,8 @@ create index if not exists outbox_by_time on outbox (fire_at);
 /// What a timeline or a rule needs to find the events of a customer.
 pub const INDEX: &str = "create index if not exists events_by_customer on events (customer_id, happened)";
 
-/// Takes a batch in one commit; returns the message ids that were new. Events and customers are written in the order of their ids,
-/// so that writers do not wait for each other in a circle.
+/// Takes a batch in one commit; returns the message ids that were new. Events and customers are written in the order of
+/// their ids, so that writers do not wait for each other in a circle.
 pub const TAKE: &str = "
 with given as (
     select * from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::jsonb[], $6::text[], $7::bigint[], $8::timestamptz[])

@@ -1,8 +1,8 @@
-//! PostgreSQL with the tables and the worker that a good team would write: events, customers, and an outbox that is also the
-//! timers.
+//! PostgreSQL with the tables and the worker that a good team would write: events, customers, and an outbox that is
+//! also the timers.
 //!
-//! * Events wait for each other: a writer takes what is there, up to a thousand, and commits it as one statement. The commit
-//!   is durable before anything is answered (`synchronous_commit=on`).
+//! * Events wait for each other: a writer takes what is there, up to a thousand, and commits it as one statement. The
+//!   commit is durable before anything is answered (`synchronous_commit=on`).
 //! * Senders delete due rows of the outbox with `SKIP LOCKED`, post, and commit: at least once.
 
 mod database;

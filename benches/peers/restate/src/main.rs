@@ -1,8 +1,8 @@
-//! Restate with a virtual object per customer: the handler keeps the customer's state, posts after an order, and calls itself
-//! later for a wait.
+//! Restate with a virtual object per customer: the handler keeps the customer's state, posts after an order, and calls
+//! itself later for a wait.
 //!
-//! Each event is one call of the ingress that returns once it is durable, with the message id as idempotency key. The handlers
-//! run in this process, which the server calls.
+//! Each event is one call of the ingress that returns once it is durable, with the message id as idempotency key. The
+//! handlers run in this process, which the server calls.
 
 mod customer;
 mod ingress;

@@ -1,4 +1,4 @@
-//! Takes the connections of a relay until it is cut or gone; then closes them all.
+//! Accepts a relay's connections until it is cut or dropped, and then closes them all.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -8,20 +8,20 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::counts::Counters;
-use super::{Settings, connection};
+use super::counts::RelayCounters;
+use super::{RelaySettings, connection};
 
 /// The most connections at once: many times what a pair of nodes needs. Further ones wait in the listener's queue.
 const CONNECTIONS_MAX: usize = 256;
 
-/// After a connection that could not be taken, for instance because this process has too many files open.
+/// The pause after a failed `accept`, for example when this process is out of file descriptors.
 const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(20);
 
 pub(super) async fn run(
     listener: TcpListener,
     target: SocketAddr,
-    mut settings: watch::Receiver<Settings>,
-    counters: Arc<Counters>,
+    mut settings: watch::Receiver<RelaySettings>,
+    counters: Arc<RelayCounters>,
 ) {
     let mut connections = JoinSet::new();
     loop {
@@ -44,7 +44,7 @@ pub(super) async fn run(
     connections.shutdown().await;
 }
 
-async fn cut_or_gone(settings: &mut watch::Receiver<Settings>) {
+async fn cut_or_gone(settings: &mut watch::Receiver<RelaySettings>) {
     // An error says that the relay is gone.
     let _ = settings.wait_for(|settings| settings.is_cut).await;
 }

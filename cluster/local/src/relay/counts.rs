@@ -1,30 +1,30 @@
-//! What a relay did. Only ever grows.
+//! A relay's cumulative traffic counters.
 
 use std::ops::Add;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::Serialize;
 
-use super::Direction;
+use super::RelayDirection;
 
 /// What a relay did since it was started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
-pub struct Counts {
-    /// Connections that were taken.
+pub struct RelayCounts {
+    /// Connections accepted.
     pub connections: u64,
-    /// Of these, closed by a cut.
+    /// Connections closed by a cut.
     pub cut: u64,
-    /// Of these, closed because they had lost bytes and bytes were to pass again.
+    /// Connections closed because they had lost bytes when forwarding resumed.
     pub torn: u64,
     /// From the node that opened the connections.
-    pub forth: Flow,
-    /// To it.
-    pub back: Flow,
+    pub forth: FlowCounts,
+    /// To the node that opened the connections.
+    pub back: FlowCounts,
 }
 
 /// What happened to the bytes of one direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
-pub struct Flow {
+pub struct FlowCounts {
     /// Bytes that arrived.
     pub passed: u64,
     /// Bytes that were lost.
@@ -35,7 +35,7 @@ pub struct Flow {
     pub slowed: u64,
 }
 
-impl Add for Flow {
+impl Add for FlowCounts {
     type Output = Self;
 
     fn add(self, other: Self) -> Self {
@@ -49,35 +49,35 @@ impl Add for Flow {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Counters {
-    pub(super) connections: Counter,
-    pub(super) cut: Counter,
-    pub(super) torn: Counter,
+pub(super) struct RelayCounters {
+    pub(super) connections: TrafficCounter,
+    pub(super) cut: TrafficCounter,
+    pub(super) torn: TrafficCounter,
     forth: FlowCounters,
     back: FlowCounters,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct FlowCounters {
-    pub(super) passed: Counter,
-    pub(super) dropped: Counter,
-    pub(super) held: Counter,
-    pub(super) slowed: Counter,
+    pub(super) passed: TrafficCounter,
+    pub(super) dropped: TrafficCounter,
+    pub(super) held: TrafficCounter,
+    pub(super) slowed: TrafficCounter,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Counter(AtomicU64);
+pub(super) struct TrafficCounter(AtomicU64);
 
-impl Counters {
-    pub(super) fn flow(&self, direction: Direction) -> &FlowCounters {
+impl RelayCounters {
+    pub(super) fn flow(&self, direction: RelayDirection) -> &FlowCounters {
         match direction {
-            Direction::Forth => &self.forth,
-            Direction::Back => &self.back,
+            RelayDirection::Forth => &self.forth,
+            RelayDirection::Back => &self.back,
         }
     }
 
-    pub(super) fn read(&self) -> Counts {
-        Counts {
+    pub(super) fn read(&self) -> RelayCounts {
+        RelayCounts {
             connections: self.connections.read(),
             cut: self.cut.read(),
             torn: self.torn.read(),
@@ -88,8 +88,8 @@ impl Counters {
 }
 
 impl FlowCounters {
-    fn read(&self) -> Flow {
-        Flow {
+    fn read(&self) -> FlowCounts {
+        FlowCounts {
             passed: self.passed.read(),
             dropped: self.dropped.read(),
             held: self.held.read(),
@@ -98,7 +98,7 @@ impl FlowCounters {
     }
 }
 
-impl Counter {
+impl TrafficCounter {
     pub(super) fn add(&self, more: usize) {
         self.0.fetch_add(more as u64, Ordering::Relaxed);
     }

@@ -1,5 +1,5 @@
-//! One direction of one connection. Reading runs ahead of writing by a bounded queue, so that a delay slows nobody down and a
-//! mode applies to whatever was not yet written.
+//! Forwards one direction of one connection. A bounded queue separates reading from writing, so a delay does not slow
+//! the sender, and a new mode applies to all unwritten bytes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,27 +9,27 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
-use super::counts::{Counters, FlowCounters};
-use super::{Direction, Mode, Settings};
+use super::counts::{FlowCounters, RelayCounters};
+use super::{RelayDirection, RelayMode, RelaySettings};
 
 /// The most that is read at once.
 const CHUNK_BYTES_MAX: usize = 16 * 1024;
 
-/// The most chunks that wait: 16 MiB of a stream if they are full, and 5,000 small ones a second at a delay of 200 ms. When
-/// there are as many, the relay stops reading, and TCP slows the sender.
+/// The most chunks that wait: 16 MiB of a stream if they are full, and 5,000 small ones a second at a delay of 200 ms.
+/// When there are as many, the relay stops reading, and TCP slows the sender.
 const CHUNKS_MAX: usize = 1_024;
 
 /// A throttled stream is written in so many pieces a second, or byte by byte if it is slower than that.
 const TICKS_PER_SECOND: u32 = 20;
 
-/// Bytes of this stream were lost and others were to follow.
+/// The stream has lost bytes, so later ones cannot be forwarded.
 #[derive(Debug)]
-pub(super) struct Torn;
+pub(super) struct StreamGapError;
 
-pub(super) struct Stream {
-    pub(super) direction: Direction,
-    pub(super) settings: watch::Receiver<Settings>,
-    pub(super) counters: Arc<Counters>,
+pub(super) struct RelayStream {
+    pub(super) direction: RelayDirection,
+    pub(super) settings: watch::Receiver<RelaySettings>,
+    pub(super) counters: Arc<RelayCounters>,
 }
 
 /// What was read at once, and when.
@@ -39,18 +39,18 @@ struct Chunk {
 }
 
 /// The writing end of a stream.
-struct Outlet {
-    stream: Stream,
+struct StreamWriter {
+    stream: RelayStream,
     to: OwnedWriteHalf,
     /// Bytes were lost: nothing may follow.
-    has_hole: bool,
+    has_gap: bool,
 }
 
-impl Stream {
-    /// Ends when the sender has ended and that was passed on, or at once when the stream is torn.
-    pub(super) async fn carry(self, from: OwnedReadHalf, to: OwnedWriteHalf) -> Result<(), Torn> {
+impl RelayStream {
+    /// Forwards the stream to its end. Fails as soon as forwarding would resume after lost bytes.
+    pub(super) async fn carry(self, from: OwnedReadHalf, to: OwnedWriteHalf) -> Result<(), StreamGapError> {
         let (sender, receiver) = mpsc::channel(CHUNKS_MAX);
-        let outlet = Outlet { stream: self, to, has_hole: false };
+        let outlet = StreamWriter { stream: self, to, has_gap: false };
         let read = async {
             read(from, sender).await;
             Ok(())
@@ -58,7 +58,7 @@ impl Stream {
         tokio::try_join!(read, outlet.run(receiver)).map(drop)
     }
 
-    fn mode(&mut self) -> Mode {
+    fn mode(&mut self) -> RelayMode {
         self.settings.borrow_and_update().mode(self.direction)
     }
 
@@ -74,7 +74,8 @@ impl Stream {
     }
 }
 
-/// A stream that breaks ends here, so that a break shows on the other side only if the mode lets an end pass.
+/// Reads chunks into the queue. An error counts as the end of the stream, so the receiver sees it only if the mode
+/// forwards that end.
 async fn read(mut from: OwnedReadHalf, sender: mpsc::Sender<Chunk>) {
     let mut buffer = vec![0; CHUNK_BYTES_MAX];
     loop {
@@ -86,8 +87,8 @@ async fn read(mut from: OwnedReadHalf, sender: mpsc::Sender<Chunk>) {
     }
 }
 
-impl Outlet {
-    async fn run(mut self, mut chunks: mpsc::Receiver<Chunk>) -> Result<(), Torn> {
+impl StreamWriter {
+    async fn run(mut self, mut chunks: mpsc::Receiver<Chunk>) -> Result<(), StreamGapError> {
         loop {
             let mode = self.stream.mode();
             self.check(mode)?;
@@ -97,44 +98,45 @@ impl Outlet {
                 chunk = chunks.recv() => chunk,
             };
             let Some(chunk) = chunk else { return self.end().await };
-            if !self.place(&chunk).await? {
+            if !self.forward(&chunk).await? {
                 return Ok(());
             }
         }
     }
 
     /// Whether the stream can continue in this mode.
-    fn check(&self, mode: Mode) -> Result<(), Torn> {
-        if self.has_hole && mode != Mode::Drop { Err(Torn) } else { Ok(()) }
+    fn check(&self, mode: RelayMode) -> Result<(), StreamGapError> {
+        if self.has_gap && mode != RelayMode::Drop { Err(StreamGapError) } else { Ok(()) }
     }
 
-    /// Does with the bytes what the mode says, which may change meanwhile. Returns whether the receiver is still there.
-    async fn place(&mut self, chunk: &Chunk) -> Result<bool, Torn> {
+    /// Handles a chunk according to the mode, which may change meanwhile. Returns whether the receiver is still
+    /// connected.
+    async fn forward(&mut self, chunk: &Chunk) -> Result<bool, StreamGapError> {
         let mut rest = chunk.bytes.as_slice();
-        let mut waited = Waited::default();
+        let mut waited = CountedWaits::default();
         while !rest.is_empty() {
             let mode = self.stream.mode();
             self.check(mode)?;
             let (piece, due) = match mode {
-                Mode::Drop => {
+                RelayMode::Drop => {
                     self.stream.counts().dropped.add(rest.len());
-                    self.has_hole = true;
+                    self.has_gap = true;
                     return Ok(true);
                 }
-                Mode::Hold => {
-                    waited.held(self.stream.counts(), rest);
+                RelayMode::Hold => {
+                    waited.count_held(self.stream.counts(), rest);
                     self.stream.changed().await;
                     continue;
                 }
-                Mode::Pass => (rest, None),
-                Mode::Delay(by) => (rest, Some(chunk.read_at + by)),
-                Mode::Throttle { bytes_per_second } => {
+                RelayMode::Pass => (rest, None),
+                RelayMode::Delay(by) => (rest, Some(chunk.read_at + by)),
+                RelayMode::Throttle { bytes_per_second } => {
                     let (piece, takes) = pace(rest, bytes_per_second);
                     (piece, Some(Instant::now() + takes))
                 }
             };
             if let Some(due) = due {
-                waited.slowed(self.stream.counts(), rest);
+                waited.count_slowed(self.stream.counts(), rest);
                 tokio::select! {
                     biased;
                     () = self.stream.changed() => continue,
@@ -154,12 +156,12 @@ impl Outlet {
     }
 
     /// Passes the end of the stream on, once the mode lets anything pass.
-    async fn end(mut self) -> Result<(), Torn> {
+    async fn end(mut self) -> Result<(), StreamGapError> {
         loop {
             let mode = self.stream.mode();
             self.check(mode)?;
-            if !matches!(mode, Mode::Drop | Mode::Hold) {
-                // It fails when the receiver has gone, which needs not be told.
+            if !matches!(mode, RelayMode::Drop | RelayMode::Hold) {
+                // This fails if the receiver has already disconnected, which is harmless.
                 let _ = self.to.shutdown().await;
                 return Ok(());
             }
@@ -168,20 +170,20 @@ impl Outlet {
     }
 }
 
-/// What a chunk was already counted for.
+/// The counters that already include a chunk, so that each counts it once.
 #[derive(Default)]
-struct Waited {
+struct CountedWaits {
     is_held: bool,
     is_slowed: bool,
 }
 
-impl Waited {
-    fn held(&mut self, counts: &FlowCounters, rest: &[u8]) {
+impl CountedWaits {
+    fn count_held(&mut self, counts: &FlowCounters, rest: &[u8]) {
         counts.held.add(if self.is_held { 0 } else { rest.len() });
         self.is_held = true;
     }
 
-    fn slowed(&mut self, counts: &FlowCounters, rest: &[u8]) {
+    fn count_slowed(&mut self, counts: &FlowCounters, rest: &[u8]) {
         counts.slowed.add(if self.is_slowed { 0 } else { rest.len() });
         self.is_slowed = true;
     }

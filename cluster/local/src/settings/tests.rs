@@ -1,6 +1,6 @@
-//! The files as text: people read them when something failed.
+//! Tests the generated configuration files as text, because developers read them after a failure.
 
-use crate::config::Elections;
+use crate::config::ElectionTimeouts;
 
 use super::*;
 
@@ -8,13 +8,13 @@ fn address(port: u16) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], port))
 }
 
-/// A node that listens and knows nobody.
-fn alone() -> Peers {
-    Peers { listen: address(20_003), seeds: Vec::new(), dial: BTreeMap::new() }
+/// Returns peer settings without seeds.
+fn alone() -> PeerSettings {
+    PeerSettings { listen: address(20_003), seeds: Vec::new(), dial: BTreeMap::new() }
 }
 
-fn check(config: &Config, peers: Peers, secrets: Option<(&str, &str)>, expected: &str) {
-    let place = Place {
+fn check(config: &LocalClusterConfig, peers: PeerSettings, secrets: Option<(&str, &str)>, expected: &str) {
+    let place = LocalNodeContext {
         number: 2,
         grpc: address(20_001),
         http: address(20_002),
@@ -27,7 +27,7 @@ fn check(config: &Config, peers: Peers, secrets: Option<(&str, &str)>, expected:
 }
 
 #[test]
-fn a_node_alone_asks_nobody() {
+fn single_node_has_no_seeds() {
     let expected = r#"
 [cluster]
 shard_count = 12
@@ -42,18 +42,18 @@ zone = "zone-2"
 [storage]
 dir = "/c/node-2/data"
 "#;
-    check(&Config::new("baton", 1), alone(), None, expected);
+    check(&LocalClusterConfig::new("baton", 1), alone(), None, expected);
 }
 
 #[test]
 fn a_node_that_joins_knows_cluster_seeds_and_relays() {
-    let peers = Peers {
+    let peers = PeerSettings {
         listen: address(20_003),
         seeds: vec![address(20_103)],
         dial: BTreeMap::from([(address(20_103), address(20_500))]),
     };
-    let mut config = Config::new("baton", 2);
-    config.elections = Some(Elections::CALM);
+    let mut config = LocalClusterConfig::new("baton", 2);
+    config.elections = Some(ElectionTimeouts::RELAXED);
     let expected = r#"
 [cluster]
 id = "1d"
@@ -83,12 +83,12 @@ dir = "/c/node-2/data"
 }
 
 #[test]
-fn the_settings_of_one_node_win_over_those_of_all_and_these_over_the_launchers() {
-    let mut config = Config::new("baton", 1);
+fn per_node_settings_override_shared_and_generated_ones() {
+    let mut config = LocalClusterConfig::new("baton", 1);
     config.every_node.settings =
         toml::from_str("node.zone = 'all'\ncluster.dedup_days = 1\nstorage.dir = 'all'").unwrap();
     let one = NodeOptions { settings: toml::from_str("node.zone = 'one'").unwrap(), ..NodeOptions::default() };
-    config.one_node.insert(2, one);
+    config.per_node.insert(2, one);
     let expected = r#"
 [cluster]
 dedup_days = 1

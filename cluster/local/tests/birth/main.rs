@@ -1,28 +1,27 @@
-//! How a cluster of three is born: in which order the launcher does what, and what it says when that fails.
+//! Tests how the launcher bootstraps three nodes, and how it reports failures.
 //!
-//! This program is its own stand-in for `baton`: started with the words of its command line, it does as much of a node as the
-//! birth needs. So this test says what the launcher does, also where a real node would not fail.
+//! When started with `baton`'s arguments, this program acts as a fake node. That lets it simulate failures which a real
+//! node would not produce.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 #![expect(clippy::print_stdout, reason = "the output of a test and of the program it stands in for")]
 
-mod stand_in;
+mod fake_node;
 
 use std::future::Future;
 use std::time::Duration;
 
-use baton_local_cluster::{Config, LocalCluster, NodeError, StartError};
+use baton_local_cluster::{ClusterStartError, LocalCluster, LocalClusterConfig, LocalNodeError};
 
-use stand_in::{CLUSTER_ID, JOIN_TOKEN, MUTE, REFUSED};
+use fake_node::{CLUSTER_ID, JOIN_TOKEN, MUTE, REFUSED};
 
-/// Far longer than anything takes that is to happen.
-const LONG: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).collect();
     match words.iter().map(String::as_str).collect::<Vec<&str>>().as_slice() {
-        ["serve", "--config", path] => stand_in::serve(path),
-        ["cluster", "init", options @ ..] => stand_in::init(options),
+        ["serve", "--config", path] => fake_node::serve(path),
+        ["cluster", "init", options @ ..] => fake_node::init(options),
         // nextest runs all cases as one test.
         ["--list", .., "--ignored"] => {}
         ["--list", ..] => println!("all_cases: test"),
@@ -32,10 +31,10 @@ fn main() {
 
 #[tokio::main(flavor = "current_thread")]
 async fn tests() {
-    run("three_nodes_are_born_through_their_relays", three_nodes_are_born_through_their_relays()).await;
-    run("a_given_cluster_id_is_asked_for", a_given_cluster_id_is_asked_for()).await;
-    run("a_refused_birth_is_told_with_its_reason", a_refused_birth_is_told_with_its_reason()).await;
-    run("a_node_that_never_gets_ready_is_told_with_what_it_said", a_node_that_never_gets_ready_is_told()).await;
+    run("three_nodes_are_born_through_their_relays", three_nodes_bootstrap_through_relays()).await;
+    run("a_given_cluster_id_is_asked_for", configured_cluster_id_is_used()).await;
+    run("a_refused_birth_is_told_with_its_reason", failed_init_reports_its_reason()).await;
+    run("a_node_that_never_gets_ready_is_told_with_what_it_said", unready_node_is_reported()).await;
 }
 
 async fn run(name: &str, test: impl Future<Output = ()>) {
@@ -43,14 +42,14 @@ async fn run(name: &str, test: impl Future<Output = ()>) {
     println!("test {name} ... ok");
 }
 
-fn config() -> Config {
-    let mut config = Config::new(std::env::current_exe().unwrap(), 3);
-    config.start_max = LONG;
+fn config() -> LocalClusterConfig {
+    let mut config = LocalClusterConfig::new(std::env::current_exe().unwrap(), 3);
+    config.start_max = TIMEOUT;
     config
 }
 
-async fn three_nodes_are_born_through_their_relays() {
-    let mut cluster = LocalCluster::start(Config { relays: true, ..config() }).await.unwrap();
+async fn three_nodes_bootstrap_through_relays() {
+    let mut cluster = LocalCluster::start(LocalClusterConfig { relays: true, ..config() }).await.unwrap();
     assert_eq!((cluster.cluster_id(), cluster.join_token()), (Some(CLUSTER_ID), Some(JOIN_TOKEN)));
     for joined in [2, 3] {
         assert!(cluster.links().one_way_flow(joined, 1).passed > 0, "node {joined} did not join through its relay");
@@ -59,34 +58,37 @@ async fn three_nodes_are_born_through_their_relays() {
     cluster.links().isolate(2).await;
     cluster.node_mut(2).restart().await.unwrap();
     let error = cluster.node_mut(2).wait_until_ready(Duration::from_millis(300)).await.unwrap_err();
-    assert!(matches!(error, NodeError::Waited { number: 2, .. }), "{error}");
+    assert!(matches!(error, LocalNodeError::TimedOut { number: 2, .. }), "{error}");
     cluster.links().heal().unwrap();
-    cluster.wait_until_ready(LONG).await.unwrap();
-    let folder = cluster.folder().to_path_buf();
+    cluster.wait_until_ready(TIMEOUT).await.unwrap();
+    let directory = cluster.directory().to_path_buf();
     drop(cluster);
-    assert!(!folder.exists());
+    assert!(!directory.exists());
 }
 
-async fn a_given_cluster_id_is_asked_for() {
+async fn configured_cluster_id_is_used() {
     let id = "0123456789abcdef0123456789abcdef";
-    let cluster = LocalCluster::start(Config { cluster_id: Some(id.to_owned()), ..config() }).await.unwrap();
+    let cluster =
+        LocalCluster::start(LocalClusterConfig { cluster_id: Some(id.to_owned()), ..config() }).await.unwrap();
     assert_eq!(cluster.cluster_id(), Some(id));
     assert_eq!(cluster.links().relays().count(), 0);
 }
 
-async fn a_refused_birth_is_told_with_its_reason() {
-    let refused = LocalCluster::start(Config { cluster_id: Some(REFUSED.to_owned()), ..config() }).await;
-    let Err(StartError::Birth { said, folder }) = refused else { panic!("it was born") };
+async fn failed_init_reports_its_reason() {
+    let refused = LocalCluster::start(LocalClusterConfig { cluster_id: Some(REFUSED.to_owned()), ..config() }).await;
+    let Err(ClusterStartError::Bootstrap { detail: said, directory }) = refused else { panic!("it was born") };
     assert!(said.contains("the stand-in refuses"), "{said}");
-    assert!(folder.join("node-1.log").is_file() && !folder.join("node-2.toml").exists());
-    std::fs::remove_dir_all(folder).unwrap();
+    assert!(directory.join("node-1.log").is_file() && !directory.join("node-2.toml").exists());
+    std::fs::remove_dir_all(directory).unwrap();
 }
 
-async fn a_node_that_never_gets_ready_is_told() {
-    let mut config = Config { start_max: Duration::from_secs(2), ..config() };
-    config.one_node.entry(3).or_default().settings = toml::from_str(&format!("{MUTE} = true")).unwrap();
+async fn unready_node_is_reported() {
+    let mut config = LocalClusterConfig { start_max: Duration::from_secs(2), ..config() };
+    config.per_node.entry(3).or_default().settings = toml::from_str(&format!("{MUTE} = true")).unwrap();
     let error = LocalCluster::start(config).await.unwrap_err();
-    let StartError::Node(NodeError::Waited { number: 3, said, log, .. }) = &error else { panic!("{error}") };
+    let ClusterStartError::Node(LocalNodeError::TimedOut { number: 3, detail: said, log, .. }) = &error else {
+        panic!("{error}")
+    };
     assert!(said.contains("/readyz returned 503"), "{error}");
     std::fs::remove_dir_all(log.parent().unwrap()).unwrap();
 }

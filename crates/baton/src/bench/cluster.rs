@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use baton_client::{Client, ClientConfig};
 use baton_config::{ChannelConfig, Config, DeliveryConfig, ProviderKind, ProviderSection, TelemetryConfig};
-use baton_local_cluster::Answer;
+use baton_local_cluster::ProbeResponse;
 use baton_providers::Secret;
 use futures::future::join_all;
 use tempfile::TempDir;
@@ -98,7 +98,7 @@ impl BenchCluster {
         let asked = addresses
             .into_iter()
             .map(|address| timeout(METRICS_WAIT_MAX, baton_local_cluster::get(address, "/metrics")));
-        let bytes = |answer: Result<io::Result<Answer>, _>| {
+        let bytes = |answer: Result<io::Result<ProbeResponse>, _>| {
             Some(customers_bytes(&answer.ok()?.ok().filter(|answer| answer.status == 200)?.body))
         };
         join_all(asked).await.into_iter().map(|answer| Some(bytes(answer)? >> 20)).collect()

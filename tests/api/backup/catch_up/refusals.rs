@@ -38,7 +38,7 @@ async fn no_backup_is_taken_while_stored_events_are_applied() {
         let event = |number| pb::Event { message_id: format!("{batch}-{number}"), ..at("10:00", "ada", "Looked") };
         accepted(new.connection(), (0..10).map(event).collect()).await;
     }
-    let _finishing = new.begin(&["cluster", "kill-switch", "--everything", "--off"]);
+    let _finishing = new.spawn_command(&["cluster", "kill-switch", "--everything", "--off"]);
     let is_applying =
         async || run(&new, &["cluster", "health"]).await.1.to_string().contains("applying the events of the catch-up");
     eventually("a shard is applying", async || is_applying().await.then_some(())).await;

@@ -3,13 +3,13 @@
 use std::fs;
 use std::path::PathBuf;
 
-use baton_local_cluster::{Config, binary_beside};
+use baton_local_cluster::{LocalClusterConfig, sibling_binary};
 use clap::{Parser, ValueEnum};
 
 /// Run a local Baton cluster whose nodes you can kill, pause and partition
 #[derive(Debug, Parser)]
 #[command(name = "baton-local-cluster", version, after_help = crate::command::HELP)]
-pub(crate) struct Arguments {
+pub(crate) struct LocalClusterArgs {
     /// Number of nodes
     #[arg(long, default_value_t = 3)]
     nodes: usize,
@@ -29,26 +29,26 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE")]
     settings: Option<PathBuf>,
     /// Output format
-    #[arg(short, long, value_enum, default_value_t = Output::Table)]
-    pub(crate) output: Output,
+    #[arg(short, long, value_enum, default_value_t = ClusterOutputFormat::Table)]
+    pub(crate) output: ClusterOutputFormat,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Output {
+pub(crate) enum ClusterOutputFormat {
     /// Human-readable table
     Table,
     /// One JSON object per line
     Json,
 }
 
-impl Arguments {
-    pub(crate) fn config(&self) -> Result<Config, Box<dyn std::error::Error>> {
+impl LocalClusterArgs {
+    pub(crate) fn config(&self) -> Result<LocalClusterConfig, Box<dyn std::error::Error>> {
         let binary = match &self.baton {
             Some(binary) => binary.canonicalize().map_err(|error| format!("{}: {error}", binary.display()))?,
-            None => binary_beside()?,
+            None => sibling_binary()?,
         };
-        let mut config = Config::new(binary, self.nodes);
-        config.folder.clone_from(&self.keep);
+        let mut config = LocalClusterConfig::new(binary, self.nodes);
+        config.directory.clone_from(&self.keep);
         config.shard_count = self.shards;
         config.cluster_id.clone_from(&self.cluster_id);
         config.relays = self.nodes > 1;

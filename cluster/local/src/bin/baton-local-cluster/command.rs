@@ -1,4 +1,4 @@
-//! What can be typed, one command a line.
+//! Parses the interactive commands, one per line.
 
 use std::str::FromStr;
 
@@ -17,9 +17,9 @@ Commands to type while the cluster runs, one per line:
   heal                   remove all cuts, silences and delays
   quit                   shut all nodes down gracefully";
 
-/// Nodes are numbered from 1.
+/// A command from standard input. Nodes are numbered from 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Command {
+pub(crate) enum PromptCommand {
     Status,
     Kill(usize),
     Stop(usize),
@@ -35,7 +35,7 @@ pub(crate) enum Command {
     Quit,
 }
 
-impl Command {
+impl PromptCommand {
     /// The nodes it names.
     pub(crate) fn nodes(self) -> Vec<usize> {
         match self {
@@ -51,7 +51,7 @@ impl Command {
     }
 }
 
-impl FromStr for Command {
+impl FromStr for PromptCommand {
     type Err = String;
 
     fn from_str(line: &str) -> Result<Self, String> {

@@ -1,45 +1,45 @@
-//! Does what is typed.
+//! Reads commands from standard input and executes them.
 
 use std::io::{self, BufRead, Write};
 use std::time::Duration;
 
-use baton_local_cluster::{LocalCluster, Mode, NodeError};
+use baton_local_cluster::{LocalCluster, LocalNodeError, RelayMode};
 use serde_json::json;
 use tokio::sync::mpsc;
 
-use crate::arguments::Output;
-use crate::command::{Command, HELP};
+use crate::arguments::ClusterOutputFormat;
+use crate::command::{HELP, PromptCommand};
 use crate::table;
 
-/// Lines that were typed ahead. When they are full, whoever types waits.
+/// The number of input lines to buffer before the reader blocks.
 const LINES_MAX: usize = 16;
 
 /// How long a restarted node may take; commands wait meanwhile.
 const READY_MAX: Duration = Duration::from_mins(1);
 
-pub(crate) struct Console {
+pub(crate) struct CommandPrompt {
     lines: mpsc::Receiver<String>,
-    output: Output,
+    output: ClusterOutputFormat,
 }
 
-/// Why a command was not obeyed.
+/// Why a command failed.
 #[derive(Debug, thiserror::Error)]
-enum Refusal {
+enum CommandError {
     #[error("node {number} does not exist: expected 1 to {nodes}")]
     NoNode { number: usize, nodes: usize },
     #[error("a node has no link to itself: specify two different nodes")]
     NoLink,
     #[error(transparent)]
-    Node(#[from] NodeError),
+    Node(#[from] LocalNodeError),
     #[error("cannot heal a link: {0}")]
     Heal(#[source] io::Error),
     #[error("cannot write the output: {0}")]
     Output(#[source] io::Error),
 }
 
-impl Console {
-    /// Reads lines on a thread of its own, which ends with the process: a read cannot be given up.
-    pub(crate) fn open(output: Output) -> Self {
+impl CommandPrompt {
+    /// Starts a thread that reads lines. It ends with the process, because a read cannot be cancelled.
+    pub(crate) fn open(output: ClusterOutputFormat) -> Self {
         let (sender, lines) = mpsc::channel(LINES_MAX);
         std::thread::spawn(move || {
             for line in io::stdin().lock().lines().map_while(Result::ok) {
@@ -51,71 +51,71 @@ impl Console {
         Self { lines, output }
     }
 
-    /// Until `quit`. When there is nothing more to read, the cluster runs until a signal ends it.
+    /// Executes commands until `quit`. At the end of input, the cluster runs until a signal stops it.
     pub(crate) async fn run(mut self, cluster: &mut LocalCluster) -> io::Result<()> {
         while let Some(line) = self.lines.recv().await {
             if line.trim().is_empty() {
                 continue;
             }
             match line.parse() {
-                Ok(Command::Quit) => return Ok(()),
-                Ok(command) => match self.obey(cluster, command).await {
+                Ok(PromptCommand::Quit) => return Ok(()),
+                Ok(command) => match self.execute(cluster, command).await {
                     Ok(()) => {}
-                    Err(Refusal::Output(error)) => return Err(error),
-                    Err(refusal) => self.say(false, &refusal.to_string())?,
+                    Err(CommandError::Output(error)) => return Err(error),
+                    Err(refusal) => self.print_result(false, &refusal.to_string())?,
                 },
-                Err(error) => self.say(false, &error)?,
+                Err(error) => self.print_result(false, &error)?,
             }
         }
         std::future::pending().await
     }
 
-    async fn obey(&self, cluster: &mut LocalCluster, command: Command) -> Result<(), Refusal> {
+    async fn execute(&self, cluster: &mut LocalCluster, command: PromptCommand) -> Result<(), CommandError> {
         check(cluster, command)?;
         let links = cluster.links();
         match command {
-            Command::Status => return table::show(cluster, self.output).await.map_err(Refusal::Output),
-            Command::Help => return self.say(true, HELP).map_err(Refusal::Output),
-            Command::Kill(node) => cluster.node_mut(node).kill().await?,
-            Command::Stop(node) => drop(cluster.node_mut(node).stop().await?),
-            Command::Restart(node) => {
+            PromptCommand::Status => return table::show(cluster, self.output).await.map_err(CommandError::Output),
+            PromptCommand::Help => return self.print_result(true, HELP).map_err(CommandError::Output),
+            PromptCommand::Kill(node) => cluster.node_mut(node).kill().await?,
+            PromptCommand::Stop(node) => drop(cluster.node_mut(node).stop().await?),
+            PromptCommand::Restart(node) => {
                 cluster.node_mut(node).restart().await?;
                 cluster.node_mut(node).wait_until_ready(READY_MAX).await?;
             }
-            Command::Pause(node) => cluster.node_mut(node).pause().await?,
-            Command::Resume(node) => cluster.node_mut(node).resume()?,
-            Command::Cut(one, other) => links.separate(one, other).await,
-            Command::Isolate(node) => links.isolate(node).await,
-            Command::Silence(from, to) => links.silence(from, to),
-            Command::Slow { one, other, milliseconds } => {
-                let delay = Mode::Delay(Duration::from_millis(milliseconds));
+            PromptCommand::Pause(node) => cluster.node_mut(node).pause().await?,
+            PromptCommand::Resume(node) => cluster.node_mut(node).resume()?,
+            PromptCommand::Cut(one, other) => links.separate(one, other).await,
+            PromptCommand::Isolate(node) => links.isolate(node).await,
+            PromptCommand::Silence(from, to) => links.silence(from, to),
+            PromptCommand::Slow { one, other, milliseconds } => {
+                let delay = RelayMode::Delay(Duration::from_millis(milliseconds));
                 links.one_way(one, other, delay);
                 links.one_way(other, one, delay);
             }
-            Command::Heal => links.heal().map_err(Refusal::Heal)?,
-            Command::Quit => {}
+            PromptCommand::Heal => links.heal().map_err(CommandError::Heal)?,
+            PromptCommand::Quit => {}
         }
-        self.say(true, "done").map_err(Refusal::Output)
+        self.print_result(true, "done").map_err(CommandError::Output)
     }
 
-    fn say(&self, is_done: bool, text: &str) -> io::Result<()> {
+    fn print_result(&self, is_done: bool, text: &str) -> io::Result<()> {
         let mut out = io::stdout().lock();
         match self.output {
-            Output::Table => writeln!(out, "{text}"),
-            Output::Json => writeln!(out, "{}", json!({"done": is_done, "said": text})),
+            ClusterOutputFormat::Table => writeln!(out, "{text}"),
+            ClusterOutputFormat::Json => writeln!(out, "{}", json!({"done": is_done, "said": text})),
         }
     }
 }
 
-/// Whether the cluster has what the command names.
-fn check(cluster: &LocalCluster, command: Command) -> Result<(), Refusal> {
+/// Checks that the command's nodes and link exist.
+fn check(cluster: &LocalCluster, command: PromptCommand) -> Result<(), CommandError> {
     let named = command.nodes();
     let nodes = cluster.nodes().len();
     if let Some(number) = named.iter().copied().find(|number| !(1..=nodes).contains(number)) {
-        return Err(Refusal::NoNode { number, nodes });
+        return Err(CommandError::NoNode { number, nodes });
     }
     if matches!(named.as_slice(), [one, other] if one == other) {
-        return Err(Refusal::NoLink);
+        return Err(CommandError::NoLink);
     }
     Ok(())
 }

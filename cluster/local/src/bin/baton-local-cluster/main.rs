@@ -15,22 +15,22 @@ use baton_local_cluster::LocalCluster;
 use clap::Parser;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use arguments::Arguments;
-use console::Console;
+use arguments::LocalClusterArgs;
+use console::CommandPrompt;
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    match run(&Arguments::parse()).await {
+    match run(&LocalClusterArgs::parse()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Nobody is left to be told if this fails.
+            // A failure to write to stderr cannot be reported.
             let _ = writeln!(io::stderr(), "{error}");
             ExitCode::FAILURE
         }
     }
 }
 
-async fn run(arguments: &Arguments) -> Result<(), Box<dyn std::error::Error>> {
+async fn run(arguments: &LocalClusterArgs) -> Result<(), Box<dyn std::error::Error>> {
     let config = arguments.config()?;
     let mut signals =
         Signals { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? };
@@ -40,12 +40,12 @@ async fn run(arguments: &Arguments) -> Result<(), Box<dyn std::error::Error>> {
     };
     table::show(&mut cluster, arguments.output).await?;
     let played = tokio::select! {
-        played = Console::open(arguments.output).run(&mut cluster) => played,
+        played = CommandPrompt::open(arguments.output).run(&mut cluster) => played,
         () = signals.any() => Ok(()),
     };
     tokio::select! {
         stopped = cluster.stop() => stopped?,
-        // Whoever asks again does not want to wait: the nodes are killed.
+        // A second signal kills the nodes without waiting.
         () = signals.any() => {}
     }
     Ok(played?)

@@ -1,17 +1,17 @@
-//! Shows the cluster: where each node is, how it is, and what the relays did.
+//! Prints each node's addresses and state, and the relays' traffic counts.
 
 use std::io::{self, Write};
 
-use baton_local_cluster::{Counts, Flow, LocalCluster};
+use baton_local_cluster::{FlowCounts, LocalCluster, RelayCounts};
 use serde::Serialize;
 
-use crate::arguments::Output;
+use crate::arguments::ClusterOutputFormat;
 
 #[derive(Debug, Serialize)]
-struct View<'a> {
+struct StatusView<'a> {
     folder: String,
     cluster_id: Option<&'a str>,
-    /// Anybody who sees the screen can have the cluster: it is there to play with.
+    /// Printed although it is a secret, because this cluster is only for experiments.
     join_token: Option<&'a str>,
     nodes: Vec<NodeView>,
     links: Vec<LinkView>,
@@ -33,10 +33,10 @@ struct LinkView {
     from: usize,
     to: usize,
     #[serde(flatten)]
-    counts: Counts,
+    counts: RelayCounts,
 }
 
-pub(crate) async fn show(cluster: &mut LocalCluster, output: Output) -> io::Result<()> {
+pub(crate) async fn show(cluster: &mut LocalCluster, output: ClusterOutputFormat) -> io::Result<()> {
     let mut nodes = Vec::new();
     for node in cluster.nodes_mut() {
         nodes.push(NodeView {
@@ -50,23 +50,23 @@ pub(crate) async fn show(cluster: &mut LocalCluster, output: Output) -> io::Resu
         });
     }
     let links = cluster.links().relays();
-    let view = View {
-        folder: cluster.folder().display().to_string(),
+    let view = StatusView {
+        folder: cluster.directory().display().to_string(),
         cluster_id: cluster.cluster_id(),
         join_token: cluster.join_token(),
         nodes,
         links: links.map(|(from, to, relay)| LinkView { from, to, counts: relay.counts() }).collect(),
     };
     let text = match output {
-        Output::Table => for_people(&view),
-        Output::Json => serde_json::to_string(&view)? + "\n",
+        ClusterOutputFormat::Table => format_table(&view),
+        ClusterOutputFormat::Json => serde_json::to_string(&view)? + "\n",
     };
     let mut out = io::stdout().lock();
     out.write_all(text.as_bytes())?;
     out.flush()
 }
 
-fn for_people(view: &View<'_>) -> String {
+fn format_table(view: &StatusView<'_>) -> String {
     let mut lines = vec![format!("directory {}", view.folder)];
     lines.extend(view.cluster_id.map(|id| format!("cluster   {id}")));
     lines.push(format!("\n{:<5} {:<9} {:<6} {:<23} {:<23} PEERS", "NODE", "PROCESS", "READY", "GRPC", "HTTP"));
@@ -75,12 +75,12 @@ fn for_people(view: &View<'_>) -> String {
         let ready = if *is_ready { "yes" } else { "no" };
         lines.push(format!("{node:<5} {process:<9} {ready:<6} {grpc:<23} {http:<23} {peer}"));
     }
-    let busy: Vec<&LinkView> = view.links.iter().filter(|link| link.counts != Counts::default()).collect();
+    let busy: Vec<&LinkView> = view.links.iter().filter(|link| link.counts != RelayCounts::default()).collect();
     if !busy.is_empty() {
         lines.push("\nLINK  CONNECTIONS  CUT  PASSED        DROPPED       SLOWED".to_owned());
     }
     for LinkView { from, to, counts } in busy {
-        let Flow { passed, dropped, slowed, .. } = counts.forth + counts.back;
+        let FlowCounts { passed, dropped, slowed, .. } = counts.forth + counts.back;
         let connections = counts.connections;
         let cut = counts.cut;
         lines.push(format!("{from}→{to:<3} {connections:<12} {cut:<4} {passed:<13} {dropped:<13} {slowed}"));

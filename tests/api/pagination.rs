@@ -1,0 +1,92 @@
+//! Lists are read page by page from all nodes, and a page token is valid only for the list that issued it.
+
+use serde_json::{Value, json};
+use tests::caller::TestCaller;
+
+use crate::harness::{IngressFixture, eventually, track};
+
+const DOCUMENTS: &str = "
+{kind: Channel, id: app, type: inbox}
+---
+{kind: Template, id: note, subject: A note, text: A note}
+---
+{kind: Segment, id: visitors, rule: {did: {event: Came}}}
+---
+{kind: Segment, id: others, rule: {did: {event: Left}}}
+---
+kind: Journey
+id: greet
+category: transactional
+entry: {event: Came}
+steps:
+  - {id: tell, message: {channel: app, template: note}}
+  - {id: ask, approval: {who: care, timeout: 1d}}
+";
+
+const CUSTOMERS: usize = 7;
+
+/// The items in the field `items` of all pages of that size.
+async fn read(caller: &TestCaller, (method, items): (&str, &str), mut request: Value, page_size: usize) -> Vec<Value> {
+    let mut all = Vec::new();
+    request["page_size"] = page_size.into();
+    loop {
+        let mut page = caller.post(method, &request.to_string()).await.json();
+        let listed = page[items].as_array().cloned().unwrap_or_default();
+        assert!(listed.len() <= page_size, "{method}: {page}");
+        all.extend(listed);
+        request["page_token"] = page["next_page_token"].take();
+        if request["page_token"].as_str().is_none_or(str::is_empty) {
+            return all;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pages_add_up_to_the_list_and_their_tokens_fit_no_other() {
+    let shop = IngressFixture::start(2, "").await;
+    let caller = &TestCaller::new(shop.cluster.node(1).endpoint());
+    caller.until_settled().await;
+    caller.apply(DOCUMENTS).await;
+    let events = (0..CUSTOMERS).map(|number| track(&format!("customer {number}"), "came", "Came", &json!({})));
+    caller.client().ingest(events.collect()).await;
+    let messages = ("/baton.v1.MessageService/List", "messages");
+    let approvals = ("/baton.v1.ApprovalService/List", "approvals");
+    for (list, request) in [(messages, json!({"state": "accepted"})), (approvals, json!({}))] {
+        let is_complete = async || (read(caller, list, request.clone(), 100).await.len() == CUSTOMERS).then_some(());
+        eventually(list.1, is_complete).await;
+    }
+
+    let filter = json!({"journey": "greet", "channel": "app", "state": "accepted"});
+    for (list, request, other) in [
+        (
+            ("/baton.v1.CustomerService/Timeline", "entries"),
+            json!({"customer_id": "customer 1"}),
+            json!({"customer_id": "customer 2"}),
+        ),
+        (
+            ("/baton.v1.CustomerService/ListMembers", "members"),
+            json!({"segment": "visitors"}),
+            json!({"segment": "others"}),
+        ),
+        (messages, filter, json!({"journey": "other"})),
+        (approvals, json!({"who": "care"}), json!({"who": "others"})),
+        (("/baton.v1.DefinitionService/List", "definitions"), json!({}), json!({"page_token": "17"})),
+        (("/baton.admin.v1.ClusterService/GetAuditLog", "entries"), json!({}), json!({"page_token": "17"})),
+    ] {
+        let method = list.0;
+        let whole = read(caller, list, request.clone(), 100).await;
+        assert!(whole.len() > 2, "{method}: {whole:?}");
+        assert_eq!(read(caller, list, request.clone(), 2).await, whole, "{method}");
+
+        let mut request = request.as_object().unwrap().clone();
+        request.insert("page_size".to_owned(), 2.into());
+        let token = caller.post(method, &json!(request).to_string()).await.json()["next_page_token"].take();
+        request.insert("page_token".to_owned(), token);
+        for (change, field) in [(json!({"page_size": 1_001}), "page_size"), (other, "page_token")] {
+            let mut request = request.clone();
+            request.extend(change.as_object().unwrap().clone());
+            let refused = caller.post(method, &json!(request).to_string()).await.json();
+            assert!(refused["message"].as_str().is_some_and(|text| text.starts_with(field)), "{method}: {refused}");
+        }
+    }
+}
