@@ -56,7 +56,10 @@ async fn grow(fixture: &mut ClusterFixture, spanning: &Path) -> FaultPeriods {
     eventually("every shard has three replicas", async || {
         let plan: Value = operator.try_run("cluster plan -o json").await.ok()?.parse().unwrap();
         operator.try_run(&format!("cluster apply-plan --version {} --wait", plan["version"])).await.ok()?;
-        operator.try_run("cluster health").await.ok()
+        // Health cannot show this, because it also reports the ad platform, which fails on purpose.
+        let status: Value = operator.try_run("cluster status -o json").await.ok()?.parse().unwrap();
+        let is_replicated = |shard: &Value| shard["replicas"].as_array().unwrap().len() == 3;
+        status["shards"].as_array().unwrap().iter().all(is_replicated).then_some(())
     })
     .await;
     let mut crashes = Vec::new();

@@ -36,7 +36,8 @@ async fn serve(
     let mut body = vec![0; length.unwrap_or(0)];
     client.read_exact(&mut body).await?;
     let line = lower.lines().next().unwrap_or_default();
-    if line.starts_with("put ") && line.contains("/export/") && uploads.lock().unwrap().insert(line.to_owned()) {
+    let is_conditional = line.starts_with("put ") && lower.contains("\nif-none-match:");
+    if is_conditional && line.contains("/export/") && uploads.lock().unwrap().insert(line.to_owned()) {
         let response =
             "HTTP/1.1 409 Conflict\r\nconnection: close\r\n\r\n<Error><Code>ConditionalRequestConflict</Code></Error>";
         return client.write_all(response.as_bytes()).await;
