@@ -19,7 +19,7 @@ use baton_ports::clock::MachineTime;
 use baton_ports::record_store::Records;
 use baton_ports::replica::{ApplyListener, read_rows_ahead};
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::kinds::Kind;
+use baton_storage::records::kinds::RowKind;
 use baton_storage::records::{self, CustomerRows, ReadRowError};
 
 use crate::config::ActorsConfig;
@@ -189,7 +189,8 @@ impl ApplyListener for WarmStandby {
         }
         // A restore or a split copies rows in the order of their keys, so a customer may be incomplete until a later
         // batch.
-        if rows.iter().any(|row| matches!(Kind::of(&row.key), Some(Kind::Restored | Kind::CopyProgress))) {
+        if rows.iter().any(|row| matches!(RowKind::from_key(&row.key), Some(RowKind::Restored | RowKind::CopyProgress)))
+        {
             return state.clear();
         }
         for row in rows {

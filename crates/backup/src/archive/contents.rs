@@ -7,7 +7,7 @@ use baton_model::erasure::Tombstone;
 use baton_model::ids::ShardId;
 use baton_placement::observed::RaftGroup;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::kinds::{BackupInclusion, Kind};
+use baton_storage::records::kinds::{BackupInclusion, RowKind};
 use baton_storage::records::{self, erasures};
 use baton_wire::pb::admin::v1 as admin;
 use bytes::Bytes;
@@ -62,7 +62,7 @@ impl ArchiveContents {
                     _ if is_offsets || round <= wanted.base.after_round => {}
                     _ if group == SUPPRESSION_GROUP || round <= wanted.end.round => changes.add(group, rows)?,
                     SYSTEM_GROUP => {
-                        rows.retain(|row| Kind::of(&row.key) == Some(Kind::Keyring));
+                        rows.retain(|row| RowKind::from_key(&row.key) == Some(RowKind::Keyring));
                         changes.add(group, rows)?;
                     }
                     _ => {
@@ -114,7 +114,7 @@ impl ArchiveContents {
     pub fn pieces(&self, part: &BackupPart) -> PieceStream<'_> {
         let runs = match part.shard.map(|shard| RaftGroup::Shard(ShardId(shard)).number()) {
             Some(group) => vec![
-                self.rows(group, |kind| kind != Kind::Progress),
+                self.rows(group, |kind| kind != RowKind::Progress),
                 rows::from_vec(self.offsets.get(&group).cloned().unwrap_or_default()),
             ],
             None if part.file == KEYS => vec![self.settings_in(BackupInclusion::Keys)],
@@ -136,7 +136,7 @@ impl ArchiveContents {
     /// The acknowledged erasures, each with its record. Their shards may have been archived before them.
     pub async fn erasures(&self) -> Result<Vec<(Tombstone, String)>, BackupError> {
         let rows = self
-            .rows(SUPPRESSION_GROUP, |kind| kind == Kind::TombstoneCopy)
+            .rows(SUPPRESSION_GROUP, |kind| kind == RowKind::TombstoneCopy)
             .map_ok(|row| row.value.unwrap_or_default());
         rows.and_then(async |value| Ok((erasures::decode(&value).map_err(decode_error)?, format!("{value:x}"))))
             .try_collect()
@@ -180,10 +180,10 @@ impl ArchiveContents {
     }
 
     /// The base of a group with its changes applied.
-    pub(super) fn rows(&self, group: u32, is_wanted: fn(Kind) -> bool) -> RowStream<'_> {
+    pub(super) fn rows(&self, group: u32, is_wanted: fn(RowKind) -> bool) -> RowStream<'_> {
         let base = self.archive.location.pieces(self.plan.groups[&group].base.files.clone(), &self.identities);
         let rows = rows::merge(vec![rows::from_pieces(base), self.changes.sorted_rows(group)]);
-        rows.try_filter(move |row| ready(row.value.is_some() && Kind::of(&row.key).is_some_and(is_wanted)))
+        rows.try_filter(move |row| ready(row.value.is_some() && RowKind::from_key(&row.key).is_some_and(is_wanted)))
             .boxed_local()
     }
 
@@ -193,7 +193,7 @@ impl ArchiveContents {
             .settings
             .iter()
             .rev()
-            .filter(|(key, _)| Kind::of(key).is_some_and(|kind| kind.handling().backup == part));
+            .filter(|(key, _)| RowKind::from_key(key).is_some_and(|kind| kind.handling().backup == part));
         rows::from_vec(rows.map(|(key, value)| RowWrite { key: key.clone(), value: Some(value.clone()) }).collect())
     }
 }

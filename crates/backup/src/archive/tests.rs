@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::chunk::RowChunk;
-use baton_storage::records::kinds::Kind;
+use baton_storage::records::kinds::RowKind;
 use bytes::Bytes;
 use jiff::SignedDuration;
 use proptest::prelude::*;
@@ -61,8 +61,10 @@ impl FakeCluster {
             self.round.next(Timestamp::from_second(self.round.number.cast_signed() + 1).unwrap(), &self.schedule);
         self.round = request.clone();
         for (group, (key, value, fault)) in GROUPS.into_iter().zip(entries) {
-            let row =
-                RowWrite { key: vec![Kind::Document as u8, key].into(), value: value.map(|value| vec![value].into()) };
+            let row = RowWrite {
+                key: vec![RowKind::Document as u8, key].into(),
+                value: value.map(|value| vec![value].into()),
+            };
             self.logs.entry(group).or_default().push(row);
             let reads = match fault {
                 Fault::Unavailable => vec![],

@@ -13,7 +13,7 @@ use baton_placement::observed::RaftGroup;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use baton_shard_protocol::gate::EpochGate;
-use baton_storage::records::kinds::Kind;
+use baton_storage::records::kinds::RowKind;
 use baton_storage::records::{adoption, archive, offset_rows};
 use futures::future::join_all;
 use tokio::time::Instant;
@@ -138,7 +138,7 @@ impl Archiver {
             return Ok(Vec::new());
         };
         tail.state.position = position(rebuild, changes.index, changes.gate);
-        changes.rows.retain(|row| Kind::of(&row.key).is_some_and(archive::is_archived));
+        changes.rows.retain(|row| RowKind::from_key(&row.key).is_some_and(archive::is_archived));
         Ok(changes.rows)
     }
 }

@@ -18,7 +18,7 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::cluster::{read_singleton, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::layout_enum;
 use super::scan::CustomerIds;
 use super::state::read_section;
@@ -43,12 +43,12 @@ layout_enum!(AddressIndexProgress { 1 => UpTo(last), 2 => Complete });
 
 /// Reads the backfill progress, or `None` if the shard has no index.
 pub fn address_index_progress(records: &dyn Records) -> Result<Option<AddressIndexProgress>, ReadRowError> {
-    read_singleton(records, Kind::AddressIndexProgress, "index")
+    read_singleton(records, RowKind::AddressIndexProgress, "index")
 }
 
 /// Returns the write that stores the backfill progress. `None` deletes it, so that the index is rebuilt.
 pub fn address_index_progress_write(progress: Option<&AddressIndexProgress>) -> RowWrite {
-    let key: Bytes = key::prefix(Kind::AddressIndexProgress).into();
+    let key: Bytes = key::prefix(RowKind::AddressIndexProgress).into();
     progress.map_or_else(|| RowWrite { key: key.clone(), value: None }, |progress| write(key.clone(), progress))
 }
 
@@ -135,7 +135,7 @@ pub fn profile_of(records: &dyn Records, customer: &CustomerId) -> Result<Profil
 }
 
 fn address_prefix(address: &LookupAddress) -> Vec<u8> {
-    let mut key = key::prefix(Kind::Address);
+    let mut key = key::prefix(RowKind::Address);
     key.push(match address.kind() {
         AddressKind::Email => 1,
         AddressKind::Phone => 2,

@@ -10,7 +10,7 @@ use baton_shard_protocol::entry::RowWrite;
 
 use super::ReadRowError;
 use super::cluster::{read_singleton, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::layout_struct;
 use super::scan::CustomerIds;
 
@@ -27,12 +27,12 @@ layout_struct!(AdoptionProgress { everybody, reached });
 
 /// Reads the shard's adoption progress.
 pub fn adoption(records: &dyn Records) -> Result<AdoptionProgress, ReadRowError> {
-    Ok(read_singleton(records, Kind::Adoption, "adoption")?.unwrap_or_default())
+    Ok(read_singleton(records, RowKind::Adoption, "adoption")?.unwrap_or_default())
 }
 
 /// Returns the write that stores the adoption progress.
 pub fn adoption_write(adoption: &AdoptionProgress) -> RowWrite {
-    write(key::prefix(Kind::Adoption).into(), adoption)
+    write(key::prefix(RowKind::Adoption).into(), adoption)
 }
 
 /// One page of the customers whose last decision used an older version of the documents.

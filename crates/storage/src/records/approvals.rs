@@ -14,7 +14,7 @@ pub fn approvals(
     after: Option<&(CustomerId, EnrolmentId)>,
     max: usize,
 ) -> Result<Vec<(CustomerId, EnrolmentId)>, ReadRowError> {
-    let all = KeyRange::prefix(key::prefix(key::Kind::Approval));
+    let all = KeyRange::prefix(key::prefix(key::RowKind::Approval));
     let range = match after {
         Some((customer, enrolment)) => all.after(key::approval(customer, *enrolment)),
         None => all,

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 
 use super::ReadRowError;
 use super::cluster::{read_singleton, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::kinds::BackupInclusion;
 use super::layout::layout_struct;
 
@@ -45,46 +45,46 @@ layout_struct!(ArchiveStatus { address, since, restorable_at, problem, children 
 layout_struct!(RestoreSource { archive, unadopted_version, is_rehearsal });
 
 /// Returns whether archives include rows of `kind`.
-pub fn is_archived(kind: Kind) -> bool {
+pub fn is_archived(kind: RowKind) -> bool {
     kind.handling().backup != BackupInclusion::Omitted
 }
 
 /// Returns the key ranges that archives include, in key order.
 pub fn archived_rows() -> impl Iterator<Item = KeyRange> {
-    Kind::ALL.iter().filter(|kind| is_archived(**kind)).map(|kind| KeyRange::prefix(key::prefix(*kind)))
+    RowKind::ALL.iter().filter(|kind| is_archived(**kind)).map(|kind| KeyRange::prefix(key::prefix(*kind)))
 }
 
 /// Returns the key range of a shard's counts of event, property and trait names.
 pub fn event_name_rows() -> KeyRange {
-    KeyRange::prefix(key::prefix(Kind::EventNames))
+    KeyRange::prefix(key::prefix(RowKind::EventNames))
 }
 
 /// Reads the status, or `None` if the cluster has never had an archive.
 pub fn status(records: &dyn Records) -> Result<Option<ArchiveStatus>, ReadRowError> {
-    read_singleton(records, Kind::ArchiveStatus, "archive status")
+    read_singleton(records, RowKind::ArchiveStatus, "archive status")
 }
 
 /// Returns the write that stores the status.
 pub fn status_write(status: &ArchiveStatus) -> RowWrite {
-    write(key::prefix(Kind::ArchiveStatus).into(), status)
+    write(key::prefix(RowKind::ArchiveStatus).into(), status)
 }
 
 /// Reads the manifest of the newest round. The archive itself may not have it yet.
 pub fn round(records: &dyn Records) -> Result<Option<String>, ReadRowError> {
-    read_singleton(records, Kind::ArchiveRound, "archive round")
+    read_singleton(records, RowKind::ArchiveRound, "archive round")
 }
 
 /// Returns the write that stores the manifest of the newest round.
 pub fn round_write(manifest: &str) -> RowWrite {
-    write(key::prefix(Kind::ArchiveRound).into(), &manifest.to_owned())
+    write(key::prefix(RowKind::ArchiveRound).into(), &manifest.to_owned())
 }
 
 /// Reads the source of the last restore that was started.
 pub fn restore_source(records: &dyn Records) -> Result<RestoreSource, ReadRowError> {
-    Ok(read_singleton(records, Kind::RestoreSource, "restore source")?.unwrap_or_default())
+    Ok(read_singleton(records, RowKind::RestoreSource, "restore source")?.unwrap_or_default())
 }
 
 /// Returns the write that stores the source of a restore.
 pub fn restore_source_write(source: &RestoreSource) -> RowWrite {
-    write(key::prefix(Kind::RestoreSource).into(), source)
+    write(key::prefix(RowKind::RestoreSource).into(), source)
 }

@@ -10,7 +10,7 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::ReadRowError;
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 
 /// Returns the write that adds a customer to the index, or removes them if `is_needed` is `false`.
 pub fn attention_write(customer: &CustomerId, is_needed: bool) -> RowWrite {
@@ -22,7 +22,7 @@ pub(super) fn ids(
     records: &dyn Records,
     after: Option<&CustomerId>,
 ) -> impl Iterator<Item = Result<CustomerId, ReadRowError>> + use<> {
-    let prefix = key::prefix(Kind::Attention);
+    let prefix = key::prefix(RowKind::Attention);
     let prefix_len = prefix.len();
     let all = KeyRange::prefix(prefix);
     let rows = records.range(after.map_or_else(|| all.clone(), |last| all.clone().after(key_of(last))));
@@ -30,5 +30,5 @@ pub(super) fn ids(
 }
 
 fn key_of(customer: &CustomerId) -> Bytes {
-    [key::prefix(Kind::Attention).as_slice(), customer.as_str().as_bytes()].concat().into()
+    [key::prefix(RowKind::Attention).as_slice(), customer.as_str().as_bytes()].concat().into()
 }

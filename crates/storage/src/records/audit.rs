@@ -27,7 +27,7 @@ pub fn audit_write(record: &AuditRecord) -> RowWrite {
 pub fn audit_expiry(records: &dyn Records) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut counts = BTreeMap::new();
     let mut deletions = Vec::new();
-    for entry in read_range::<AuditRecord>(records, KeyRange::prefix(key::prefix(key::Kind::Audit)), "audit").rev() {
+    for entry in read_range::<AuditRecord>(records, KeyRange::prefix(key::prefix(key::RowKind::Audit)), "audit").rev() {
         let entry = entry?;
         let count = counts.entry(entry.class()).or_insert(0);
         *count += 1;
@@ -39,7 +39,7 @@ pub fn audit_expiry(records: &dyn Records) -> Result<Vec<RowWrite>, ReadRowError
 
 /// Reads up to `max` entries, newest first. With `before`, reads only entries with a lower number.
 pub fn audit(records: &dyn Records, before: Option<u64>, max: usize) -> Result<Vec<AuditRecord>, ReadRowError> {
-    let all = KeyRange::prefix(key::prefix(key::Kind::Audit));
+    let all = KeyRange::prefix(key::prefix(key::RowKind::Audit));
     let range = match before {
         Some(before) => all.before(key::audit(before)),
         None => all,

@@ -16,7 +16,7 @@ use jiff::Timestamp;
 
 use super::ReadRowError;
 use super::cluster::{read_range, write};
-use super::key::{self, Kind, MalformedKeyError};
+use super::key::{self, MalformedKeyError, RowKind};
 use super::layout::layout_struct;
 
 /// An event in a customer's backlog.
@@ -61,7 +61,7 @@ pub fn backlog_events(
 
 /// Returns the range of sequence numbers in the customer's backlog.
 pub fn backlog(records: &dyn Records, customer: &CustomerId) -> Result<Range<u64>, ReadRowError> {
-    let mut rows = records.range(KeyRange::prefix(key::customer_prefix(Kind::Backlog, customer)));
+    let mut rows = records.range(KeyRange::prefix(key::customer_prefix(RowKind::Backlog, customer)));
     let Some(first) = rows.next().transpose()? else { return Ok(0..0) };
     let last = rows.next_back().transpose()?.map_or_else(|| first.key.clone(), |last| last.key);
     Ok(read_key(&first.key)?.1..read_key(&last)?.1 + 1)
@@ -74,7 +74,7 @@ pub fn is_known_customer(records: &dyn Records, customer: &CustomerId) -> Result
 
 /// Returns the range of sequence numbers of every non-empty backlog.
 pub fn backlogs(records: &dyn Records) -> Result<BTreeMap<CustomerId, Range<u64>>, ReadRowError> {
-    let mut rest = KeyRange::prefix(key::prefix(Kind::Backlog));
+    let mut rest = KeyRange::prefix(key::prefix(RowKind::Backlog));
     let mut by_customer = BTreeMap::new();
     while let Some(first) = records.range(rest.clone()).next().transpose()? {
         let (customer, _) = read_key(&first.key)?;
@@ -85,14 +85,14 @@ pub fn backlogs(records: &dyn Records) -> Result<BTreeMap<CustomerId, Range<u64>
 }
 
 fn event_key(customer: &CustomerId, number: u64) -> Bytes {
-    let mut key = key::customer_prefix(Kind::Backlog, customer);
+    let mut key = key::customer_prefix(RowKind::Backlog, customer);
     key.extend_from_slice(&number.to_be_bytes());
     key.into()
 }
 
 fn read_key(key: &[u8]) -> Result<(CustomerId, u64), MalformedKeyError> {
     let read = || {
-        let (customer, end) = key::take_customer(key, key::prefix(Kind::Backlog).len())?;
+        let (customer, end) = key::take_customer(key, key::prefix(RowKind::Backlog).len())?;
         Some((customer, u64::from_be_bytes(key.get(end..)?.try_into().ok()?)))
     };
     read().ok_or_else(|| MalformedKeyError::new("deferred event", key))

@@ -8,38 +8,38 @@ use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 
 use super::cluster::{read_singleton, write};
-use super::kinds::{BackupInclusion, Kind};
+use super::kinds::{BackupInclusion, RowKind};
 use super::{ReadRowError, key};
 
 /// Returns the key range of all customer data in a shard.
 pub fn shard_rows() -> KeyRange {
     KeyRange {
-        start: Bound::Included(key::prefix(Kind::Customer).into()),
-        end: Bound::Excluded(key::prefix(Kind::Restored).into()),
+        start: Bound::Included(key::prefix(RowKind::Customer).into()),
+        end: Bound::Excluded(key::prefix(RowKind::Restored).into()),
     }
 }
 
 /// Returns the key range of a shard's offsets in broker partitions. A backup reads these before it reads any customer.
 pub fn offset_rows() -> KeyRange {
-    KeyRange::prefix(key::prefix(Kind::Progress))
+    KeyRange::prefix(key::prefix(RowKind::Progress))
 }
 
 /// Returns the backed-up key ranges of the system group, in backup order. The kill switches come last.
 pub fn system_group_rows() -> Vec<KeyRange> {
-    let kinds = Kind::backed_up_in(BackupInclusion::SystemFirst)
-        .chain(Kind::backed_up_in(BackupInclusion::System))
-        .chain(Kind::backed_up_in(BackupInclusion::SystemLast).rev());
+    let kinds = RowKind::backed_up_in(BackupInclusion::SystemFirst)
+        .chain(RowKind::backed_up_in(BackupInclusion::System))
+        .chain(RowKind::backed_up_in(BackupInclusion::SystemLast).rev());
     kinds.map(|kind| KeyRange::prefix(key::prefix(kind))).collect()
 }
 
 /// Returns the write that marks a shard as restored from `backup`.
 pub fn restored_write(backup: &str) -> RowWrite {
-    write(key::prefix(Kind::Restored).into(), &backup.to_owned())
+    write(key::prefix(RowKind::Restored).into(), &backup.to_owned())
 }
 
 /// Reads the id of the backup from which the shard was restored, if any.
 pub fn restored_backup_id(records: &dyn Records) -> Result<Option<String>, ReadRowError> {
-    read_singleton(records, Kind::Restored, "restored")
+    read_singleton(records, RowKind::Restored, "restored")
 }
 
 /// Returns whether the shard has any customer data.

@@ -10,7 +10,7 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::ReadRowError;
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::{decode_row, encode_row};
 
 const VERSION: u8 = 1;
@@ -47,5 +47,5 @@ fn periods(records: &dyn Records, key: &[u8]) -> Result<Vec<(String, u64)>, Read
 }
 
 fn key_of(account: &BudgetAccount) -> Bytes {
-    [key::prefix(Kind::Budget).as_slice(), account.journey.as_str().as_bytes()].concat().into()
+    [key::prefix(RowKind::Budget).as_slice(), account.journey.as_str().as_bytes()].concat().into()
 }

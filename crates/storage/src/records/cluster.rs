@@ -112,7 +112,7 @@ layout_struct!(PlacedReplica { replica, node });
 
 /// Returns the write that stores the cluster record.
 pub fn cluster_write(cluster: &ClusterRecord) -> RowWrite {
-    write(key::prefix(key::Kind::Cluster).into(), cluster)
+    write(key::prefix(key::RowKind::Cluster).into(), cluster)
 }
 
 /// Returns the write that stores a node record.
@@ -132,17 +132,17 @@ pub fn shard_write(shard: &ShardRecord) -> RowWrite {
 
 /// Reads the cluster record, or `None` before the cluster is initialised.
 pub fn cluster(records: &dyn Records) -> Result<Option<ClusterRecord>, ReadRowError> {
-    read_singleton(records, key::Kind::Cluster, "cluster")
+    read_singleton(records, key::RowKind::Cluster, "cluster")
 }
 
 /// Reads all nodes, ordered by id.
 pub fn nodes(records: &dyn Records) -> Result<Vec<NodeRecord>, ReadRowError> {
-    read_all(records, key::Kind::Node, "node")
+    read_all(records, key::RowKind::Node, "node")
 }
 
 /// Reads all shards, ordered by id.
 pub fn shards(records: &dyn Records) -> Result<Vec<ShardRecord>, ReadRowError> {
-    read_all(records, key::Kind::Shard, "shard")
+    read_all(records, key::RowKind::Shard, "shard")
 }
 
 pub(super) fn write<T: Layout>(key: Bytes, value: &T) -> RowWrite {
@@ -152,7 +152,7 @@ pub(super) fn write<T: Layout>(key: Bytes, value: &T) -> RowWrite {
 /// Reads the only row of `kind`. `name` labels the row in errors.
 pub(super) fn read_singleton<T: Layout>(
     records: &dyn Records,
-    kind: key::Kind,
+    kind: key::RowKind,
     name: &'static str,
 ) -> Result<Option<T>, ReadRowError> {
     get(records, &key::prefix(kind), name)
@@ -168,7 +168,7 @@ pub(super) fn get<T: Layout>(records: &dyn Records, key: &[u8], name: &'static s
 
 pub(super) fn read_all<T: Layout>(
     records: &dyn Records,
-    kind: key::Kind,
+    kind: key::RowKind,
     name: &'static str,
 ) -> Result<Vec<T>, ReadRowError> {
     read_range(records, KeyRange::prefix(key::prefix(kind)), name).collect()

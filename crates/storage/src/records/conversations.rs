@@ -12,7 +12,7 @@ use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::{decode_row, encode_row, layout_enum, layout_struct};
 use crate::records::ReadRowError;
 
@@ -32,7 +32,7 @@ pub fn queue(
     state: ConversationState,
     after: Option<&(u64, CustomerId)>,
 ) -> impl Iterator<Item = Result<(CustomerId, ConversationQueueEntry), ReadRowError>> + use<> {
-    let prefix = [&key::prefix(Kind::Conversation)[..], &[state as u8]].concat();
+    let prefix = [&key::prefix(RowKind::Conversation)[..], &[state as u8]].concat();
     let customer_at = prefix.len() + size_of::<u64>();
     let range = match after.map(|(rank, customer)| key_of(*rank, customer)) {
         Some(last) if last.starts_with(&prefix) => Some(KeyRange::prefix(prefix).after(last)),
@@ -65,5 +65,5 @@ pub(super) fn writes(
 }
 
 fn key_of(rank: u64, customer: &CustomerId) -> Bytes {
-    [&key::prefix(Kind::Conversation)[..], &rank.to_be_bytes(), &[0], customer.as_str().as_bytes()].concat().into()
+    [&key::prefix(RowKind::Conversation)[..], &rank.to_be_bytes(), &[0], customer.as_str().as_bytes()].concat().into()
 }

@@ -111,7 +111,7 @@ pub fn decision_records<'a>(
     records: &'a dyn Records,
     customer: &CustomerId,
 ) -> impl Iterator<Item = Result<DecisionRecord, ReadRowError>> + use<'a> {
-    let range = KeyRange::prefix(key::customer_prefix(key::Kind::Decision, customer));
+    let range = KeyRange::prefix(key::customer_prefix(key::RowKind::Decision, customer));
     records.range(range).rev().flat_map(|row| {
         let (decoded, error) = match row.map_err(ReadRowError::from).and_then(|row| read(&row)) {
             Ok(decoded) => (decoded, None),

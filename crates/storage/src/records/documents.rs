@@ -79,7 +79,7 @@ pub fn document_write(document: &PublishedDocument) -> RowWrite {
 /// Returns the kind and id of every document ever published, in order. Reads only one revision of each.
 pub fn document_names(records: &dyn Records) -> Result<Vec<(String, String)>, ReadRowError> {
     let mut names = Vec::new();
-    let mut rest = KeyRange::prefix(key::prefix(key::Kind::Document));
+    let mut rest = KeyRange::prefix(key::prefix(key::RowKind::Document));
     while let Some(row) = records.range(rest.clone()).next() {
         let PublishedDocument { kind, id, .. } = read(&row?)?;
         rest = rest.after(key::document(&kind, &id, DefinitionsVersion(u64::MAX)));

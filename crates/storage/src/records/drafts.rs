@@ -8,14 +8,14 @@ use bytes::Bytes;
 
 use super::ReadRowError;
 use super::cluster::read_range;
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::{decode_row, encode_row};
 
 const VERSION: u8 = 1;
 
 /// Reads all encoded drafts, sorted by name.
 pub fn all(records: &dyn Records) -> impl Iterator<Item = Result<Vec<u8>, ReadRowError>> {
-    read_range(records, KeyRange::prefix(key::prefix(Kind::Draft)), "draft")
+    read_range(records, KeyRange::prefix(key::prefix(RowKind::Draft)), "draft")
 }
 
 /// Reads one encoded draft.
@@ -31,5 +31,5 @@ pub fn write(name: &str, encoded: Option<Vec<u8>>) -> RowWrite {
 }
 
 fn key_of(name: &str) -> Bytes {
-    [&key::prefix(Kind::Draft), name.as_bytes()].concat().into()
+    [&key::prefix(RowKind::Draft), name.as_bytes()].concat().into()
 }

@@ -15,7 +15,7 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::cluster::{VERSION, read_range, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::kinds::ErasureHandling;
 use super::layout::{ByteReader, Layout, MalformedDataError, decode_row, encode_row, layout_struct};
 use super::scan::{CustomerIds, IdCursor};
@@ -75,7 +75,7 @@ pub fn tombstones(
     records: &dyn Records,
     after: Option<ErasureId>,
 ) -> impl Iterator<Item = Result<Tombstone, ReadRowError>> {
-    let all = KeyRange::prefix(key::prefix(Kind::Tombstone));
+    let all = KeyRange::prefix(key::prefix(RowKind::Tombstone));
     read_range(records, after.map_or_else(|| all.clone(), |after| all.clone().after(tombstone_key(after))), "tombstone")
 }
 
@@ -91,7 +91,7 @@ pub fn is_pending(records: &dyn Records, customer: &CustomerId) -> Result<bool, 
 
 /// Reads all erasures in progress.
 pub fn pending(records: &dyn Records) -> Result<BTreeMap<CustomerId, Tombstone>, ReadRowError> {
-    let rows = records.range(KeyRange::prefix(key::prefix(Kind::PendingErasure))).map(|row| {
+    let rows = records.range(KeyRange::prefix(key::prefix(RowKind::PendingErasure))).map(|row| {
         let row = row?;
         let tombstone = decode(&row.value).map_err(|cause| ReadRowError::row("pending erasure", &row.key, cause))?;
         Ok((key::customer_of(&row.key)?.0, tombstone))
@@ -108,13 +108,13 @@ pub fn next_deletions(
 ) -> Result<(Vec<RowWrite>, bool), ReadRowError> {
     let delete = |key: Bytes| RowWrite { key, value: None };
     let mut writes = Vec::new();
-    for kind in Kind::erased_by(ErasureHandling::Range) {
+    for kind in RowKind::erased_by(ErasureHandling::Range) {
         for row in records.range(KeyRange::prefix(key::customer_prefix(kind, customer))) {
             if writes.len() >= max {
                 return Ok((writes, false));
             }
             let row = row?;
-            if kind == Kind::Backlog
+            if kind == RowKind::Backlog
                 && let Ok(BacklogEvent { event, .. }) = decode_row(VERSION, &row.value)
             {
                 writes.extend(addresses(&event).map(|address| delete(stored_address_write(customer, &address).key)));
@@ -135,8 +135,8 @@ pub fn next_deletions(
 /// normally derives them from the customer's state instead.
 pub fn derived_row_deletions(records: &dyn Records, customer: &CustomerId) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut writes = Vec::new();
-    for row in
-        Kind::erased_by(ErasureHandling::Decision).flat_map(|kind| records.range(KeyRange::prefix(key::prefix(kind))))
+    for row in RowKind::erased_by(ErasureHandling::Decision)
+        .flat_map(|kind| records.range(KeyRange::prefix(key::prefix(kind))))
     {
         let row = row?;
         writes.extend(super::resharding::belongs_to(&row, customer).then_some(RowWrite { key: row.key, value: None }));
@@ -155,7 +155,7 @@ pub fn customer_ids(
     after: Option<&CustomerId>,
     max: usize,
 ) -> Result<Vec<CustomerId>, ReadRowError> {
-    let waiting = IdCursor::new(records, Kind::Backlog, after).take(max);
+    let waiting = IdCursor::new(records, RowKind::Backlog, after).take(max);
     let mut all: Vec<_> = CustomerIds::new(records, after).take(max).chain(waiting).collect::<Result<_, _>>()?;
     all.sort_unstable();
     all.dedup();
@@ -164,9 +164,9 @@ pub fn customer_ids(
 }
 
 pub(super) fn pending_key(customer: &CustomerId) -> Bytes {
-    key::customer_prefix(Kind::PendingErasure, customer).into()
+    key::customer_prefix(RowKind::PendingErasure, customer).into()
 }
 
 fn tombstone_key(ErasureId { slot, hash }: ErasureId) -> Bytes {
-    [&key::prefix(Kind::Tombstone)[..], &slot.0.to_be_bytes(), &hash.to_be_bytes()].concat().into()
+    [&key::prefix(RowKind::Tombstone)[..], &slot.0.to_be_bytes(), &hash.to_be_bytes()].concat().into()
 }

@@ -7,7 +7,7 @@ use baton_model::event_names::{EventNames, NameUsage};
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::layout_struct;
 use super::{ReadRowError, cluster};
 
@@ -16,10 +16,10 @@ layout_struct!(EventNames { usage, started_at, dropped_at });
 
 /// Reads the shard's counts.
 pub fn read(records: &dyn Records) -> Result<EventNames, ReadRowError> {
-    Ok(cluster::read_singleton(records, Kind::EventNames, "event names")?.unwrap_or_default())
+    Ok(cluster::read_singleton(records, RowKind::EventNames, "event names")?.unwrap_or_default())
 }
 
 /// Returns the write that replaces the shard's counts.
 pub fn write(names: &EventNames) -> RowWrite {
-    cluster::write(key::prefix(Kind::EventNames).into(), names)
+    cluster::write(key::prefix(RowKind::EventNames).into(), names)
 }

@@ -12,7 +12,7 @@ use baton_shard_protocol::entry::RowWrite;
 use jiff::{SignedDuration, Timestamp};
 
 use super::cluster::{read_singleton, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::{decode_row, layout_struct};
 use super::state::read_section;
 use super::{ReadRowError, backlog, head, load_customer_lazily, merged_into};
@@ -21,12 +21,12 @@ layout_struct!(CustomerRetention { visitor_days, silent_days });
 
 /// Reads the cluster's retention settings.
 pub fn settings(records: &dyn Records) -> Result<CustomerRetention, ReadRowError> {
-    Ok(read_singleton(records, Kind::Retention, "retention settings")?.unwrap_or_default())
+    Ok(read_singleton(records, RowKind::Retention, "retention settings")?.unwrap_or_default())
 }
 
 /// Returns the write that stores the retention settings.
 pub fn settings_write(settings: CustomerRetention) -> RowWrite {
-    write(key::prefix(Kind::Retention).into(), &settings)
+    write(key::prefix(RowKind::Retention).into(), &settings)
 }
 
 /// Returns the start of the retention period if the customer has been inactive since before it, and may be erased.

@@ -20,7 +20,7 @@ use jiff::Timestamp;
 
 use super::ReadRowError;
 use super::cluster::{VERSION, read_singleton, write};
-use super::key::{self, Kind, MalformedKeyError};
+use super::key::{self, MalformedKeyError, RowKind};
 use super::layout::{ByteReader, Layout, decode_row, layout_struct};
 
 /// The most rows that one batch deletes.
@@ -58,13 +58,13 @@ impl FeedState {
     }
 
     fn write(self) -> RowWrite {
-        write(key::prefix(Kind::FeedState).into(), &self)
+        write(key::prefix(RowKind::FeedState).into(), &self)
     }
 }
 
 /// Reads the feed's state.
 pub fn state(records: &dyn Records) -> Result<FeedState, ReadRowError> {
-    Ok(read_singleton(records, Kind::FeedState, "feed state")?.unwrap_or_default())
+    Ok(read_singleton(records, RowKind::FeedState, "feed state")?.unwrap_or_default())
 }
 
 /// Returns whether the feed is off and has no rows left.
@@ -75,7 +75,11 @@ pub fn is_unused(records: &dyn Records) -> Result<bool, ReadRowError> {
 
 /// Returns the feed state that `rows` write, if any.
 pub fn state_in(rows: &[RowWrite]) -> Option<FeedState> {
-    decode_row(VERSION, rows.iter().rfind(|row| Kind::of(&row.key) == Some(Kind::FeedState))?.value.as_ref()?).ok()
+    decode_row(
+        VERSION,
+        rows.iter().rfind(|row| RowKind::from_key(&row.key) == Some(RowKind::FeedState))?.value.as_ref()?,
+    )
+    .ok()
 }
 
 /// Returns the position after the last entry.
@@ -134,11 +138,11 @@ pub(super) fn batches<E: Layout>(
 }
 
 fn rows_from(position: FeedPosition) -> KeyRange {
-    KeyRange { start: Bound::Included(key_of(position)), ..KeyRange::prefix(key::prefix(Kind::Feed)) }
+    KeyRange { start: Bound::Included(key_of(position)), ..KeyRange::prefix(key::prefix(RowKind::Feed)) }
 }
 
 fn key_of(FeedPosition { epoch, seq, .. }: FeedPosition) -> Bytes {
-    [&key::prefix(Kind::Feed)[..], &epoch.0.to_be_bytes(), &seq.0.to_be_bytes()].concat().into()
+    [&key::prefix(RowKind::Feed)[..], &epoch.0.to_be_bytes(), &seq.0.to_be_bytes()].concat().into()
 }
 
 fn position_of(key: &[u8]) -> Result<FeedPosition, MalformedKeyError> {

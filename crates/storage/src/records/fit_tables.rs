@@ -8,7 +8,7 @@ use baton_shard_protocol::entry::RowWrite;
 
 use super::ReadRowError;
 use super::cluster::read_range;
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::encode_row;
 
 const VERSION: u8 = 1;
@@ -32,7 +32,7 @@ pub fn table_writes(digest: u128, table: &[u8]) -> impl Iterator<Item = RowWrite
 
 /// Returns the deletions of the tables whose digest `is_needed` rejects.
 pub fn table_removals(records: &dyn Records, is_needed: impl Fn(u128) -> bool) -> Result<Vec<RowWrite>, ReadRowError> {
-    let kind = key::prefix(Kind::FitTable);
+    let kind = key::prefix(RowKind::FitTable);
     let mut removals = Vec::new();
     for row in records.range(KeyRange::prefix(kind.clone())) {
         let key = row?.key;
@@ -44,5 +44,5 @@ pub fn table_removals(records: &dyn Records, is_needed: impl Fn(u128) -> bool) -
 }
 
 fn prefix(digest: u128) -> Vec<u8> {
-    [key::prefix(Kind::FitTable).as_slice(), &digest.to_be_bytes()].concat()
+    [key::prefix(RowKind::FitTable).as_slice(), &digest.to_be_bytes()].concat()
 }

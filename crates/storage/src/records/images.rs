@@ -8,7 +8,7 @@ use jiff::Timestamp;
 
 use super::ReadRowError;
 use super::cluster::read_range;
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::{decode_row, encode_row, layout_struct};
 
 const VERSION: u8 = 1;
@@ -59,5 +59,5 @@ pub fn writes(image: &ImageRecord, content: Option<Vec<u8>>) -> Vec<RowWrite> {
 }
 
 fn key_of(part: u8, id: &str) -> Vec<u8> {
-    [&key::prefix(Kind::Image), &[part][..], id.as_bytes()].concat()
+    [&key::prefix(RowKind::Image), &[part][..], id.as_bytes()].concat()
 }

@@ -10,7 +10,7 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::cluster::{VERSION, write};
-use super::key::{self, Kind, MalformedKeyError};
+use super::key::{self, MalformedKeyError, RowKind};
 use super::layout::Layout;
 use super::{ReadRowError, layout};
 
@@ -44,10 +44,10 @@ pub fn item_count(records: &dyn Records, catalog: &CatalogId) -> Result<u64, Rea
 /// Returns the item count of every catalog that ever had items. Reads one row per catalog, because the count sorts
 /// first.
 pub fn item_counts(records: &dyn Records) -> Result<Vec<(CatalogId, u64)>, ReadRowError> {
-    let mut rest = KeyRange::prefix(key::prefix(Kind::Item));
+    let mut rest = KeyRange::prefix(key::prefix(RowKind::Item));
     let mut counts = Vec::new();
     while let Some(first) = records.range(rest.clone()).next().transpose()? {
-        let start = key::prefix(Kind::Item).len();
+        let start = key::prefix(RowKind::Item).len();
         let malformed = || MalformedKeyError::new("item", &first.key);
         let end = start + first.key[start..].iter().position(|byte| *byte == 0).ok_or_else(malformed)? + 1;
         if first.key.len() == end {
@@ -75,7 +75,7 @@ fn read<T: Layout>(key: &Bytes, value: &[u8]) -> Result<T, ReadRowError> {
 }
 
 fn key_of(catalog: &CatalogId, id: &str) -> Bytes {
-    let mut key = key::prefix(Kind::Item);
+    let mut key = key::prefix(RowKind::Item);
     key::put_text(&mut key, catalog.as_str());
     key.extend_from_slice(id.as_bytes());
     key.into()

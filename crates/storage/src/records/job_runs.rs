@@ -4,7 +4,7 @@
 
 use super::ReadRowError;
 use super::cluster::{read_all, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::layout_struct;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
@@ -27,10 +27,10 @@ layout_struct!(JobRun { job, instance, occasion, at });
 
 /// Returns the write that stores a run in place of the previous one.
 pub fn job_run_write(run: &JobRun) -> RowWrite {
-    write([&key::prefix(Kind::JobRun), run.job.as_bytes(), &[0], run.instance.as_bytes()].concat().into(), run)
+    write([&key::prefix(RowKind::JobRun), run.job.as_bytes(), &[0], run.instance.as_bytes()].concat().into(), run)
 }
 
 /// Reads the last run of every job.
 pub fn job_runs(records: &dyn Records) -> Result<Vec<JobRun>, ReadRowError> {
-    read_all(records, Kind::JobRun, "job run")
+    read_all(records, RowKind::JobRun, "job run")
 }

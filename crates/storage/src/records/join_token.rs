@@ -29,10 +29,10 @@ impl fmt::Debug for JoinTokenRecord {
 
 /// Returns the write that stores the token.
 pub fn join_token_write(token: &JoinTokenRecord) -> RowWrite {
-    write(key::prefix(key::Kind::JoinToken).into(), token)
+    write(key::prefix(key::RowKind::JoinToken).into(), token)
 }
 
 /// Reads the token. It exists if the cluster was initialised, or the token renewed, at data format 5 or later.
 pub fn join_token(records: &dyn Records) -> Result<Option<JoinTokenRecord>, ReadRowError> {
-    read_singleton(records, key::Kind::JoinToken, "join token")
+    read_singleton(records, key::RowKind::JoinToken, "join token")
 }

@@ -10,7 +10,7 @@ use baton_model::ids::{DefinitionsVersion, EnrolmentId, NodeId, SendId, ShardId,
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId};
 use bytes::Bytes;
 
-pub(crate) use super::kinds::Kind;
+pub(crate) use super::kinds::RowKind;
 use super::redacted_key::redact_key;
 pub(crate) use timers::{read_timer, timer, timers_from};
 
@@ -51,7 +51,7 @@ impl MalformedKeyError {
 }
 
 /// Returns the key prefix of all rows of `kind`.
-pub(crate) fn prefix(kind: Kind) -> Vec<u8> {
+pub(crate) fn prefix(kind: RowKind) -> Vec<u8> {
     let mut key = Vec::with_capacity(64);
     key.push(kind as u8);
     key.extend_from_slice(&WORKSPACE.0.to_be_bytes());
@@ -59,25 +59,25 @@ pub(crate) fn prefix(kind: Kind) -> Vec<u8> {
 }
 
 /// Returns the key prefix of one customer's rows of `kind`.
-pub(crate) fn customer_prefix(kind: Kind, customer: &CustomerId) -> Vec<u8> {
+pub(crate) fn customer_prefix(kind: RowKind, customer: &CustomerId) -> Vec<u8> {
     let mut key = prefix(kind);
     put_text(&mut key, customer.as_str());
     key
 }
 
 /// Builds [`customer_prefix`] followed by `part` and `number`, in a single allocation of the exact size.
-pub(super) fn customer_key(kind: Kind, customer: &CustomerId, part: &[u8], number: &[u8]) -> Bytes {
+pub(super) fn customer_key(kind: RowKind, customer: &CustomerId, part: &[u8], number: &[u8]) -> Bytes {
     [&[kind as u8], &WORKSPACE.0.to_be_bytes()[..], customer.as_str().as_bytes(), &[0], part, number].concat().into()
 }
 
 /// Returns the key of a customer's base row.
 pub(crate) fn base(customer: &CustomerId) -> Bytes {
-    customer_key(Kind::State, customer, &[BASE], &[])
+    customer_key(RowKind::State, customer, &[BASE], &[])
 }
 
 /// Returns the key of a customer's delta row.
 pub(crate) fn delta(customer: &CustomerId) -> Bytes {
-    customer_key(Kind::State, customer, &[DELTA], &[])
+    customer_key(RowKind::State, customer, &[DELTA], &[])
 }
 
 /// Returns the key of a page of a customer's event index.
@@ -96,7 +96,7 @@ pub(crate) fn dedup_id(customer: &CustomerId, number: u64) -> Bytes {
 }
 
 pub(super) fn numbered(customer: &CustomerId, part: u8, number: u64) -> Bytes {
-    customer_key(Kind::Customer, customer, &[part], &number.to_be_bytes())
+    customer_key(RowKind::Customer, customer, &[part], &number.to_be_bytes())
 }
 
 /// Identifies one of a customer's rows. The variants are in key order.
@@ -122,8 +122,8 @@ pub enum CustomerPart {
 pub(crate) fn customer_part(key: &[u8], prefix_len: usize) -> Result<CustomerPart, MalformedKeyError> {
     let malformed = || MalformedKeyError::new("customer", key);
     match key.get(prefix_len..).ok_or_else(malformed)? {
-        [BASE] if key[0] == Kind::State as u8 => Ok(CustomerPart::Base),
-        [DELTA] if key[0] == Kind::State as u8 => Ok(CustomerPart::Delta),
+        [BASE] if key[0] == RowKind::State as u8 => Ok(CustomerPart::Base),
+        [DELTA] if key[0] == RowKind::State as u8 => Ok(CustomerPart::Delta),
         [section] if *section < INDEX_PAGES => Ok(CustomerPart::Section(*section)),
         [part @ (INDEX_PAGES | EVENT_PAGES | INPUTS | DEDUP_IDS), number @ ..] => {
             let number = u64::from_be_bytes(number.try_into().map_err(|_| malformed())?);
@@ -143,13 +143,13 @@ pub(crate) fn customer_of(key: &[u8]) -> Result<(CustomerId, usize), MalformedKe
     take_customer(key, 1 + size_of::<WorkspaceId>()).ok_or_else(|| MalformedKeyError::new("customer", key))
 }
 
-/// Splits a key of kind [`Kind::Customer`] or [`Kind::State`] into the customer's id and the part. Returns `None` for
+/// Splits a key of kind [`RowKind::Customer`] or [`RowKind::State`] into the customer's id and the part. Returns `None` for
 /// other keys.
 pub fn customer_row(key: &[u8]) -> Option<(&str, CustomerPart)> {
     let start = 1 + size_of::<WorkspaceId>();
     let text = key
         .get(start..)
-        .filter(|_| [Kind::Customer as u8, Kind::State as u8].contains(&key[0]))?
+        .filter(|_| [RowKind::Customer as u8, RowKind::State as u8].contains(&key[0]))?
         .split(|byte| *byte == 0)
         .next()?;
     Some((std::str::from_utf8(text).ok()?, customer_part(key, start + text.len() + 1).ok()?))
@@ -157,19 +157,19 @@ pub fn customer_row(key: &[u8]) -> Option<(&str, CustomerPart)> {
 
 /// Returns the key of the row whose last decision record is `number`.
 pub(crate) fn decision(customer: &CustomerId, number: u64) -> Bytes {
-    customer_key(Kind::Decision, customer, &[], &number.to_be_bytes())
+    customer_key(RowKind::Decision, customer, &[], &number.to_be_bytes())
 }
 
 /// Returns the key of a message that is released for delivery.
 pub(crate) fn outbox(send: SendId) -> Bytes {
-    let mut key = prefix(Kind::Outbox);
+    let mut key = prefix(RowKind::Outbox);
     key.extend_from_slice(&send.0.to_be_bytes());
     key.into()
 }
 
 /// Parses a key from [`outbox`].
 pub(crate) fn read_outbox(key: &[u8]) -> Result<SendId, MalformedKeyError> {
-    let id = key.get(prefix(Kind::Outbox).len()..).and_then(|id| id.try_into().ok());
+    let id = key.get(prefix(RowKind::Outbox).len()..).and_then(|id| id.try_into().ok());
     id.map(|id| SendId(u128::from_be_bytes(id))).ok_or_else(|| MalformedKeyError::new("outbox", key))
 }
 
@@ -182,7 +182,7 @@ pub(crate) fn member(segment: &SegmentId, customer: &CustomerId) -> Bytes {
 
 /// Returns the key prefix of all members of a segment.
 pub(crate) fn member_prefix(segment: &SegmentId) -> Vec<u8> {
-    let mut key = prefix(Kind::Member);
+    let mut key = prefix(RowKind::Member);
     put_text(&mut key, segment.as_str());
     key
 }
@@ -195,7 +195,7 @@ pub(crate) fn read_member(key: &[u8], prefix_len: usize) -> Result<CustomerId, M
 
 /// Returns the key of a segment's member count.
 pub(crate) fn segment_size(segment: &SegmentId) -> Bytes {
-    let mut key = prefix(Kind::SegmentSize);
+    let mut key = prefix(RowKind::SegmentSize);
     key.extend_from_slice(segment.as_str().as_bytes());
     key.into()
 }
@@ -203,13 +203,13 @@ pub(crate) fn segment_size(segment: &SegmentId) -> Bytes {
 /// Parses a key from [`segment_size`].
 pub(crate) fn read_segment_size(key: &[u8]) -> Result<SegmentId, MalformedKeyError> {
     let id =
-        key.get(prefix(Kind::SegmentSize).len()..).and_then(|id| SegmentId::new(std::str::from_utf8(id).ok()?).ok());
+        key.get(prefix(RowKind::SegmentSize).len()..).and_then(|id| SegmentId::new(std::str::from_utf8(id).ok()?).ok());
     id.ok_or_else(|| MalformedKeyError::new("segment size", key))
 }
 
 /// Returns the key of the enrolment counts of a journey version.
 pub(crate) fn tally(journey: &JourneyId, version: DefinitionsVersion) -> Bytes {
-    let mut key = prefix(Kind::Tally);
+    let mut key = prefix(RowKind::Tally);
     put_text(&mut key, journey.as_str());
     key.extend_from_slice(&version.0.to_be_bytes());
     key.into()
@@ -218,7 +218,7 @@ pub(crate) fn tally(journey: &JourneyId, version: DefinitionsVersion) -> Bytes {
 /// Parses a key from [`tally`].
 pub(crate) fn read_tally(key: &[u8]) -> Result<(JourneyId, DefinitionsVersion), MalformedKeyError> {
     let read = || {
-        let (journey, version) = key.get(prefix(Kind::Tally).len()..)?.split_last_chunk::<8>()?;
+        let (journey, version) = key.get(prefix(RowKind::Tally).len()..)?.split_last_chunk::<8>()?;
         let journey = std::str::from_utf8(journey.strip_suffix(&[0])?).ok()?;
         Some((JourneyId::new(journey).ok()?, DefinitionsVersion(u64::from_be_bytes(*version))))
     };
@@ -227,7 +227,7 @@ pub(crate) fn read_tally(key: &[u8]) -> Result<(JourneyId, DefinitionsVersion), 
 
 /// Returns the key of an enrolment that waits for approval.
 pub(crate) fn approval(customer: &CustomerId, enrolment: EnrolmentId) -> Bytes {
-    let mut key = customer_prefix(Kind::Approval, customer);
+    let mut key = customer_prefix(RowKind::Approval, customer);
     key.extend_from_slice(&enrolment.0.to_be_bytes());
     key.into()
 }
@@ -235,7 +235,7 @@ pub(crate) fn approval(customer: &CustomerId, enrolment: EnrolmentId) -> Bytes {
 /// Parses a key from [`approval`].
 pub(crate) fn read_approval(key: &[u8]) -> Result<(CustomerId, EnrolmentId), MalformedKeyError> {
     let read = || {
-        let (customer, end) = take_customer(key, prefix(Kind::Approval).len())?;
+        let (customer, end) = take_customer(key, prefix(RowKind::Approval).len())?;
         Some((customer, EnrolmentId(u128::from_be_bytes(key.get(end..)?.try_into().ok()?))))
     };
     read().ok_or_else(|| MalformedKeyError::new("approval", key))
@@ -243,7 +243,7 @@ pub(crate) fn read_approval(key: &[u8]) -> Result<(CustomerId, EnrolmentId), Mal
 
 /// Returns the key of a revision of a published document.
 pub(crate) fn document(kind: &str, id: &str, version: DefinitionsVersion) -> Bytes {
-    let mut key = prefix(Kind::Document);
+    let mut key = prefix(RowKind::Document);
     put_text(&mut key, kind);
     put_text(&mut key, id);
     key.extend_from_slice(&version.0.to_be_bytes());
@@ -252,35 +252,35 @@ pub(crate) fn document(kind: &str, id: &str, version: DefinitionsVersion) -> Byt
 
 /// Returns the key of a node record.
 pub(crate) fn node(node: NodeId) -> Bytes {
-    let mut key = prefix(Kind::Node);
+    let mut key = prefix(RowKind::Node);
     key.extend_from_slice(&node.0.to_be_bytes());
     key.into()
 }
 
 /// Returns the key of a replica move.
 pub(crate) fn operation(operation: u64) -> Bytes {
-    let mut key = prefix(Kind::Operation);
+    let mut key = prefix(RowKind::Operation);
     key.extend_from_slice(&operation.to_be_bytes());
     key.into()
 }
 
 /// Returns the key of a node's maintenance or decommissioning record.
 pub(crate) fn node_restriction(node: NodeId) -> Bytes {
-    let mut key = prefix(Kind::NodeRestriction);
+    let mut key = prefix(RowKind::NodeRestriction);
     key.extend_from_slice(&node.0.to_be_bytes());
     key.into()
 }
 
 /// Returns the key of an audit log entry.
 pub(crate) fn audit(number: u64) -> Bytes {
-    let mut key = prefix(Kind::Audit);
+    let mut key = prefix(RowKind::Audit);
     key.extend_from_slice(&number.to_be_bytes());
     key.into()
 }
 
 /// Returns the key of a shard record.
 pub(crate) fn shard(shard: ShardId) -> Bytes {
-    let mut key = prefix(Kind::Shard);
+    let mut key = prefix(RowKind::Shard);
     key.extend_from_slice(&shard.0.to_be_bytes());
     key.into()
 }

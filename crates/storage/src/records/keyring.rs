@@ -20,22 +20,22 @@ layout_struct!(Keyring { version, is_secured, keys });
 
 /// Returns the write that stores the keyring.
 pub fn keyring_write(keyring: &Keyring) -> RowWrite {
-    write(key::prefix(key::Kind::Keyring).into(), keyring)
+    write(key::prefix(key::RowKind::Keyring).into(), keyring)
 }
 
 /// Reads the keyring. A cluster without the row has no keys and is not secured.
 pub fn keyring(records: &dyn Records) -> Result<Keyring, ReadRowError> {
-    Ok(read_singleton(records, key::Kind::Keyring, "keyring")?.unwrap_or_default())
+    Ok(read_singleton(records, key::RowKind::Keyring, "keyring")?.unwrap_or_default())
 }
 
 /// Returns the key range of the keyring row.
 pub fn keyring_rows() -> KeyRange {
-    KeyRange::prefix(key::prefix(key::Kind::Keyring))
+    KeyRange::prefix(key::prefix(key::RowKind::Keyring))
 }
 
 /// Decodes the keyring from the `rows` of a backup. It is empty if they do not contain one.
 pub fn keyring_in(rows: &[RowWrite]) -> Result<Keyring, ReadRowError> {
-    let key = key::prefix(key::Kind::Keyring);
+    let key = key::prefix(key::RowKind::Keyring);
     let Some(value) = rows.iter().find(|row| row.key == key).and_then(|row| row.value.as_ref()) else {
         return Ok(Keyring::default());
     };

@@ -17,17 +17,17 @@ layout_struct!(KillSwitches { on, lifted });
 
 /// Returns the write that stores all switches.
 pub fn kill_switches_write(switches: &KillSwitches) -> RowWrite {
-    write(key::prefix(key::Kind::KillSwitches).into(), switches)
+    write(key::prefix(key::RowKind::KillSwitches).into(), switches)
 }
 
 /// Reads all switches.
 pub fn kill_switches(records: &dyn Records) -> Result<KillSwitches, ReadRowError> {
-    Ok(read_singleton(records, key::Kind::KillSwitches, "kill switches")?.unwrap_or_default())
+    Ok(read_singleton(records, key::RowKind::KillSwitches, "kill switches")?.unwrap_or_default())
 }
 
 /// Removes the row of the switches from `rows`, such as those of a backup, and decodes it.
 pub fn take_kill_switches(rows: &mut Vec<RowWrite>) -> Result<KillSwitches, ReadRowError> {
-    let key = key::prefix(key::Kind::KillSwitches);
+    let key = key::prefix(key::RowKind::KillSwitches);
     let taken = rows.extract_if(.., |row| row.key == key).filter_map(|row| row.value).last();
     let read = taken.map(|value| layout::decode_row(VERSION, &value));
     Ok(read.transpose().map_err(|cause| ReadRowError::row("kill switches", &key, cause))?.unwrap_or_default())

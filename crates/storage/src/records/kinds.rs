@@ -10,16 +10,16 @@ macro_rules! kinds {
         /// The kind of a row, which is the first byte of its key.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         #[repr(u8)]
-        pub enum Kind {
+        pub enum RowKind {
             $($(#[$doc])* $name = $byte,)*
         }
 
-        impl Kind {
+        impl RowKind {
             /// Every kind, in the order of their keys.
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
             /// Returns the kind of a key, or `None` if it is unknown.
-            pub fn of(key: &[u8]) -> Option<Self> {
+            pub fn from_key(key: &[u8]) -> Option<Self> {
                 match key.first()? {
                     $($byte => Some(Self::$name),)*
                     _ => None,
@@ -304,7 +304,7 @@ pub enum OwnerField {
     SendValue,
 }
 
-impl Kind {
+impl RowKind {
     /// Returns how backups, merges, exports and erasures treat this kind.
     pub fn handling(self) -> RowHandling {
         let personal =
@@ -560,7 +560,7 @@ mod tests {
     use baton_ports::record_store::KeyRange;
     use bytes::Bytes;
 
-    use super::{BackupInclusion, Kind};
+    use super::{BackupInclusion, RowKind};
     use crate::records::{key, keyring_rows, offset_rows, shard_rows, suppression_list};
 
     #[test]
@@ -571,12 +571,12 @@ mod tests {
             (BackupInclusion::Keys, vec![keyring_rows()]),
         ];
         for (part, ranges) in parts {
-            let is_read = |kind: &Kind| {
+            let is_read = |kind: &RowKind| {
                 let first = Bytes::from(key::prefix(*kind));
                 ranges.iter().any(|KeyRange { start, end }| (start.clone(), end.clone()).contains(&first))
             };
-            let read: Vec<_> = Kind::ALL.iter().copied().filter(is_read).collect();
-            assert_eq!(read, Kind::backed_up_in(part).collect::<Vec<_>>(), "{part:?}");
+            let read: Vec<_> = RowKind::ALL.iter().copied().filter(is_read).collect();
+            assert_eq!(read, RowKind::backed_up_in(part).collect::<Vec<_>>(), "{part:?}");
         }
     }
 }

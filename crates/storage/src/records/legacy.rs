@@ -17,7 +17,7 @@ use bytes::Bytes;
 use super::customer::delete;
 use super::customer::encode_sections;
 use super::customer::put;
-use super::key::{self, CustomerPart, Kind};
+use super::key::{self, CustomerPart, RowKind};
 use super::layout::MalformedDataError;
 use super::loading::CustomerLoader;
 use super::scan::CustomerIds;
@@ -48,7 +48,7 @@ pub(super) const FIRST_INPUT: u64 = 1;
 const PAGE_INPUTS: u64 = baton_customer::CHECKPOINT_INPUTS;
 
 pub(super) fn section_key(id: &CustomerId, section: u8) -> Bytes {
-    key::customer_key(Kind::Customer, id, &[section], &[])
+    key::customer_key(RowKind::Customer, id, &[section], &[])
 }
 
 pub(super) fn page_key(id: &CustomerId, page: u64) -> Bytes {
@@ -91,7 +91,7 @@ pub(super) fn exists(records: &dyn Records, id: &CustomerId) -> Result<bool, Rec
     debug_assert!(
         has_head
             || has(erasures::pending_key(id))?
-            || records.range(KeyRange::prefix(key::customer_prefix(Kind::Customer, id))).next().is_none(),
+            || records.range(KeyRange::prefix(key::customer_prefix(RowKind::Customer, id))).next().is_none(),
         "{id:?} has rows and no head"
     );
     Ok(has_head)
@@ -113,7 +113,7 @@ pub(super) fn load_at_rest(records: &dyn Records, id: &CustomerId) -> Result<Opt
     if !exists(records, id)? {
         return Ok(None);
     }
-    let prefix = key::customer_prefix(Kind::Customer, id);
+    let prefix = key::customer_prefix(RowKind::Customer, id);
     let prefix_len = prefix.len();
     let mut rows = records.range(KeyRange::prefix(prefix));
     let mut loader = CustomerLoader::default();
@@ -187,10 +187,10 @@ pub fn unconverted_customers(
 
 /// Returns whether the shard is marked as having no customer in this layout.
 pub fn is_converted(records: &dyn Records) -> Result<bool, RecordError> {
-    Ok(records.get(&key::prefix(Kind::Converted))?.is_some())
+    Ok(records.get(&key::prefix(RowKind::Converted))?.is_some())
 }
 
 /// Returns the write that marks the shard as fully converted.
 pub fn converted_write() -> RowWrite {
-    put(key::prefix(Kind::Converted).into(), Bytes::from_static(&[1]))
+    put(key::prefix(RowKind::Converted).into(), Bytes::from_static(&[1]))
 }

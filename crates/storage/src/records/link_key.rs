@@ -29,17 +29,17 @@ impl fmt::Debug for LinkKey {
 
 /// Returns the write that stores the link key.
 pub fn link_key_write(link_key: &LinkKey) -> RowWrite {
-    write(key::prefix(key::Kind::LinkKey).into(), link_key)
+    write(key::prefix(key::RowKind::LinkKey).into(), link_key)
 }
 
 /// Reads the link key, which exists from data format 5 on.
 pub fn link_key(records: &dyn Records) -> Result<Option<LinkKey>, ReadRowError> {
-    read_singleton(records, key::Kind::LinkKey, "link key")
+    read_singleton(records, key::RowKind::LinkKey, "link key")
 }
 
 /// Removes the link key's row from `rows`, such as those of a backup, and decodes it.
 pub fn take_link_key(rows: &mut Vec<RowWrite>) -> Result<Option<LinkKey>, ReadRowError> {
-    let key = key::prefix(key::Kind::LinkKey);
+    let key = key::prefix(key::RowKind::LinkKey);
     let taken = rows.extract_if(.., |row| row.key == key).filter_map(|row| row.value).last();
     let read = taken.map(|value| layout::decode_row(VERSION, &value));
     read.transpose().map_err(|cause| ReadRowError::row("link key", &key, cause))

@@ -15,7 +15,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, RecordError, Records, Row};
 
 use super::history::InputSummary;
-use super::key::{self, CustomerPart, Kind};
+use super::key::{self, CustomerPart, RowKind};
 use super::layout::{MalformedDataError, decode_row};
 use super::state::EncodedState;
 use super::{
@@ -29,7 +29,7 @@ pub fn load_customer(records: &dyn Records, id: &CustomerId) -> Result<Option<Cu
     if let Some(base) = records.get(&key::base(id))? {
         loader.add_state(id, &base, records.get(&key::delta(id))?.as_deref())?;
     }
-    loader.add_range(records, id, KeyRange::prefix(key::customer_prefix(Kind::Customer, id)))?;
+    loader.add_range(records, id, KeyRange::prefix(key::customer_prefix(RowKind::Customer, id)))?;
     Ok(loader.customer_exists().then(|| loader.finish(id.clone())))
 }
 
@@ -161,7 +161,7 @@ impl CustomerLoader {
     }
 
     fn add_range(&mut self, records: &dyn Records, id: &CustomerId, range: KeyRange) -> Result<(), ReadRowError> {
-        let prefix_len = key::customer_prefix(Kind::Customer, id).len();
+        let prefix_len = key::customer_prefix(RowKind::Customer, id).len();
         for row in records.range(range) {
             let row = row?;
             self.add_row(key::customer_part(&row.key, prefix_len)?, &row)?;

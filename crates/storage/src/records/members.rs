@@ -40,7 +40,7 @@ pub fn is_member(records: &dyn Records, segment: &SegmentId, customer: &Customer
 
 /// Reads the member count of each segment. Segments that never had members are absent.
 pub fn segment_sizes(records: &dyn Records) -> Result<BTreeMap<SegmentId, u64>, ReadRowError> {
-    let rows = records.range(KeyRange::prefix(key::prefix(key::Kind::SegmentSize)));
+    let rows = records.range(KeyRange::prefix(key::prefix(key::RowKind::SegmentSize)));
     rows.map(|row| {
         let row = row?;
         let size =

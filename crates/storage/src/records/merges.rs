@@ -25,7 +25,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 
 use super::cluster::{VERSION, read_all, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::{MalformedDataError, decode_row, encode_row, layout_enum, layout_struct};
 use super::{ReadRowError, history, identity, render_inputs};
 
@@ -126,7 +126,7 @@ pub fn request_write(request: &CrossCustomerRequest) -> RowWrite {
             (FORGET_TAG, tombstone.erased_at.as_millisecond().cast_unsigned())
         }
     };
-    let mut key = key::customer_prefix(Kind::Request, &request.customer);
+    let mut key = key::customer_prefix(RowKind::Request, &request.customer);
     key::put_text(&mut key, request.other.as_str());
     key.push(tag);
     key.extend(number.to_be_bytes());
@@ -135,7 +135,7 @@ pub fn request_write(request: &CrossCustomerRequest) -> RowWrite {
 
 /// Reads the shard's pending requests.
 pub fn requests(records: &dyn Records) -> Result<Vec<CrossCustomerRequest>, ReadRowError> {
-    read_all(records, Kind::Request, "request")
+    read_all(records, RowKind::Request, "request")
 }
 
 /// Returns whether `customer` has a pending request about `other`.
@@ -147,7 +147,7 @@ pub fn has_request(
     customer: &CustomerId,
     other: Option<&CustomerId>,
 ) -> Result<bool, ReadRowError> {
-    let mut prefix = key::customer_prefix(Kind::Request, customer);
+    let mut prefix = key::customer_prefix(RowKind::Request, customer);
     if let Some(other) = other {
         key::put_text(&mut prefix, other.as_str());
     }
@@ -241,7 +241,7 @@ pub fn repairs(id: &CustomerId, identity: &CustomerIdentity) -> impl Iterator<It
 
 /// Reads the cluster's merge settings.
 pub fn settings(records: &dyn Records) -> Result<MergeSettings, ReadRowError> {
-    let key = key::prefix(Kind::MergeSettings);
+    let key = key::prefix(RowKind::MergeSettings);
     let Some(value) = records.get(&key)? else { return Ok(MergeSettings::default()) };
     let was_never_off = value.first() != Some(&VERSION);
     let (mode, blocked_ids) = decode_row(VERSION + u8::from(was_never_off), &value)
@@ -252,5 +252,5 @@ pub fn settings(records: &dyn Records) -> Result<MergeSettings, ReadRowError> {
 /// Returns the write that stores the merge settings.
 pub fn settings_write(settings: &MergeSettings) -> RowWrite {
     let value = encode_row(VERSION + u8::from(settings.was_never_off), &(settings.mode, settings.blocked_ids.clone()));
-    RowWrite { key: key::prefix(Kind::MergeSettings).into(), value: Some(value) }
+    RowWrite { key: key::prefix(RowKind::MergeSettings).into(), value: Some(value) }
 }

@@ -15,7 +15,7 @@ use jiff::Timestamp;
 
 use super::ReadRowError;
 use super::cluster::{VERSION, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::{ByteReader, Layout, decode_row, decode_row_with, encode_row_with, layout_enum, layout_struct};
 
 /// Layout version 1 followed by a mark: the offset and time of the last record, which reveal a recreated topic.
@@ -32,13 +32,13 @@ layout_enum!(SkippedItemKind { 1 => Unmatched, 2 => SetAside });
 
 /// Reads the progress of a partition, or `None` if it was never read.
 pub fn progress(records: &dyn Records, partition: &PartitionId) -> Result<Option<PartitionProgress>, ReadRowError> {
-    let key = key_of(Kind::Progress, partition);
+    let key = key_of(RowKind::Progress, partition);
     records.get(&key)?.map(|value| read_progress(&key, &value)).transpose()
 }
 
 /// Reads the progress of every partition of the shard.
 pub fn all_progress(records: &dyn Records) -> Result<Vec<PartitionProgress>, ReadRowError> {
-    let rows = records.range(KeyRange::prefix(key::prefix(Kind::Progress)));
+    let rows = records.range(KeyRange::prefix(key::prefix(RowKind::Progress)));
     rows.map(|row| row.map_err(ReadRowError::from).and_then(|row| read_progress(&row.key, &row.value))).collect()
 }
 
@@ -55,19 +55,19 @@ pub fn progress_write(progress: &PartitionProgress) -> RowWrite {
             mark.put(out);
         }
     });
-    RowWrite { key: key_of(Kind::Progress, partition), value: Some(value) }
+    RowWrite { key: key_of(RowKind::Progress, partition), value: Some(value) }
 }
 
 /// Reads a partition's latest skipped records, oldest first.
 pub fn skipped_records(records: &dyn Records, partition: &PartitionId) -> Result<Vec<SkippedItem>, ReadRowError> {
-    let key = key_of(Kind::SkippedRecords, partition);
+    let key = key_of(RowKind::SkippedRecords, partition);
     let read = |value: Bytes| decode_row(VERSION, &value).map_err(|cause| ReadRowError::row("partition", &key, cause));
     records.get(&key)?.map_or(Ok(Vec::new()), read)
 }
 
 /// Returns the write that replaces a partition's skipped records.
 pub fn skipped_records_write(partition: &PartitionId, skipped: &[SkippedItem]) -> RowWrite {
-    write(key_of(Kind::SkippedRecords, partition), &skipped.to_vec())
+    write(key_of(RowKind::SkippedRecords, partition), &skipped.to_vec())
 }
 
 /// Returns the writes that remove skipped records older than `before` from up to `max` partitions, including those of
@@ -78,7 +78,7 @@ pub fn skipped_records_expiry(
     max: usize,
 ) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut writes = Vec::new();
-    for row in records.range(KeyRange::prefix(key::prefix(Kind::SkippedRecords))) {
+    for row in records.range(KeyRange::prefix(key::prefix(RowKind::SkippedRecords))) {
         let Row { key, value } = row?;
         let mut kept: Vec<SkippedItem> =
             decode_row(VERSION, &value).map_err(|cause| ReadRowError::row("partition", &key, cause))?;
@@ -105,7 +105,7 @@ fn read_progress(key: &[u8], value: &[u8]) -> Result<PartitionProgress, ReadRowE
     decode_row_with(version, value, take).map_err(|cause| ReadRowError::row("partition", key, cause))
 }
 
-fn key_of(kind: Kind, partition: &PartitionId) -> Bytes {
+fn key_of(kind: RowKind, partition: &PartitionId) -> Bytes {
     let mut key = key::prefix(kind);
     key::put_text(&mut key, partition.source.as_str());
     key::put_text(&mut key, &partition.topic);

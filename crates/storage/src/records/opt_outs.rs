@@ -10,7 +10,7 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::cluster::{VERSION, write};
-use super::key::{self, Kind, MalformedKeyError};
+use super::key::{self, MalformedKeyError, RowKind};
 use super::layout::layout_struct;
 use super::{ReadRowError, layout};
 
@@ -39,21 +39,21 @@ pub fn opt_outs(
     after: Option<&OptOutNumber>,
     max: usize,
 ) -> Result<Vec<(OptOutNumber, NumberOptOut)>, ReadRowError> {
-    let all = KeyRange::prefix(key::prefix(Kind::OptOut));
+    let all = KeyRange::prefix(key::prefix(RowKind::OptOut));
     let range = after.map_or_else(|| all.clone(), |after| all.clone().after(key_of(after)));
     records.range(range).take(max).map(|row| row.map(|row| read(&row.key, &row.value))?).collect()
 }
 
 /// Removes the opt-out rows from `rows`, such as those of a backup, and decodes them.
 pub fn take_opt_outs(rows: &mut Vec<RowWrite>) -> Result<Vec<(OptOutNumber, NumberOptOut)>, ReadRowError> {
-    let prefix = key::prefix(Kind::OptOut);
+    let prefix = key::prefix(RowKind::OptOut);
     let taken = rows.extract_if(.., |row| row.key.starts_with(&prefix));
     taken.filter_map(|row| Some(read(&row.key, &row.value?))).collect()
 }
 
 fn read(key: &[u8], value: &[u8]) -> Result<(OptOutNumber, NumberOptOut), ReadRowError> {
     let number = || {
-        let (name, digits) = str::from_utf8(key.get(key::prefix(Kind::OptOut).len()..)?).ok()?.split_once('\0')?;
+        let (name, digits) = str::from_utf8(key.get(key::prefix(RowKind::OptOut).len()..)?).ok()?.split_once('\0')?;
         let kind = [ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().find(|kind| kind.name() == name)?;
         // Parsing strips a leading `00`. Add one, so that the number's own zeros are preserved.
         OptOutNumber::new(kind, &format!("00{digits}"))
@@ -63,7 +63,7 @@ fn read(key: &[u8], value: &[u8]) -> Result<(OptOutNumber, NumberOptOut), ReadRo
 }
 
 fn key_of(number: &OptOutNumber) -> Bytes {
-    let mut key = key::prefix(Kind::OptOut);
+    let mut key = key::prefix(RowKind::OptOut);
     key::put_text(&mut key, number.kind().name());
     key.extend_from_slice(number.digits().as_bytes());
     key.into()

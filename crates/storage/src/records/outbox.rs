@@ -103,7 +103,7 @@ pub(super) struct OutboxRow {
 layout_struct!(OutboxRow { customer, channel, category });
 
 fn rows(records: &dyn Records) -> impl Iterator<Item = Result<(SendId, CustomerId, QueueId), ReadRowError>> + use<> {
-    records.range(KeyRange::prefix(key::prefix(key::Kind::Outbox))).map(|row| {
+    records.range(KeyRange::prefix(key::prefix(key::RowKind::Outbox))).map(|row| {
         let row = row?;
         let (customer, queue) = read(&row.value).map_err(|cause| ReadRowError::row("outbox", &row.key, cause))?;
         Ok((key::read_outbox(&row.key)?, customer, queue))

@@ -92,7 +92,7 @@ layout_struct!(BalancerPause { by, reason, until });
 
 /// Returns the write that stores the placement state.
 pub fn placement_write(placement: &PlacementRecord) -> RowWrite {
-    write(key::prefix(key::Kind::Placement).into(), placement)
+    write(key::prefix(key::RowKind::Placement).into(), placement)
 }
 
 /// Returns the write that stores an operation.
@@ -115,7 +115,7 @@ pub fn node_restriction_write(node: NodeId, restriction: Option<&NodeRestriction
 
 /// Returns the write that stores the balancer's settings.
 pub fn balancer_write(balancer: &BalancerSettings) -> RowWrite {
-    write(key::prefix(key::Kind::Balancer).into(), balancer)
+    write(key::prefix(key::RowKind::Balancer).into(), balancer)
 }
 
 fn delete(key: Bytes) -> RowWrite {
@@ -124,20 +124,20 @@ fn delete(key: Bytes) -> RowWrite {
 
 /// Reads the placement state.
 pub fn placement(records: &dyn Records) -> Result<PlacementRecord, ReadRowError> {
-    Ok(read_singleton(records, key::Kind::Placement, "placement")?.unwrap_or_default())
+    Ok(read_singleton(records, key::RowKind::Placement, "placement")?.unwrap_or_default())
 }
 
 /// Reads all operations, oldest first.
 pub fn operations(records: &dyn Records) -> Result<Vec<MoveOperation>, ReadRowError> {
-    read_all(records, key::Kind::Operation, "operation")
+    read_all(records, key::RowKind::Operation, "operation")
 }
 
 /// Reads the restrictions of all nodes.
 pub fn node_restrictions(records: &dyn Records) -> Result<Vec<NodeRestrictionRecord>, ReadRowError> {
-    read_all(records, key::Kind::NodeRestriction, "duty")
+    read_all(records, key::RowKind::NodeRestriction, "duty")
 }
 
 /// Reads the settings of the balancer, which moves replicas automatically.
 pub fn balancer(records: &dyn Records) -> Result<BalancerSettings, ReadRowError> {
-    Ok(read_singleton(records, key::Kind::Balancer, "balancer")?.unwrap_or_default())
+    Ok(read_singleton(records, key::RowKind::Balancer, "balancer")?.unwrap_or_default())
 }

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 
 use super::cluster::{VERSION, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::{ReadRowError, layout};
 
 /// The number of full weeks that are kept before the current one. Providers give up on a message within three days.
@@ -55,7 +55,7 @@ fn week(at: Timestamp) -> u16 {
 }
 
 fn week_prefix(week: u16) -> Vec<u8> {
-    [key::prefix(Kind::ProviderId), week.to_be_bytes().to_vec()].concat()
+    [key::prefix(RowKind::ProviderId), week.to_be_bytes().to_vec()].concat()
 }
 
 fn key_of(week: u16, provider: &str, id: &str) -> Bytes {

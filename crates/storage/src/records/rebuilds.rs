@@ -5,7 +5,7 @@
 
 use super::ReadRowError;
 use super::cluster::{read_all, read_range, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::layout_struct;
 use baton_model::catch_up::CatchUpPhase;
 use baton_model::erasure::{ErasureId, Tombstone};
@@ -33,12 +33,12 @@ layout_struct!(RebuildRecord { shard, survivor, replica, catch_up });
 
 /// Returns the write that stores a rebuild.
 pub fn rebuild_write(rebuild: &RebuildRecord) -> RowWrite {
-    write([&key::prefix(Kind::Rebuild)[..], &rebuild.shard.0.to_be_bytes()].concat().into(), rebuild)
+    write([&key::prefix(RowKind::Rebuild)[..], &rebuild.shard.0.to_be_bytes()].concat().into(), rebuild)
 }
 
 /// Reads all rebuilds, ordered by shard.
 pub fn rebuilds(records: &dyn Records) -> Result<Vec<RebuildRecord>, ReadRowError> {
-    read_all(records, Kind::Rebuild, "rebuild")
+    read_all(records, RowKind::Rebuild, "rebuild")
 }
 
 /// Returns the write that stores a copy of a tombstone, the record of an erased customer.
@@ -51,10 +51,10 @@ pub fn tombstone_copies(
     records: &dyn Records,
     after: Option<ErasureId>,
 ) -> impl Iterator<Item = Result<Tombstone, ReadRowError>> {
-    let all = KeyRange::prefix(key::prefix(Kind::TombstoneCopy));
+    let all = KeyRange::prefix(key::prefix(RowKind::TombstoneCopy));
     read_range(records, after.map_or_else(|| all.clone(), |after| all.clone().after(copy_key(after))), "tombstone copy")
 }
 
 fn copy_key(ErasureId { slot, hash }: ErasureId) -> Bytes {
-    [&key::prefix(Kind::TombstoneCopy)[..], &slot.0.to_be_bytes(), &hash.to_be_bytes()].concat().into()
+    [&key::prefix(RowKind::TombstoneCopy)[..], &slot.0.to_be_bytes(), &hash.to_be_bytes()].concat().into()
 }

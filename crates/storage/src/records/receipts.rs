@@ -12,7 +12,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 
 use super::cluster::{VERSION, write};
-use super::key::{self, Kind, MalformedKeyError};
+use super::key::{self, MalformedKeyError, RowKind};
 use super::layout::{Layout, decode_row};
 use super::scrubs::ScrubId;
 use super::{ReadRowError, erasures};
@@ -98,11 +98,11 @@ fn suffix_of(Tombstone { id, erased_at, .. }: &Tombstone) -> Vec<u8> {
 
 /// Returns the part of a key after the state.
 fn suffix(key: &[u8]) -> &[u8] {
-    key.get(key::prefix(Kind::Receipt).len() + 1..).unwrap_or_default()
+    key.get(key::prefix(RowKind::Receipt).len() + 1..).unwrap_or_default()
 }
 
 fn key_of(state: ReceiptState, suffix: &[u8]) -> Bytes {
-    [&key::prefix(Kind::Receipt)[..], &[state as u8], suffix].concat().into()
+    [&key::prefix(RowKind::Receipt)[..], &[state as u8], suffix].concat().into()
 }
 
 fn read<T: Layout>(key: &[u8], value: &[u8]) -> Result<T, ReadRowError> {

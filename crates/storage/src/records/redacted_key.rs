@@ -3,12 +3,12 @@
 use baton_model::redaction::Pseudonym;
 use bytes::Bytes;
 
-use super::key::{Kind, prefix};
+use super::key::{RowKind, prefix};
 
 /// Formats `key` in hexadecimal, with the customer id replaced by its pseudonym. The key may be malformed.
 pub(super) fn redact_key(key: &[u8]) -> String {
     let hex = |bytes: &[u8]| format!("{:x}", Bytes::copy_from_slice(bytes));
-    if [Kind::Address, Kind::OptOut, Kind::Request, Kind::SyncedMember]
+    if [RowKind::Address, RowKind::OptOut, RowKind::Request, RowKind::SyncedMember]
         .into_iter()
         .any(|kind| key.first() == Some(&(kind as u8)))
     {
@@ -24,22 +24,22 @@ pub(super) fn redact_key(key: &[u8]) -> String {
 /// Returns the offset of the customer id, if keys of this kind contain one.
 fn start_of_customer(key: &[u8]) -> Option<usize> {
     let kinds = [
-        Kind::Customer,
-        Kind::State,
-        Kind::Decision,
-        Kind::RenderInputs,
-        Kind::Approval,
-        Kind::Timer,
-        Kind::Member,
-        Kind::Backlog,
-        Kind::PendingErasure,
-        Kind::Attention,
+        RowKind::Customer,
+        RowKind::State,
+        RowKind::Decision,
+        RowKind::RenderInputs,
+        RowKind::Approval,
+        RowKind::Timer,
+        RowKind::Member,
+        RowKind::Backlog,
+        RowKind::PendingErasure,
+        RowKind::Attention,
     ];
     let kind = kinds.into_iter().find(|kind| key.first() == Some(&(*kind as u8)))?;
     let start = prefix(kind).len();
     Some(match kind {
-        Kind::Timer => start + size_of::<i64>(),
-        Kind::Member => start + end_of_text(key.get(start..)?).map_or(0, |segment| segment + 1),
+        RowKind::Timer => start + size_of::<i64>(),
+        RowKind::Member => start + end_of_text(key.get(start..)?).map_or(0, |segment| segment + 1),
         _ => start,
     })
 }

@@ -12,7 +12,7 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::ReadRowError;
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::{ByteReader, Layout, MalformedDataError, decode_row, encode_row, layout_struct};
 
 /// The layout version that this release writes.
@@ -71,7 +71,7 @@ pub fn render_inputs(
 }
 
 fn key_of(customer: &CustomerId, send: SendId) -> Bytes {
-    let mut key = key::customer_prefix(Kind::RenderInputs, customer);
+    let mut key = key::customer_prefix(RowKind::RenderInputs, customer);
     key.extend_from_slice(&send.0.to_be_bytes());
     key.into()
 }

@@ -23,7 +23,7 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::key::{self, Kind, MalformedKeyError};
+use super::key::{self, MalformedKeyError, RowKind};
 use super::kinds::{OwnerField, SplitInheritance};
 use super::layout::decode_row;
 use super::statistics::merge_statistics;
@@ -82,7 +82,8 @@ impl PieceShare {
             rows.extend((to == shard).then_some(row));
         }
         other_shards.remove(&shard);
-        let marker = [&key::prefix(Kind::Restored)[..], &origin.shard.0.to_be_bytes(), &number.to_be_bytes()].concat();
+        let marker =
+            [&key::prefix(RowKind::Restored)[..], &origin.shard.0.to_be_bytes(), &number.to_be_bytes()].concat();
         Ok(Self { other_shards, rows, marker: marker.into() })
     }
 
@@ -90,10 +91,10 @@ impl PieceShare {
     /// Adding the same share again changes nothing.
     pub fn writes(self, records: &dyn Records) -> Result<Vec<RowWrite>, ReadRowError> {
         let Self { mut rows, marker, .. } = self;
-        let tallies: Vec<Row> = rows.extract_if(.., |row| has_kind(row, Kind::Tally)).collect();
-        let statistics: Vec<Row> = rows.extract_if(.., |row| has_kind(row, Kind::Statistics)).collect();
+        let tallies: Vec<Row> = rows.extract_if(.., |row| has_kind(row, RowKind::Tally)).collect();
+        let statistics: Vec<Row> = rows.extract_if(.., |row| has_kind(row, RowKind::Statistics)).collect();
         let names: BTreeMap<Bytes, Bytes> =
-            rows.extract_if(.., |row| has_kind(row, Kind::EventNames)).map(|row| (row.key, row.value)).collect();
+            rows.extract_if(.., |row| has_kind(row, RowKind::EventNames)).map(|row| (row.key, row.value)).collect();
         let mut writes: Vec<_> =
             rows.into_iter().map(|Row { key, value }| RowWrite { key, value: Some(value) }).collect();
         writes.extend(count_members(records, &writes)?);
@@ -131,12 +132,12 @@ fn owner(row: &Row) -> Result<RowOwner, ReadRowError> {
     let Row { key, value } = row;
     let malformed = || MalformedKeyError::new("restored", key);
     let rest = key.get(PREFIX_BYTES..).ok_or_else(malformed)?;
-    let kind = Kind::of(key).ok_or_else(malformed)?;
+    let kind = RowKind::from_key(key).ok_or_else(malformed)?;
     let field = match (kind.inheritance(), kind) {
         (SplitInheritance::Owner(field), _) => field,
-        (_, Kind::Progress) => return Ok(RowOwner::Partition(partition(rest).ok_or_else(malformed)?)),
-        (_, Kind::Tally | Kind::Statistics | Kind::EventNames) => return Ok(RowOwner::Totals),
-        (_, Kind::SegmentSize) => return Ok(RowOwner::Recounted),
+        (_, RowKind::Progress) => return Ok(RowOwner::Partition(partition(rest).ok_or_else(malformed)?)),
+        (_, RowKind::Tally | RowKind::Statistics | RowKind::EventNames) => return Ok(RowOwner::Totals),
+        (_, RowKind::SegmentSize) => return Ok(RowOwner::Recounted),
         _ => return Err(malformed().into()),
     };
     Ok(RowOwner::Customer(match field {
@@ -145,7 +146,7 @@ fn owner(row: &Row) -> Result<RowOwner, ReadRowError> {
             let last = rest.rsplit(|byte| *byte == 0).next().unwrap_or_default();
             key::read_member(key, key.len() - last.len())?
         }
-        OwnerField::KeySlot if kind == Kind::Receipt => {
+        OwnerField::KeySlot if kind == RowKind::Receipt => {
             return Ok(RowOwner::Slot(super::receipts::slot(key).ok_or_else(malformed)?));
         }
         OwnerField::KeySlot => {
@@ -169,7 +170,7 @@ pub(super) fn slot_of(row: &Row) -> Result<Option<Slot>, ReadRowError> {
     })
 }
 
-fn has_kind(row: &Row, kind: Kind) -> bool {
+fn has_kind(row: &Row, kind: RowKind) -> bool {
     row.key.first() == Some(&(kind as u8))
 }
 
@@ -189,7 +190,7 @@ fn partition(rest: &[u8]) -> Option<PartitionId> {
 /// Returns the size updates for the segments that gain or lose members through `writes`, whose keys must be distinct.
 pub(super) fn count_members(records: &dyn Records, writes: &[RowWrite]) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut changes = BTreeMap::<SegmentId, i64>::new();
-    for RowWrite { key, value } in writes.iter().filter(|row| Kind::of(&row.key) == Some(Kind::Member)) {
+    for RowWrite { key, value } in writes.iter().filter(|row| RowKind::from_key(&row.key) == Some(RowKind::Member)) {
         if records.get(key)?.is_some() != value.is_some() {
             let segment = take_text(&key[PREFIX_BYTES..]).and_then(|(segment, _)| segment.parse().ok());
             *changes.entry(segment.ok_or_else(|| MalformedKeyError::new("member", key))?).or_default() +=
@@ -242,8 +243,9 @@ mod tests {
             let send = SendId(number.into());
             let partition = PartitionId { source: "orders".parse().unwrap(), topic: "shop/orders".to_owned(), number };
             let home = Slot::for_customer(WorkspaceId(0), &customer).initial_shard(5);
-            let deferred = [key::customer_prefix(Kind::Backlog, &customer), vec![0; 8]].concat();
-            let offset = [&key::prefix(Kind::Progress)[..], b"orders\0shop/orders\0", &number.to_be_bytes()].concat();
+            let deferred = [key::customer_prefix(RowKind::Backlog, &customer), vec![0; 8]].concat();
+            let offset =
+                [&key::prefix(RowKind::Progress)[..], b"orders\0shop/orders\0", &number.to_be_bytes()].concat();
             let id = ErasureId { slot: Slot::for_customer(WorkspaceId(0), &customer), hash: number.into() };
             let tombstone = Tombstone { id, ..Tombstone::make_up(&mut Choices::new(&[])) };
             for (shard, write) in [

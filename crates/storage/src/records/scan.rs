@@ -8,7 +8,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records, Row, Rows};
 use bytes::Bytes;
 
-use super::key::{self, CustomerPart, Kind};
+use super::key::{self, CustomerPart, RowKind};
 use super::layout::decode_row;
 use super::loading::CustomerLoader;
 use super::state::EncodedState;
@@ -58,7 +58,7 @@ pub(super) struct CustomerIds<'r> {
 /// A cursor over the customer ids that have rows of one kind.
 pub(super) struct IdCursor<'r> {
     records: &'r dyn Records,
-    kind: Kind,
+    kind: RowKind,
     rows: Rows,
     peeked: Option<Row>,
     /// The key prefix of the current id.
@@ -135,8 +135,8 @@ impl<'r> CustomerIds<'r> {
 
     fn with_detail(records: &'r dyn Records, after: Option<&CustomerId>, detail: ScanDetail) -> Self {
         let states_suffice = detail == ScanDetail::State && legacy::is_converted(records).unwrap_or(false);
-        let histories = (!states_suffice).then(|| IdCursor::new(records, Kind::Customer, after));
-        Self { states: IdCursor::new(records, Kind::State, after), histories, current: None }
+        let histories = (!states_suffice).then(|| IdCursor::new(records, RowKind::Customer, after));
+        Self { states: IdCursor::new(records, RowKind::State, after), histories, current: None }
     }
 
     /// Returns whether the current customer has a base row.
@@ -204,12 +204,12 @@ impl Iterator for CustomerIds<'_> {
 }
 
 impl<'r> IdCursor<'r> {
-    pub(super) fn new(records: &'r dyn Records, kind: Kind, after: Option<&CustomerId>) -> Self {
+    pub(super) fn new(records: &'r dyn Records, kind: RowKind, after: Option<&CustomerId>) -> Self {
         let rows = rows_after(records, kind, after.map(|id| key::customer_prefix(kind, id)).as_deref());
         Self { records, kind, rows, peeked: None, prefix: None, id: None }
     }
 
-    /// Returns the current customer's next row with its parsed key. Only for [`Kind::Customer`] and [`Kind::State`].
+    /// Returns the current customer's next row with its parsed key. Only for [`RowKind::Customer`] and [`RowKind::State`].
     fn next_part(&mut self) -> Result<Option<(CustomerPart, Row)>, ReadRowError> {
         let Some(row) = self.next_row()? else { return Ok(None) };
         Ok(Some((key::customer_part(&row.key, self.prefix.as_ref().map_or(0, Bytes::len))?, row)))
@@ -252,7 +252,7 @@ impl Iterator for IdCursor<'_> {
     }
 }
 
-fn rows_after(records: &dyn Records, kind: Kind, prefix: Option<&[u8]>) -> Rows {
+fn rows_after(records: &dyn Records, kind: RowKind, prefix: Option<&[u8]>) -> Rows {
     let all = KeyRange::prefix(key::prefix(kind));
     let range = match prefix {
         Some(prefix) => all.after([prefix, &[u8::MAX]].concat()),

@@ -14,7 +14,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::ReadRowError;
 use super::cluster::{VERSION, read_singleton, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::{MalformedDataError, decode_row, encode_row, layout_enum, layout_newtypes, layout_struct};
 
 /// Identifies a scrub. It increases, and is taken from the wall clock so that it differs from the ids in a restored
@@ -143,10 +143,10 @@ impl NodeScrubReport {
 
 /// Reads the scrub schedule.
 pub fn scrubs(records: &dyn Records) -> Result<ScrubSchedule, ReadRowError> {
-    Ok(read_singleton(records, Kind::Scrubs, "scrubs")?.unwrap_or_default())
+    Ok(read_singleton(records, RowKind::Scrubs, "scrubs")?.unwrap_or_default())
 }
 
 /// Returns the write that stores the scrub schedule.
 pub fn scrubs_write(scrubs: &ScrubSchedule) -> RowWrite {
-    write(key::prefix(Kind::Scrubs).into(), scrubs)
+    write(key::prefix(RowKind::Scrubs).into(), scrubs)
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::ReadRowError;
 use super::cluster::{read_singleton, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::layout_struct;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
@@ -45,12 +45,12 @@ impl EndedSessions {
 
 /// Returns the write that stores the ended sessions.
 pub fn ended_sessions_write(sessions: &EndedSessions) -> RowWrite {
-    write(key::prefix(Kind::EndedSessions).into(), sessions)
+    write(key::prefix(RowKind::EndedSessions).into(), sessions)
 }
 
 /// Reads the ended sessions.
 pub fn ended_sessions(records: &dyn Records) -> Result<EndedSessions, ReadRowError> {
-    Ok(read_singleton(records, Kind::EndedSessions, "ended sessions")?.unwrap_or_default())
+    Ok(read_singleton(records, RowKind::EndedSessions, "ended sessions")?.unwrap_or_default())
 }
 
 #[cfg(test)]

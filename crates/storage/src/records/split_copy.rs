@@ -22,7 +22,7 @@ use bytes::Bytes;
 use super::ReadRowError;
 use super::cluster::{read_singleton, write};
 use super::key::{self, MalformedKeyError};
-use super::kinds::{Kind, OwnerField, SplitInheritance};
+use super::kinds::{OwnerField, RowKind, SplitInheritance};
 use super::layout::{layout_newtypes, layout_struct};
 use super::resharding::{count_members, slot_of};
 
@@ -70,7 +70,7 @@ type Writes = BTreeMap<Bytes, Option<Bytes>>;
 impl CopyProgress {
     /// Reads a child's progress, or `None` if its copy has not started.
     pub fn read(records: &dyn Records) -> Result<Option<Self>, ReadRowError> {
-        read_singleton(records, Kind::CopyProgress, "copy progress")
+        read_singleton(records, RowKind::CopyProgress, "copy progress")
     }
 
     /// Returns whether the scan is complete, so that only the parent's newest entries can be missing.
@@ -118,14 +118,14 @@ impl SplitCopier {
             (Some(stored), Some(log)) if log.after != stored.index => return Ok(None),
             (Some(stored), Some(log)) => self.replay(stored, log, &mut writes)?,
             // Start at the first row kind. Lower keys are the replica's own bookkeeping.
-            _ => CopyProgress { index: parent.index, gate: parent.gate, cursor: Some(vec![Kind::ALL[0] as u8]) },
+            _ => CopyProgress { index: parent.index, gate: parent.gate, cursor: Some(vec![RowKind::ALL[0] as u8]) },
         };
         if let Some(cursor) = progress.cursor {
             progress.cursor = self.scan(parent.rows, child.rows, cursor, &mut writes)?.map(Vec::from);
         }
         let mut writes: Vec<_> = writes.into_iter().map(|(key, value)| RowWrite { key, value }).collect();
         writes.extend(count_members(child.rows, &writes)?);
-        writes.push(write(key::prefix(Kind::CopyProgress).into(), &progress));
+        writes.push(write(key::prefix(RowKind::CopyProgress).into(), &progress));
         let EpochGate { definitions_version, at, .. } = progress.gate;
         Ok(Some(GroupEntry::Batch(RowBatch {
             epoch: child.gate.epoch,
@@ -209,5 +209,5 @@ impl SplitCopier {
 }
 
 fn inheritance(key: &[u8]) -> Result<SplitInheritance, MalformedKeyError> {
-    Kind::of(key).map(Kind::inheritance).ok_or_else(|| MalformedKeyError::new("shard", key))
+    RowKind::from_key(key).map(RowKind::inheritance).ok_or_else(|| MalformedKeyError::new("shard", key))
 }

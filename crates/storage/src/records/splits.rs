@@ -12,7 +12,7 @@ use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
 use super::cluster::{read_all, read_singleton, write};
-use super::key::{self, Kind, MalformedKeyError};
+use super::key::{self, MalformedKeyError, RowKind};
 use super::layout::{layout_enum, layout_struct};
 use super::{ReadRowError, ShardRecord, cluster};
 
@@ -54,24 +54,24 @@ impl SplitRecord {
 
 /// Returns the write that stores a split.
 pub fn split_write(split: &SplitRecord) -> RowWrite {
-    write([&key::prefix(Kind::Split)[..], &split.id.0.to_be_bytes()].concat().into(), split)
+    write([&key::prefix(RowKind::Split)[..], &split.id.0.to_be_bytes()].concat().into(), split)
 }
 
 /// Reads all splits, oldest first.
 pub fn splits(records: &dyn Records) -> Result<Vec<SplitRecord>, ReadRowError> {
-    read_all(records, Kind::Split, "split")
+    read_all(records, RowKind::Split, "split")
 }
 
 /// Returns the write that stores the slot table.
 pub fn slot_table_write(table: &SlotTable) -> RowWrite {
-    write(key::prefix(Kind::SlotTable).into(), &table.starts().to_vec())
+    write(key::prefix(RowKind::SlotTable).into(), &table.starts().to_vec())
 }
 
 /// Reads the slot table. Before the first split, it is derived from the initial shard count.
 pub fn slot_table(records: &dyn Records) -> Result<SlotTable, ReadRowError> {
-    let Some(starts) = read_singleton(records, Kind::SlotTable, "slot table")? else {
+    let Some(starts) = read_singleton(records, RowKind::SlotTable, "slot table")? else {
         return Ok(SlotTable::initial(cluster(records)?.map_or(1, |cluster| cluster.shard_count)));
     };
     Ok(SlotTable::from_starts(starts)
-        .ok_or_else(|| MalformedKeyError::new("slot table", &key::prefix(Kind::SlotTable)))?)
+        .ok_or_else(|| MalformedKeyError::new("slot table", &key::prefix(RowKind::SlotTable)))?)
 }

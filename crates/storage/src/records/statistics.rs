@@ -24,7 +24,7 @@ use baton_stats::{CounterMap, StatsCalendar, StatsDepth, StatsJournalEntry, Stat
 use bytes::Bytes;
 
 use super::cluster::{read_singleton, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::{Layout, decode_row, encode_row, layout_enum};
 use super::{ReadRowError, has_customer};
 pub(super) use merging::merge_statistics;
@@ -53,12 +53,12 @@ layout_enum!(GaugeCoverage { 1 => Partial, 2 => Complete });
 
 /// Reads the gauge coverage, or `None` if the shard does not count yet.
 pub fn gauge_coverage(records: &dyn Records) -> Result<Option<GaugeCoverage>, ReadRowError> {
-    read_singleton(records, Kind::GaugeCoverage, "counting")
+    read_singleton(records, RowKind::GaugeCoverage, "counting")
 }
 
 /// Returns the write that stores the gauge coverage. `None` deletes it, so that all customers are recounted.
 pub fn gauge_coverage_write(coverage: Option<GaugeCoverage>) -> RowWrite {
-    let key: Bytes = key::prefix(Kind::GaugeCoverage).into();
+    let key: Bytes = key::prefix(RowKind::GaugeCoverage).into();
     coverage.map_or_else(|| RowWrite { key: key.clone(), value: None }, |coverage| write(key.clone(), &coverage))
 }
 

@@ -13,7 +13,7 @@ use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::decode_row;
 use super::{BacklogEvent, ReadRowError, backlog, backlog_event_write, backlog_events, history, merges};
 
@@ -58,7 +58,7 @@ pub fn rows_for_customer(
 pub fn row_for_log_write(RowWrite { key, value }: &RowWrite) -> Result<Option<RowWrite>, ReadRowError> {
     let Some(value) = value else { return Ok(None) };
     let malformed = |cause| ReadRowError::row("input", key, cause);
-    if Kind::of(key) == Some(Kind::Backlog) {
+    if RowKind::from_key(key) == Some(RowKind::Backlog) {
         let waiting: BacklogEvent = decode_row(super::cluster::VERSION, value).map_err(malformed)?;
         return Ok(PERMISSION_EVENTS
             .contains(&waiting.event.name.as_str())
@@ -75,7 +75,7 @@ pub fn row_for_log_write(RowWrite { key, value }: &RowWrite) -> Result<Option<Ro
 /// Numbers the stored events among `rows` so that they follow those that their customers already have.
 pub fn renumber_events(records: &dyn Records, mut rows: Vec<RowWrite>) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut next = BTreeMap::new();
-    for row in rows.iter_mut().filter(|row| Kind::of(&row.key) == Some(Kind::Backlog)) {
+    for row in rows.iter_mut().filter(|row| RowKind::from_key(&row.key) == Some(RowKind::Backlog)) {
         let (customer, _) = key::customer_of(&row.key)?;
         let number = next.entry(customer.clone()).or_insert(backlog(records, &customer)?.end);
         row.key = backlog_event_write(&customer, *number, None).key;

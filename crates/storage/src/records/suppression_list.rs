@@ -25,7 +25,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 
 use super::cluster::{VERSION, read_singleton, write};
-use super::key::{self, Kind, MalformedKeyError};
+use super::key::{self, MalformedKeyError, RowKind};
 use super::kinds::BackupInclusion;
 use super::layout::{Layout, MalformedDataError, decode_row, encode_row, layout_enum, layout_newtypes, layout_struct};
 use super::{NodeRecord, ReadRowError};
@@ -133,29 +133,29 @@ impl From<RowWrite> for SuppressionChange {
 
 /// Returns the write that stores the bootstrap configuration in the system group.
 pub fn group_write(group: &ListGroup) -> RowWrite {
-    write(key::prefix(Kind::ListGroup).into(), group)
+    write(key::prefix(RowKind::ListGroup).into(), group)
 }
 
 /// Reads the bootstrap configuration, or `None` if the group is not yet initialised.
 pub fn group(records: &dyn Records) -> Result<Option<ListGroup>, ReadRowError> {
-    read_singleton(records, Kind::ListGroup, "suppression list")
+    read_singleton(records, RowKind::ListGroup, "suppression list")
 }
 
 /// Returns the key range of the list that a backup contains. Among the markers from [`copied_write`], it includes only
 /// the one for all shards.
 pub fn backed_up_rows() -> KeyRange {
-    KeyRange::between(key::prefix(Kind::Suppression), copied_write(Some(ShardId(0))).key)
+    KeyRange::between(key::prefix(RowKind::Suppression), copied_write(Some(ShardId(0))).key)
 }
 
 /// Returns [`backed_up_rows`] and the other backed-up key ranges of the list's Raft group.
 pub fn backed_up_group_rows() -> Vec<KeyRange> {
-    let others = Kind::backed_up_in(BackupInclusion::List).skip_while(|kind| *kind != Kind::SyncedList);
+    let others = RowKind::backed_up_in(BackupInclusion::List).skip_while(|kind| *kind != RowKind::SyncedList);
     std::iter::once(backed_up_rows()).chain(others.map(|kind| KeyRange::prefix(key::prefix(kind)))).collect()
 }
 
 /// Reads the record of an address.
 pub fn record(records: &dyn Records, address: ListKey) -> Result<Option<SuppressionRecord>, ReadRowError> {
-    let key = key_of(Kind::Suppression, &[address]);
+    let key = key_of(RowKind::Suppression, &[address]);
     records.get(&key)?.map(|value| record::read(&key, &value)).transpose()
 }
 
@@ -164,8 +164,8 @@ pub fn records(
     records: &dyn Records,
     after: Option<ListKey>,
 ) -> impl Iterator<Item = Result<(ListKey, SuppressionRecord), ReadRowError>> + use<> {
-    let all = KeyRange::prefix(key::prefix(Kind::Suppression));
-    let range = after.map_or_else(|| all.clone(), |after| all.clone().after(key_of(Kind::Suppression, &[after])));
+    let all = KeyRange::prefix(key::prefix(RowKind::Suppression));
+    let range = after.map_or_else(|| all.clone(), |after| all.clone().after(key_of(RowKind::Suppression, &[after])));
     records.range(range).map(|row| {
         let row = row?;
         Ok((last_hash(&row.key)?, record::read(&row.key, &row.value)?))
@@ -174,13 +174,13 @@ pub fn records(
 
 /// Returns the hashes of the listed phone numbers whose national digits hash to `national`.
 pub fn with_national_digits(records: &dyn Records, national: ListKey) -> Result<Vec<ListKey>, ReadRowError> {
-    let rows = records.range(KeyRange::prefix(key_of(Kind::NationalNumber, &[national])));
+    let rows = records.range(KeyRange::prefix(key_of(RowKind::NationalNumber, &[national])));
     rows.map(|row| Ok(last_hash(&row?.key)?)).collect()
 }
 
 /// Reads the latest registration of a token.
 pub fn token_owner(records: &dyn Records, token: ListKey) -> Result<Option<TokenOwner>, ReadRowError> {
-    get(records, &key_of(Kind::TokenOwner, &[token]))
+    get(records, &key_of(RowKind::TokenOwner, &[token]))
 }
 
 /// Reads the owners of up to `max` tokens after `after`, in key order.
@@ -189,8 +189,8 @@ pub fn token_owners(
     after: Option<ListKey>,
     max: usize,
 ) -> Result<Vec<(ListKey, TokenOwner)>, ReadRowError> {
-    let all = KeyRange::prefix(key::prefix(Kind::TokenOwner));
-    let range = after.map_or_else(|| all.clone(), |after| all.clone().after(key_of(Kind::TokenOwner, &[after])));
+    let all = KeyRange::prefix(key::prefix(RowKind::TokenOwner));
+    let range = after.map_or_else(|| all.clone(), |after| all.clone().after(key_of(RowKind::TokenOwner, &[after])));
     let owners = records.range(range).take(max).map(|row| {
         let row = row?;
         Ok((last_hash(&row.key)?, read(&row.key, &row.value)?))
@@ -202,14 +202,14 @@ pub fn token_owners(
 pub fn address_only_write(key: ListKey, address: CanonicalAddress) -> RowWrite {
     let record = SuppressionRecord { address: Some(address), ..SuppressionRecord::default() };
     RowWrite {
-        key: key_of(Kind::Suppression, &[key]),
+        key: key_of(RowKind::Suppression, &[key]),
         value: Some(record::write(&record, DataFormat::SUPPRESSION_LIST)),
     }
 }
 
 /// Returns the write that deletes a token's owner.
 pub fn token_deletion(token: ListKey) -> RowWrite {
-    RowWrite { key: key_of(Kind::TokenOwner, &[token]), value: None }
+    RowWrite { key: key_of(RowKind::TokenOwner, &[token]), value: None }
 }
 
 /// Returns whether the bounces and tokens of a shard's customers were copied to the list. `None` means all shards.
@@ -219,7 +219,7 @@ pub fn is_copied(records: &dyn Records, shard: Option<ShardId>) -> Result<bool, 
 
 /// Returns the write of the marker that [`is_copied`] checks.
 pub fn copied_write(shard: Option<ShardId>) -> RowWrite {
-    let mut key = key::prefix(Kind::CopiedShard);
+    let mut key = key::prefix(RowKind::CopiedShard);
     key.extend(shard.into_iter().flat_map(|shard| shard.0.to_be_bytes()));
     write(key.into(), &true)
 }
@@ -272,9 +272,10 @@ impl Overlay<'_> {
         national: Option<ListKey>,
         change: impl FnOnce(&mut SuppressionRecord) -> bool,
     ) -> Result<SuppressionEffect, ReadRowError> {
-        let (is_toggled, is_new) = self.update(key_of(Kind::Suppression, &[key]), change)?;
+        let (is_toggled, is_new) = self.update(key_of(RowKind::Suppression, &[key]), change)?;
         if let Some(national) = national.filter(|_| is_new) {
-            self.written.insert(key_of(Kind::NationalNumber, &[national, key]), Some(Bytes::from_static(&[VERSION])));
+            self.written
+                .insert(key_of(RowKind::NationalNumber, &[national, key]), Some(Bytes::from_static(&[VERSION])));
         }
         Ok(if is_toggled { SuppressionEffect::Toggled } else { SuppressionEffect::None })
     }
@@ -291,7 +292,7 @@ impl Overlay<'_> {
                 self.update_address(key, None, |record| record.undo_import(ImportId(import)))
             }
             SuppressionChange::Claim(token, claim) => {
-                let key = key_of(Kind::TokenOwner, &[token]);
+                let key = key_of(RowKind::TokenOwner, &[token]);
                 let (owner, other) = match self.get::<TokenOwner>(&key)? {
                     Some(stored) if claim.at < stored.at => (stored, Some(claim.customer)),
                     stored => (claim, stored.map(|stored| stored.customer)),
@@ -302,17 +303,19 @@ impl Overlay<'_> {
                     .map_or(SuppressionEffect::None, |other| SuppressionEffect::TokenLost(other, owner.at)))
             }
             SuppressionChange::Release(token, owner) => {
-                let key = key_of(Kind::TokenOwner, &[token]);
+                let key = key_of(RowKind::TokenOwner, &[token]);
                 if self.get(&key)? == Some(owner) {
                     self.written.insert(key, None);
                 }
                 Ok(SuppressionEffect::None)
             }
             SuppressionChange::Conceal(address) => {
-                self.update(key_of(Kind::Suppression, &[address]), SuppressionRecord::conceal)?;
+                self.update(key_of(RowKind::Suppression, &[address]), SuppressionRecord::conceal)?;
                 Ok(SuppressionEffect::None)
             }
-            SuppressionChange::Row { key, value: Some(value) } if key.starts_with(&key::prefix(Kind::Suppression)) => {
+            SuppressionChange::Row { key, value: Some(value) }
+                if key.starts_with(&key::prefix(RowKind::Suppression)) =>
+            {
                 let other = record::read(&key, &value)?;
                 self.update(key.into(), |stored| {
                     let before = std::mem::replace(stored, other);
@@ -362,7 +365,7 @@ fn read<T: Layout>(key: &[u8], value: &[u8]) -> Result<T, ReadRowError> {
     decode_row(VERSION, value).map_err(|cause| ReadRowError::row("suppression list", key, cause))
 }
 
-fn key_of(kind: Kind, hashes: &[ListKey]) -> Bytes {
+fn key_of(kind: RowKind, hashes: &[ListKey]) -> Bytes {
     let mut key = key::prefix(kind);
     key.extend(hashes.iter().flat_map(|hash| hash.0.to_be_bytes()));
     key.into()

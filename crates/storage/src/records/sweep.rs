@@ -14,7 +14,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 
 use super::cluster::{VERSION, read_singleton, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::decode_row;
 use super::receipts::{self, ReceiptState};
 use super::scrubs::{ScrubId, ShardScrubReport};
@@ -32,7 +32,7 @@ pub enum SweepPass {
     /// Marks the complete erasures as covered by this scrub. This pass runs first.
     Cover(ScrubId),
     /// Deletes the rows of one kind that name an erased customer, or all of them if it is unknown whose they are.
-    Rows(Kind),
+    Rows(RowKind),
     /// Issues the receipts of the scrub, with the time at which the bytes were gone.
     Confirm(ScrubId, Timestamp),
 }
@@ -66,7 +66,7 @@ impl SweepPass {
     /// Returns the writes that restore address rows which a page has deleted, but which a customer has regained since
     /// the page was read.
     pub fn repairs(self, records: &dyn Records, written: &[RowWrite]) -> Result<Vec<RowWrite>, ReadRowError> {
-        let deleted = written.iter().filter(|_| self == Self::Rows(Kind::Address));
+        let deleted = written.iter().filter(|_| self == Self::Rows(RowKind::Address));
         deleted.filter_map(|row| addresses::confirmed_by_profile(records, &row.key).transpose()).collect()
     }
 
@@ -74,12 +74,12 @@ impl SweepPass {
         let is_deleted = match self {
             Self::Cover(scrub) => return Ok(receipts::cover(row, scrub)),
             Self::Confirm(scrub, at) => return receipts::confirm(records, row, scrub, at),
-            Self::Rows(Kind::ProviderId) => match decode_row::<(CustomerId, SendId)>(VERSION, &row.value) {
+            Self::Rows(RowKind::ProviderId) => match decode_row::<(CustomerId, SendId)>(VERSION, &row.value) {
                 Ok((customer, send)) => is_erased(records, &customer, send)?,
                 // An unreadable row is useless, and could name an erased customer.
                 Err(_) => true,
             },
-            Self::Rows(Kind::Address) => !is_known_customer(records, &addresses::customer_in_key(&row.key)?)?,
+            Self::Rows(RowKind::Address) => !is_known_customer(records, &addresses::customer_in_key(&row.key)?)?,
             Self::Rows(_) => true,
         };
         Ok(is_deleted.then_some(RowWrite { key: row.key, value: None }).into_iter().collect())
@@ -124,12 +124,12 @@ pub fn request_names_erased_customer(records: &dyn Records) -> Result<bool, Read
 /// Reads the last scrub for which the shard was swept. A replica that has this row has applied every erasure that the
 /// scrub covers.
 pub fn last_swept_scrub(records: &dyn Records) -> Result<ScrubId, ReadRowError> {
-    Ok(read_singleton(records, Kind::Swept, "sweep")?.unwrap_or_default())
+    Ok(read_singleton(records, RowKind::Swept, "sweep")?.unwrap_or_default())
 }
 
 /// Returns the last write of a sweep, which marks it as complete.
 pub fn swept_write(scrub: ScrubId) -> RowWrite {
-    write(key::prefix(Kind::Swept).into(), &scrub)
+    write(key::prefix(RowKind::Swept).into(), &scrub)
 }
 
 /// Reads the shard's scrub progress.

@@ -18,7 +18,7 @@ use jiff::Timestamp;
 
 use super::ReadRowError;
 use super::cluster::{get, read_range, read_singleton, write};
-use super::key::{self, Kind};
+use super::key::{self, RowKind};
 use super::layout::{decode_row, encode_row, layout_enum, layout_struct};
 
 const VERSION: u8 = 1;
@@ -62,12 +62,15 @@ layout_enum!(MemberResponse { 1 => Unknown, 2 => Accepted, 3 => Refused });
 
 /// Reads all lists.
 pub fn lists(records: &dyn Records) -> Result<Vec<SyncedListRecord>, ReadRowError> {
-    read_range(records, KeyRange::prefix(key::prefix(Kind::SyncedList)), "external list").collect()
+    read_range(records, KeyRange::prefix(key::prefix(RowKind::SyncedList)), "external list").collect()
 }
 
 /// Returns the write that stores a list, or deletes it if `record` is `None`.
 pub fn list_write(target: &ExternalList, record: Option<&SyncedListRecord>) -> RowWrite {
-    RowWrite { key: prefix(Kind::SyncedList, target).into(), value: record.map(|record| encode_row(VERSION, record)) }
+    RowWrite {
+        key: prefix(RowKind::SyncedList, target).into(),
+        value: record.map(|record| encode_row(VERSION, record)),
+    }
 }
 
 /// Reads the members of a list, sorted by key, each with the state that was last sent.
@@ -75,7 +78,7 @@ pub fn members(
     records: &dyn Records,
     target: &ExternalList,
 ) -> impl Iterator<Item = Result<(String, MemberRequest), ReadRowError>> + use<> {
-    let prefix = prefix(Kind::SyncedMember, target);
+    let prefix = prefix(RowKind::SyncedMember, target);
     let prefix_len = prefix.len();
     records.range(KeyRange::prefix(prefix)).map(move |row| {
         let row = row?;
@@ -87,7 +90,7 @@ pub fn members(
 
 /// Returns the write that stores a member, or deletes it if `sent` is `None`.
 pub fn member_write(target: &ExternalList, member: &str, sent: Option<MemberRequest>) -> RowWrite {
-    let key = key_of(Kind::SyncedMember, target, member.as_bytes());
+    let key = key_of(RowKind::SyncedMember, target, member.as_bytes());
     RowWrite { key, value: sent.map(|sent| encode_row(VERSION, &sent)) }
 }
 
@@ -97,35 +100,35 @@ pub fn member(
     target: &ExternalList,
     member: &str,
 ) -> Result<Option<MemberRequest>, ReadRowError> {
-    get(records, &key_of(Kind::SyncedMember, target, member.as_bytes()), "list member")
+    get(records, &key_of(RowKind::SyncedMember, target, member.as_bytes()), "list member")
 }
 
 /// Reads the controls of a list.
 pub fn control(records: &dyn Records, target: &ExternalList) -> Result<Option<ListControl>, ReadRowError> {
-    get(records, &prefix(Kind::ListControl, target), "list control")
+    get(records, &prefix(RowKind::ListControl, target), "list control")
 }
 
 /// Returns the write that stores a list's controls, or deletes them if `control` is `None`.
 pub fn control_write(target: &ExternalList, control: Option<ListControl>) -> RowWrite {
     RowWrite {
-        key: prefix(Kind::ListControl, target).into(),
+        key: prefix(RowKind::ListControl, target).into(),
         value: control.map(|control| encode_row(VERSION, &control)),
     }
 }
 
 /// Reads the ids of the paused syncs.
 pub fn paused(records: &dyn Records) -> Result<Vec<SyncId>, ReadRowError> {
-    Ok(read_singleton(records, Kind::PausedSyncs, "paused syncs")?.unwrap_or_default())
+    Ok(read_singleton(records, RowKind::PausedSyncs, "paused syncs")?.unwrap_or_default())
 }
 
 /// Returns the write that stores the ids of the paused syncs.
 pub fn paused_write(syncs: &Vec<SyncId>) -> RowWrite {
-    write(key::prefix(Kind::PausedSyncs).into(), syncs)
+    write(key::prefix(RowKind::PausedSyncs).into(), syncs)
 }
 
 /// Reads why the provider refused a member's latest change.
 pub fn refusal(records: &dyn Records, target: &ExternalList, member: &str) -> Result<Option<String>, ReadRowError> {
-    get(records, &key_of(Kind::MemberRefusal, target, member.as_bytes()), "refusal")
+    get(records, &key_of(RowKind::MemberRefusal, target, member.as_bytes()), "refusal")
 }
 
 /// Returns the keys of the refused members after `after`.
@@ -134,17 +137,17 @@ pub fn refused_members(
     target: &ExternalList,
     after: &str,
 ) -> impl Iterator<Item = Result<String, ReadRowError>> + use<> {
-    let prefix = prefix(Kind::MemberRefusal, target);
+    let prefix = prefix(RowKind::MemberRefusal, target);
     let prefix_len = prefix.len();
     records
-        .range(KeyRange::prefix(prefix).after(key_of(Kind::MemberRefusal, target, after.as_bytes())))
+        .range(KeyRange::prefix(prefix).after(key_of(RowKind::MemberRefusal, target, after.as_bytes())))
         .map(move |row| Ok(String::from_utf8_lossy(&row?.key[prefix_len..]).into_owned()))
 }
 
 /// Returns the write that stores a refusal, or deletes it if `reason` is `None`.
 pub fn refusal_write(target: &ExternalList, member: &str, reason: Option<&String>) -> RowWrite {
     RowWrite {
-        key: key_of(Kind::MemberRefusal, target, member.as_bytes()),
+        key: key_of(RowKind::MemberRefusal, target, member.as_bytes()),
         value: reason.map(|reason| encode_row(VERSION, reason)),
     }
 }
@@ -154,16 +157,16 @@ pub fn member_deletions(
     records: &dyn Records,
     target: &ExternalList,
 ) -> impl Iterator<Item = Result<RowWrite, ReadRowError>> + use<> {
-    let rows = [Kind::MemberRefusal, Kind::KeyHolderTag, Kind::SyncedMember]
+    let rows = [RowKind::MemberRefusal, RowKind::KeyHolderTag, RowKind::SyncedMember]
         .map(|kind| records.range(KeyRange::prefix(prefix(kind, target))));
     rows.into_iter().flatten().map(|row| Ok(RowWrite { key: row?.key, value: None }))
 }
 
-fn key_of(kind: Kind, target: &ExternalList, rest: &[u8]) -> Bytes {
+fn key_of(kind: RowKind, target: &ExternalList, rest: &[u8]) -> Bytes {
     [&prefix(kind, target), rest].concat().into()
 }
 
-fn prefix(kind: Kind, target: &ExternalList) -> Vec<u8> {
+fn prefix(kind: RowKind, target: &ExternalList) -> Vec<u8> {
     let mut key = key::prefix(kind);
     for part in [&target.provider, &target.list, &target.key] {
         key::put_text(&mut key, part);

@@ -24,7 +24,7 @@ pub type Tallies = BTreeMap<(JourneyId, DefinitionsVersion), JourneyCounts>;
 
 /// Reads all tallies of the shard.
 pub fn tallies(records: &dyn Records) -> Result<Tallies, ReadRowError> {
-    let rows = records.range(KeyRange::prefix(key::prefix(key::Kind::Tally)));
+    let rows = records.range(KeyRange::prefix(key::prefix(key::RowKind::Tally)));
     rows.map(|row| {
         let row = row?;
         let tally = decode_row(VERSION, &row.value).map_err(|cause| ReadRowError::row("tally", &row.key, cause))?;

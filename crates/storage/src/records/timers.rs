@@ -92,7 +92,7 @@ pub fn timers_between(
 
 /// Reads all timers lazily, in order.
 pub fn timers(records: &dyn Records) -> impl Iterator<Item = Result<ArmedTimer, ReadRowError>> + use<> {
-    let rows = records.range(KeyRange::prefix(key::prefix(key::Kind::Timer)));
+    let rows = records.range(KeyRange::prefix(key::prefix(key::RowKind::Timer)));
     rows.map(|row| Ok(key::read_timer(&row?.key)?))
 }
 

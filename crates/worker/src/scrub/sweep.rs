@@ -13,7 +13,7 @@ use baton_model::source::PartitionProgress;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::feed::customers::{marker_deletions, redact};
-use baton_storage::records::kinds::{ErasureHandling, Kind};
+use baton_storage::records::kinds::{ErasureHandling, RowKind};
 use baton_storage::records::scrubs::ScrubId;
 use baton_storage::records::sweep::{
     SweepPage, SweepPass, cursor_names_erased_customer, request_names_erased_customer, swept_write,
@@ -42,7 +42,7 @@ pub(super) async fn sweep(
 ) -> Result<(), String> {
     let epoch = served.handle.status().epoch;
     run(served, epoch, SweepPass::Cover(scrub)).await?;
-    for kind in Kind::erased_by(ErasureHandling::Scan).collect::<Vec<_>>() {
+    for kind in RowKind::erased_by(ErasureHandling::Scan).collect::<Vec<_>>() {
         run(served, epoch, SweepPass::Rows(kind)).await?;
     }
     redact_feed(served, epoch, list, slots).await?;

@@ -15,7 +15,7 @@ use jiff::Timestamp;
 
 use crate::records::ReadRowError;
 use crate::records::cluster::{VERSION, read_all, read_singleton, write};
-use crate::records::key::{self, Kind};
+use crate::records::key::{self, RowKind};
 use crate::records::layout::{ByteReader, Layout, MalformedDataError, decode_row, encode_row, layout_struct};
 
 /// A registered consumer.
@@ -69,23 +69,23 @@ impl crate::records::tests::made_up::MadeUp for Range<Slot> {
 
 /// Reads all consumers, sorted by name.
 pub fn consumers(records: &dyn Records) -> Result<Vec<ConsumerRecord>, ReadRowError> {
-    read_all(records, Kind::FeedConsumer, "feed consumer")
+    read_all(records, RowKind::FeedConsumer, "feed consumer")
 }
 
 /// Returns the write that stores a consumer, or deletes it if `record` is `None`.
 pub fn consumer_write(name: &str, record: Option<&ConsumerRecord>) -> RowWrite {
-    let key = [&key::prefix(Kind::FeedConsumer), name.as_bytes()].concat().into();
+    let key = [&key::prefix(RowKind::FeedConsumer), name.as_bytes()].concat().into();
     RowWrite { key, value: record.map(|record| encode_row(VERSION, record)) }
 }
 
 /// Reads the cluster's [incarnation](FeedOrigin::incarnation), which exists once the feed has had a reader.
 pub fn incarnation(records: &dyn Records) -> Result<Option<u64>, ReadRowError> {
-    read_singleton(records, Kind::Incarnation, "incarnation")
+    read_singleton(records, RowKind::Incarnation, "incarnation")
 }
 
 /// Returns the write that stores the incarnation.
 pub fn incarnation_write(incarnation: u64) -> RowWrite {
-    write(key::prefix(Kind::Incarnation).into(), &incarnation)
+    write(key::prefix(RowKind::Incarnation).into(), &incarnation)
 }
 
 /// Encodes a cursor.

@@ -20,7 +20,7 @@ use jiff::Timestamp;
 
 use super::FeedBatch;
 use crate::records::cluster::{VERSION, get, write};
-use crate::records::key::{self, Kind};
+use crate::records::key::{self, RowKind};
 use crate::records::layout::{ByteReader, Layout, MalformedDataError, decode_row, layout_enum, layout_struct};
 use crate::records::{ReadRowError, profile};
 
@@ -140,7 +140,7 @@ pub fn redact(
 /// Returns the next batch of deletions for the markers of erasures before `before`.
 pub fn marker_deletions(records: &dyn Records, before: FeedPosition) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut writes = Vec::new();
-    for row in records.range(KeyRange::prefix(key::prefix(Kind::FeedErasure))) {
+    for row in records.range(KeyRange::prefix(key::prefix(RowKind::FeedErasure))) {
         let row = row?;
         if decode_row(VERSION, &row.value).ok() < Some(before) {
             writes.push(RowWrite { key: row.key, value: None });
@@ -153,7 +153,7 @@ pub fn marker_deletions(records: &dyn Records, before: FeedPosition) -> Result<V
 }
 
 fn marker_key(id: &CustomerId) -> Bytes {
-    key::customer_key(Kind::FeedErasure, id, &[], &[])
+    key::customer_key(RowKind::FeedErasure, id, &[], &[])
 }
 
 /// Stored as the message, followed by the two delivery reports that the message's own layout omits.

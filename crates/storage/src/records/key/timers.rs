@@ -7,7 +7,7 @@ use baton_model::time::from_millis;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::{Kind, MalformedKeyError, prefix, put_text, take_customer};
+use super::{MalformedKeyError, RowKind, prefix, put_text, take_customer};
 
 /// Returns the key of an armed timer.
 pub(crate) fn timer(due: Timestamp, customer: &CustomerId, timer: TimerKey) -> Bytes {
@@ -24,7 +24,7 @@ fn timers_at(due: Timestamp) -> Vec<u8> {
 
 /// Returns a key that sorts before all timers due at `millis` (since 1970), and after all earlier ones.
 pub(crate) fn timers_from(millis: i64) -> Vec<u8> {
-    let mut key = prefix(Kind::Timer);
+    let mut key = prefix(RowKind::Timer);
     // Flipping the sign bit makes negative numbers sort before positive ones.
     key.extend_from_slice(&(millis ^ i64::MIN).to_be_bytes());
     key
@@ -32,7 +32,7 @@ pub(crate) fn timers_from(millis: i64) -> Vec<u8> {
 
 /// Reads a timer's key.
 pub(crate) fn read_timer(key: &[u8]) -> Result<(Timestamp, CustomerId, TimerKey), MalformedKeyError> {
-    let start = prefix(Kind::Timer).len();
+    let start = prefix(RowKind::Timer).len();
     let read = || {
         let due = key.get(start..start + 8)?.try_into().ok()?;
         let due = from_millis(i64::from_be_bytes(due) ^ i64::MIN);

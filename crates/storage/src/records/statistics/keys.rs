@@ -22,7 +22,7 @@ use jiff::civil::Date;
 
 use super::SubjectFilter;
 use crate::records::MalformedKeyError;
-use crate::records::key::{Kind, prefix, put_text};
+use crate::records::key::{RowKind, prefix, put_text};
 
 const FOLDED: u8 = 1;
 const PAGES: u8 = 2;
@@ -156,7 +156,7 @@ fn depth_byte(depth: StatsDepth) -> u8 {
 }
 
 fn part_prefix(part: u8) -> Vec<u8> {
-    let mut key = prefix(Kind::Statistics);
+    let mut key = prefix(RowKind::Statistics);
     key.push(part);
     key
 }

@@ -8,7 +8,7 @@ use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
 use super::{ListKey, last_hash, record};
-use crate::records::key::Kind;
+use crate::records::key::RowKind;
 use crate::records::layout::layout_enum;
 use crate::records::{ReadRowError, feed};
 
@@ -44,8 +44,8 @@ pub fn entries_of(
         let parse = |value: Option<&[u8]>| {
             value.map_or_else(|| Ok(SuppressionRecord::default()), |value| record::read(key, value))
         };
-        match Kind::of(key) {
-            Some(Kind::Suppression) => {
+        match RowKind::from_key(key) {
+            Some(RowKind::Suppression) => {
                 let old = parse(records.get(key)?.as_deref())?;
                 let mut new = parse(value.as_deref())?;
                 if old.entries != new.entries || (old.address != new.address && !new.entries.is_empty()) {
@@ -53,7 +53,7 @@ pub fn entries_of(
                     feed_entries.push(SuppressionFeedEntry::Address { key: last_hash(key)?, at, entries: new.entries });
                 }
             }
-            Some(Kind::NationalNumber) => feed_entries.push(SuppressionFeedEntry::NationalDigits(last_hash(
+            Some(RowKind::NationalNumber) => feed_entries.push(SuppressionFeedEntry::NationalDigits(last_hash(
                 &key[..key.len().saturating_sub(size_of::<ListKey>())],
             )?)),
             _ => {}

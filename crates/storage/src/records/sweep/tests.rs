@@ -93,15 +93,15 @@ fn rows_and_cursors_that_name_a_missing_customer_are_found_and_no_others() {
     let stale = [address(&finn, "finn@example.org"), address(&finn, "old@example.org"), id(&finn)];
     rows.write(&[&kept[..], &stale].concat()).unwrap();
 
-    run_pass(SweepPass::Rows(Kind::Address), &*rows);
-    run_pass(SweepPass::Rows(Kind::ProviderId), &*rows);
+    run_pass(SweepPass::Rows(RowKind::Address), &*rows);
+    run_pass(SweepPass::Rows(RowKind::ProviderId), &*rows);
     let exists = |row: &RowWrite| rows.get(&row.key).unwrap().is_some();
     assert!(kept.iter().all(exists) && !stale.iter().any(exists));
 
     // Finn is created again after the pass has read his rows, but before it deletes them.
     let returned = set_email(&finn, "finn@example.org");
     rows.write(std::slice::from_ref(&returned)).unwrap();
-    let repairs = SweepPass::Rows(Kind::Address).repairs(&*rows, &stale[..2]).unwrap();
+    let repairs = SweepPass::Rows(RowKind::Address).repairs(&*rows, &stale[..2]).unwrap();
     assert_eq!(repairs.iter().map(|row| &row.key).collect::<Vec<_>>(), [&stale[0].key]);
     rows.write(&[RowWrite { value: None, ..returned }]).unwrap();
 
@@ -126,6 +126,6 @@ fn a_provider_id_from_before_an_erasure_is_deleted_although_the_customer_has_ret
     };
     let id = provider_id_write("sms", "SM1", at, &(finn.clone(), SendId(1)));
     rows.write(&[write(key::input(&finn, 1), &first), id.clone()]).unwrap();
-    run_pass(SweepPass::Rows(Kind::ProviderId), &*rows);
+    run_pass(SweepPass::Rows(RowKind::ProviderId), &*rows);
     assert_eq!(rows.get(&id.key).unwrap(), None);
 }

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use super::{VERSION, key_of};
 use crate::records::ReadRowError;
 use crate::records::cluster::get;
-use crate::records::key::{Kind, MalformedKeyError};
+use crate::records::key::{MalformedKeyError, RowKind};
 use crate::records::layout::{decode_row, encode_row, layout_enum, layout_struct};
 
 layout_struct!(KeyHolder { customer, since, eligibility, keys, digest, former_keys, tags, filled_fields, merged_into });
@@ -23,7 +23,7 @@ layout_enum!(SyncEligibility { 1 => Member, 2 => Invalid, 3 => Suppressed, 4 => 
 
 /// Reads one holder.
 pub fn holder(records: &dyn Records, target: &ExternalList, id: ErasureId) -> Result<Option<KeyHolder>, ReadRowError> {
-    get(records, &key_of(Kind::KeyHolder, target, &id_bytes(id)), "key holder")
+    get(records, &key_of(RowKind::KeyHolder, target, &id_bytes(id)), "key holder")
 }
 
 /// Reads all holders of a list.
@@ -31,7 +31,7 @@ pub fn all(
     records: &dyn Records,
     target: &ExternalList,
 ) -> impl Iterator<Item = Result<(ErasureId, KeyHolder), ReadRowError>> + use<> {
-    records.range(KeyRange::prefix(key_of(Kind::KeyHolder, target, &[]))).map(|row| {
+    records.range(KeyRange::prefix(key_of(RowKind::KeyHolder, target, &[]))).map(|row| {
         let row = row?;
         Ok((
             id_in(&row.key)?,
@@ -47,7 +47,7 @@ pub fn with_tag(
     tag: u32,
 ) -> Result<Vec<(ErasureId, KeyHolder)>, ReadRowError> {
     let mut holders = Vec::new();
-    for row in records.range(KeyRange::prefix(key_of(Kind::KeyHolderTag, target, &tag.to_be_bytes()))) {
+    for row in records.range(KeyRange::prefix(key_of(RowKind::KeyHolderTag, target, &tag.to_be_bytes()))) {
         let id = id_in(&row?.key)?;
         holders.extend(holder(records, target, id)?.map(|holder| (id, holder)));
     }
@@ -60,13 +60,13 @@ pub fn writes(target: &ExternalList, id: ErasureId, old: &KeyHolder, new: &KeyHo
     let new = Some(new).filter(|new| new.is_needed());
     let new_tags = new.map_or(&[][..], |new| &new.tags);
     let tag_write = |tag: &u32, is_stored: bool| RowWrite {
-        key: key_of(Kind::KeyHolderTag, target, &[&tag.to_be_bytes()[..], &id_bytes(id)].concat()),
+        key: key_of(RowKind::KeyHolderTag, target, &[&tag.to_be_bytes()[..], &id_bytes(id)].concat()),
         value: is_stored.then(|| Bytes::from_static(&[VERSION])),
     };
     let added = new_tags.iter().filter(|tag| !old.tags.contains(tag)).map(|tag| tag_write(tag, true));
     let removed = old.tags.iter().filter(|tag| !new_tags.contains(tag)).map(|tag| tag_write(tag, false));
     let own = RowWrite {
-        key: key_of(Kind::KeyHolder, target, &id_bytes(id)),
+        key: key_of(RowKind::KeyHolder, target, &id_bytes(id)),
         value: new.map(|new| encode_row(VERSION, new)),
     };
     added.chain([own]).chain(removed).collect()

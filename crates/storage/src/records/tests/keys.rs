@@ -12,7 +12,7 @@ use proptest::prelude::*;
 
 use super::made_up::{Choices, MadeUp};
 use crate::records::erasures;
-use crate::records::key::{self, CustomerPart, Kind};
+use crate::records::key::{self, CustomerPart, RowKind};
 
 fn customer(id: &str) -> CustomerId {
     CustomerId::new(id).unwrap()
@@ -43,7 +43,7 @@ fn keys_do_not_interleave_when_one_id_is_a_prefix_of_another() {
         keys.push(key::dedup_id(id, 0));
     }
     assert_ascending(&keys);
-    let prefix = key::customer_prefix(Kind::Customer, &ids[0]);
+    let prefix = key::customer_prefix(RowKind::Customer, &ids[0]);
     let of_first = keys.iter().filter(|key| key.starts_with(&prefix)).count();
     assert_eq!(of_first, keys.len() / ids.len());
 }

@@ -9,7 +9,7 @@ use baton_placement::split::SplitState;
 use baton_ports::record_store::{KeyRange, Records, Row};
 use baton_shard_protocol::entry::{self, Activate, AppliedChanges, ApplyOutcome, GroupEntry, RowWrite};
 use baton_shard_protocol::gate::EpochGate;
-use baton_storage::records::kinds::Kind;
+use baton_storage::records::kinds::RowKind;
 use baton_storage::records::split_copy::{CopyProgress, ReplicaSnapshot, SplitCopier, seal};
 use jiff::Timestamp;
 
@@ -198,7 +198,7 @@ impl SplitRun<'_> {
         let rows = |all: &SimRows| -> Vec<Row> {
             all.range(KeyRange::all())
                 .map(Result::unwrap)
-                .filter(|row| Kind::of(&row.key) != Some(Kind::CopyProgress))
+                .filter(|row| RowKind::from_key(&row.key) != Some(RowKind::CopyProgress))
                 .collect()
         };
         for (child, expected) in self.groups.iter().zip(&self.expected).filter(|_| self.state == SplitState::Done) {

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_storage::records::kinds::Kind;
+use baton_storage::records::kinds::RowKind;
 
 use super::clients::MergeClientAction::{self, Erase, Identify, Merge, SignUp, Upload};
 use super::cluster::{LeaderLoss, MergeDisruption};
@@ -124,7 +124,10 @@ fn a_split_survives_the_loss_of_a_node_at_every_step() {
     for seed in seeds_or(0..4) {
         let log = simulate(&storm(seed, None)).unwrap().log;
         kinds.extend(
-            log[log.len() / 3..].iter().flat_map(|(_, batch)| &batch.writes).filter_map(|row| Kind::of(&row.key)),
+            log[log.len() / 3..]
+                .iter()
+                .flat_map(|(_, batch)| &batch.writes)
+                .filter_map(|row| RowKind::from_key(&row.key)),
         );
         for step in 0..split(&log, None).unwrap() {
             for mishap in SplitDisruption::ALL {
@@ -134,7 +137,7 @@ fn a_split_survives_the_loss_of_a_node_at_every_step() {
         }
     }
     assert!(
-        [Kind::Timer, Kind::Outbox, Kind::Request, Kind::PendingErasure, Kind::Tombstone]
+        [RowKind::Timer, RowKind::Outbox, RowKind::Request, RowKind::PendingErasure, RowKind::Tombstone]
             .iter()
             .all(|kind| kinds.contains(kind))
     );
