@@ -15,7 +15,8 @@ use crate::request::RequestError;
 pub type ListCursor<I> = (ShardId, CustomerId, I);
 
 /// Formats a cursor as `<shard> <item id> <customer>`. The customer id comes last because it may contain spaces.
-pub fn format_cursor<I: Display>((shard, customer, id): &ListCursor<I>) -> String {
+pub fn format_cursor<I: Display>(cursor: &ListCursor<I>) -> String {
+    let (shard, customer, id) = cursor;
     format!("{shard} {id} {customer}")
 }
 

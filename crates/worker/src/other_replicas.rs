@@ -57,7 +57,7 @@ impl OtherReplicas for ShardPeers {
         let addresses = self.peers.addresses(shard);
         async move {
             let ask = async |address: &String| {
-                fetch_unrecorded_attempts(&peers, address, (shard, epoch), PEER_CALL_MAX).await
+                fetch_unrecorded_attempts(&peers, address, shard, epoch, PEER_CALL_MAX).await
             };
             let answers = join_all(addresses.iter().map(ask)).await;
             let is_all = answers.iter().all(Option::is_some);

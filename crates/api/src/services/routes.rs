@@ -42,7 +42,8 @@ impl NodeApi {
     /// Adds the services in the table of roles to the routes of a port.
     pub fn add_to(&self, routes: &mut PortRoutes) {
         let port = routes.port();
-        let (request_max, response_max) = routes.port().message_bytes_max();
+        let request_max = port.request_bytes_max();
+        let response_max = port.response_bytes_max();
         macro_rules! add {
             ($server:ident, $service:expr) => {{
                 let server = $server::new($service).max_decoding_message_size(request_max);

@@ -83,7 +83,7 @@ pub(super) fn run(
         if is_retry {
             baton_governance::retry_failed(&original, version, carried, &detail, ledger, policy_context)
         } else {
-            baton_governance::resend((send, again), carried, &detail, ledger, policy_context)
+            baton_governance::resend(send, again, carried, &detail, ledger, policy_context)
         }
     });
     turn.record_send_decisions(decided);

@@ -142,9 +142,9 @@ impl Turn<'_> {
 
     /// Ends the pending sends of one visit to a step.
     pub fn cancel_visit(&mut self, enrolment: EnrolmentId, step: &StepId, visit: Visit, reason: &Reason) {
-        let of = (enrolment, step, visit);
-        let decided =
-            self.govern(|ledger, policy_context, _| baton_governance::cancel_visit(of, reason, ledger, policy_context));
+        let decided = self.govern(|ledger, policy_context, _| {
+            baton_governance::cancel_visit(enrolment, step, visit, reason, ledger, policy_context)
+        });
         self.record_send_decisions(decided);
     }
 }

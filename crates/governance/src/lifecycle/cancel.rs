@@ -47,7 +47,9 @@ pub fn detach_transactional(enrolment: EnrolmentId, enrolment_data: &EnrolmentDa
 
 /// Ends the pending sends of one visit to a step that the enrolment abandons.
 pub fn cancel_visit(
-    (enrolment, step, visit): (EnrolmentId, &StepId, Visit),
+    enrolment: EnrolmentId,
+    step: &StepId,
+    visit: Visit,
     reason: &Reason,
     ledger: &mut Arc<SendLedger>,
     context: &PolicyContext<'_>,

@@ -25,7 +25,8 @@ use crate::send_decision::SendDecision;
 /// Adds a deferred copy of `message` with the id `resend_id`, which the next [`decide`](crate::decide) checks. `detail`
 /// states who requested it and why. Returns `None` if the message is not in the ledger.
 pub fn resend(
-    (message, resend_id): (SendId, SendId),
+    message: SendId,
+    resend_id: SendId,
     enrolment_data: EnrolmentData,
     detail: &str,
     ledger: &mut Arc<SendLedger>,

@@ -117,7 +117,7 @@ impl PolicyDocument {
             report.add_reference("for", ReferenceTarget::Format(DataFormat::LEARNING));
             report.require_document("for.segment", DocumentKind::Segment, segment, names.segments.contains(segment));
         }
-        let trial = self.trial.as_ref().map(|trial| trial.compile((&self.id, &self.checks), names, &mut report).into());
+        let trial = self.trial.as_ref().map(|trial| trial.compile(&self.id, &self.checks, names, &mut report).into());
         let applies_to_all = self.applies_to == AppliesTo::All;
         let PolicyDiagnostics { errors, references } = report;
         if errors.is_empty() {
@@ -140,7 +140,7 @@ impl CheckDocument {
     fn compile(&self, names: &RuleNames<'_>, report: &mut PolicyDiagnostics) -> Option<PolicyCheck> {
         match self {
             Self::SuppressWhile(document) => {
-                compile_suppression((SuppressionCheckKind::SuppressWhile, "when"), document, names, report)
+                compile_suppression(SuppressionCheckKind::SuppressWhile, "when", document, names, report)
             }
             Self::MinGap(document) => {
                 check_scope("min_gap", &document.scope, names.taxonomy, report);
@@ -172,7 +172,7 @@ impl CheckDocument {
                 let mut nested = PolicyDiagnostics::default();
                 let document = document.to_suppress_while();
                 let compiled =
-                    compile_suppression((SuppressionCheckKind::RequireBefore, "rule"), &document, names, &mut nested);
+                    compile_suppression(SuppressionCheckKind::RequireBefore, "rule", &document, names, &mut nested);
                 // Remove the `not` that the conversion added, so that paths match the author's document.
                 report.merge(nested, |path| path.replacen(".not", "", 1));
                 compiled
@@ -210,7 +210,8 @@ impl CheckDocument {
 /// Compiles a `suppress_while` or `require_before` check. `rule_field` names the field that has its rule, for error
 /// paths.
 fn compile_suppression(
-    (kind, rule_field): (SuppressionCheckKind, &str),
+    kind: SuppressionCheckKind,
+    rule_field: &str,
     document: &SuppressWhileDocument,
     names: &RuleNames<'_>,
     report: &mut PolicyDiagnostics,

@@ -38,7 +38,8 @@ pub fn entry_refusal(
     policies: &Policies,
     journey: &JourneyId,
     live: &BTreeSet<JourneyId>,
-    (segments, undecided): (&BTreeMap<SegmentId, Timestamp>, &[SegmentId]),
+    segments: &BTreeMap<SegmentId, Timestamp>,
+    undecided: &[SegmentId],
     lists_policy: impl Fn(&JourneyId, &PolicyId) -> bool,
 ) -> Option<Reason> {
     let others = || live.iter().filter(|other| *other != journey);

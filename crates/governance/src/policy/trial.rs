@@ -83,7 +83,8 @@ impl TrialDocument {
     /// Compiles the trial of a policy that has these checks, and adds any errors to `report`.
     pub(super) fn compile(
         &self,
-        (policy, checks): (&PolicyId, &[CheckDocument]),
+        policy: &PolicyId,
+        checks: &[CheckDocument],
         names: &RuleNames<'_>,
         report: &mut PolicyDiagnostics,
     ) -> PolicyTrial {

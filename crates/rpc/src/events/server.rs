@@ -21,8 +21,8 @@ use super::EventService;
 #[derive(Clone)]
 pub(crate) struct EventServer {
     pub(crate) service: Arc<EventService>,
-    /// The size limits in bytes, as `(request, response)`.
-    pub(crate) bytes_max: (usize, usize),
+    pub(crate) request_bytes_max: usize,
+    pub(crate) response_bytes_max: usize,
 }
 
 impl NamedService for EventServer {
@@ -39,14 +39,15 @@ impl Service<http::Request<Body>> for EventServer {
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let Self { service, bytes_max } = self.clone();
+        let Self { service, request_bytes_max, response_bytes_max } = self.clone();
         if request.uri().path() == "/baton.v1.EventService/Ingest" {
+            let bytes_max = (request_bytes_max, response_bytes_max);
             return serve_encoded(request, bytes_max, move |request| ingest(Arc::clone(&service), request).boxed())
                 .map(Ok)
                 .boxed();
         }
-        let generated = EventServiceServer::from_arc(service).max_decoding_message_size(bytes_max.0);
-        generated.max_encoding_message_size(bytes_max.1).call(request)
+        let generated = EventServiceServer::from_arc(service).max_decoding_message_size(request_bytes_max);
+        generated.max_encoding_message_size(response_bytes_max).call(request)
     }
 }
 

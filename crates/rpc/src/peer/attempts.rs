@@ -18,7 +18,8 @@ use super::channels::PeerChannels;
 pub async fn fetch_unrecorded_attempts(
     peers: &PeerChannels,
     address: &str,
-    (shard, epoch): (ShardId, Epoch),
+    shard: ShardId,
+    epoch: Epoch,
     time_limit: Duration,
 ) -> Option<Vec<UnsettledAttempt>> {
     let channel = peers.channel(address).ok()?;

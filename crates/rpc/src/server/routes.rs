@@ -65,11 +65,19 @@ pub enum PortKind {
 }
 
 impl PortKind {
-    /// Returns the size limits in bytes, as `(request, response)`.
-    pub fn message_bytes_max(self) -> (usize, usize) {
+    /// Returns the size limit of a request.
+    pub fn request_bytes_max(self) -> usize {
         match self {
-            Self::Public => (REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX),
-            Self::Peer => (MESSAGE_BYTES_MAX, MESSAGE_BYTES_MAX),
+            Self::Public => REQUEST_BYTES_MAX,
+            Self::Peer => MESSAGE_BYTES_MAX,
+        }
+    }
+
+    /// Returns the size limit of a response.
+    pub fn response_bytes_max(self) -> usize {
+        match self {
+            Self::Public => RESPONSE_BYTES_MAX,
+            Self::Peer => MESSAGE_BYTES_MAX,
         }
     }
 }
@@ -130,7 +138,11 @@ impl PortRoutes {
     /// `baton-api` is not.
     pub fn add_events(&mut self, router: EventRouter) {
         let service = Arc::new(EventService::new(router, self.observer(), self.shutting_down()));
-        self.add(EventServer { service, bytes_max: self.port.message_bytes_max() });
+        self.add(EventServer {
+            service,
+            request_bytes_max: self.port.request_bytes_max(),
+            response_bytes_max: self.port.response_bytes_max(),
+        });
     }
 
     /// Adds a service without metrics. Its calls run on the server's own threads, which the peer port shares with Raft.

@@ -158,7 +158,8 @@ service! {
         }
 
         async fn read_clock(&self, request: Request<peer::ReadClockRequest>) -> Result<Response<peer::ReadClockResponse>, Status> {
-            let (removed, node) = (claimed_node_id(request.metadata()) == Some(REMOVED_NODE), self.forwarder.routing.local_node().node.0);
+            let removed = claimed_node_id(request.metadata()) == Some(REMOVED_NODE);
+            let node = self.forwarder.routing.local_node().node.0;
             Ok(Response::new(peer::ReadClockResponse { unix_ms: 1_234, removed, node, ..Default::default() }))
         }
 

@@ -83,7 +83,7 @@ pub(super) fn fake_services(
         let port = routes.port();
         let shutting_down = routes.shutting_down();
         let forwarder = Forwarder { routing: routing.clone(), peers: peers.clone(), port };
-        let bytes_max = port.message_bytes_max().0;
+        let bytes_max = port.request_bytes_max();
         routes.add_events(EventRouter { local: node.clone(), forwarder: forwarder.clone() });
         routes
             .add(CustomerServiceServer::new(FakeCustomerService { node: node.clone(), forwarder: forwarder.clone() }));

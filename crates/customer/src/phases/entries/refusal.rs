@@ -148,8 +148,9 @@ pub(super) fn check_concurrency(turn: &Turn<'_>, journey: &Journey) -> Result<()
     let names = |journey: &JourneyId, policy: &PolicyId| {
         current.journeys.get(journey).is_some_and(|journey| journey.policies.contains(policy))
     };
-    let segments = (&turn.state.segments.members, turn.state.segments.undecided.as_slice());
-    let refusal = entry_refusal(&current.policies, &journey.id, &turn.state.live_journeys, segments, names);
+    let segments = &turn.state.segments.members;
+    let undecided = &turn.state.segments.undecided;
+    let refusal = entry_refusal(&current.policies, &journey.id, &turn.state.live_journeys, segments, undecided, names);
     refusal.map_or(Ok(()), Err)
 }
 
