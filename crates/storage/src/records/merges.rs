@@ -1,4 +1,4 @@
-//! The stored requests, the messages between shards and the settings for merging customers.
+//! The stored requests and their steps, the messages between shards and the settings for merging customers.
 //!
 //! In a merge, the *primary* customer claims a *secondary*. The secondary is *sealed* against changes, is read in
 //! *pieces* that the primary absorbs, and remains as an alias. A *request* is stored work on another customer, which
@@ -11,14 +11,15 @@
 use std::sync::Arc;
 
 use baton_customer::{
-    CrossCustomerRequest, CrossCustomerTask, CustomerIdentity, HistoryInput, MergeBatch, MergeClaim, MergeHandover,
-    MergeStep,
+    CommandResponse, CrossCustomerRequest, CrossCustomerTask, CustomerIdentity, HistoryInput, MergeBatch, MergeClaim,
+    MergeHandover, MergeStep,
 };
 use baton_model::erasure::{RetainedState, Tombstone};
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::SendId;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
@@ -158,6 +159,56 @@ pub fn has_request(
         }
     }
     Ok(false)
+}
+
+/// Runs the steps of a request in order, for both a node and the merge simulation. Every step can be repeated.
+///
+/// `call` reaches the shard of the `other` customer, and `decide` commits a step of the request's own `customer`.
+pub async fn run_request<E, C, D>(
+    CrossCustomerRequest { customer, other, task }: &CrossCustomerRequest,
+    call: impl Fn(MergeCall) -> C,
+    decide: impl Fn(MergeStep) -> D,
+) -> Result<(), E>
+where
+    E: From<QueryError>,
+    C: Future<Output = Result<MergeReply, E>>,
+    D: Future<Output = Result<CommandResponse, QueryError>>,
+{
+    let claim = match task {
+        CrossCustomerTask::Merge(claim) => claim,
+        CrossCustomerTask::Resume(claim) => {
+            match decide(MergeStep::Claim { secondary: other.clone(), cause: claim.cause.clone() }).await {
+                // `Merged` means that the primary was absorbed later, together with this alias.
+                Ok(_) | Err(QueryError::Merged { .. }) => claim,
+                Err(error) => return Err(error.into()),
+            }
+        }
+        CrossCustomerTask::Forget { tombstone, is_open } => {
+            let unless_not_of = is_open.then(|| customer.clone());
+            return call(MergeCall::Forget { tombstone: Arc::clone(tombstone), unless_not_of }).await.map(drop);
+        }
+        CrossCustomerTask::Seal(_) => return Err(QueryError::internal("a shard seals its own customers").into()),
+    };
+    let mut from = None;
+    loop {
+        let seal = MergeCall::Seal { into: customer.clone(), claim: Some(claim.clone()), from };
+        let (piece, next) = match call(seal).await? {
+            MergeReply::Piece(piece, next) => (Arc::unwrap_or_clone(piece), next),
+            MergeReply::Refused(reason) => {
+                decide(MergeStep::Refuse { secondary: other.clone(), claim: Some(claim.number), reason }).await?;
+                return Ok(());
+            }
+            MergeReply::Done | MergeReply::OptOuts(_) => {
+                return Err(QueryError::internal("a seal gave no piece").into());
+            }
+        };
+        // Without an open claim, the merge is complete already or the primary was erased.
+        let is_open = decide(MergeStep::Absorb(piece)).await? != CommandResponse::Unknown;
+        from = next.filter(|_| is_open);
+        if from.is_none() {
+            return call(MergeCall::Confirm).await.map(drop);
+        }
+    }
 }
 
 /// Reads the next piece of `secondary`, starting at `from`. The last piece carries `state`.

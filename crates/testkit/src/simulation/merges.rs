@@ -1,8 +1,8 @@
 //! Merges and erasures on two shards whose leaders are killed, with calls that are lost, delayed and repeated.
 //!
-//! The decisions, the rows and the encoding of calls are the product's own. A new leader knows only the committed rows.
-//! The code between them needs actors and gRPC in the product, so [`driver`] and [`jobs`] repeat its logic and must be
-//! changed along with it.
+//! The decisions, the rows, the order of a request's steps and the encoding of calls are the product's own. A new
+//! leader knows only the committed rows. The product's call handlers and job scheduling need gRPC and actors, so
+//! [`driver`] and [`jobs`] model them and must be changed along with them.
 //!
 //! The parent module checks that a shard commits a prefix of its leader's batches. This simulation assumes that, and
 //! has no Raft.

@@ -1,5 +1,5 @@
 //! The calls that the shard of a merge's primary (the surviving customer) makes to the shard of the other id, and their
-//! handlers.
+//! handlers. `testkit/src/simulation/merges/driver.rs` models the handlers and `erasing.rs`, and must change with them.
 
 use std::sync::Arc;
 

@@ -1,22 +1,16 @@
 //! Carries out the requests of the shards that this node leads, and reports how merges end.
-//!
-//! `testkit/src/simulation/merges/driver.rs` repeats these steps, and those of `calls.rs` and `erasing.rs`. Change it
-//! along with them.
 
 use std::sync::Arc;
 
 use baton_actors::MergeWork;
-use baton_customer::{
-    CommandResponse, CrossCustomerRequest, CrossCustomerTask, CustomerCommand, MergeClaim, MergeStep,
-    explain_merge_refusal,
-};
+use baton_customer::{CrossCustomerRequest, CrossCustomerTask, CustomerCommand, explain_merge_refusal};
 use baton_jobs::rebuilds::copy_tombstone;
 use baton_model::event::EventWarning;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::{ClusterError, QueryError};
+use baton_ports::errors::ClusterError;
 use baton_rpc::status::RpcError;
-use baton_storage::records::merges::{MergeCall, MergeReply};
+use baton_storage::records::merges::{self, MergeCall, MergeReply};
 use baton_telemetry::Metrics;
 use futures::{StreamExt, stream};
 use jiff::SignedDuration;
@@ -54,66 +48,28 @@ impl Merger {
         }
     }
 
-    async fn execute(
-        &self,
-        CrossCustomerRequest { customer, other, task }: &CrossCustomerRequest,
-    ) -> Result<(), RpcError> {
-        match task {
-            CrossCustomerTask::Merge(claim) => self.merge(customer, claim).await,
-            CrossCustomerTask::Resume(claim) => {
-                let step = MergeStep::Claim { secondary: other.clone(), cause: claim.cause.clone() };
-                match self.decide(customer, step).await {
-                    // The primary was absorbed later, together with this alias.
-                    Ok(_) | Err(QueryError::Merged { .. }) => self.merge(customer, claim).await,
-                    Err(error) => Err(error.into()),
-                }
-            }
-            CrossCustomerTask::Forget { tombstone, is_open } => {
-                // Otherwise an archive could have the erasure of the alias without that of its primary.
-                if tombstone.expiry.is_none() {
-                    copy_tombstone(&self.service.customers, &self.service.list, customer).await?;
-                }
-                let call = MergeCall::Forget {
-                    tombstone: Arc::clone(tombstone),
-                    unless_not_of: is_open.then(|| customer.clone()),
-                };
-                self.service.call(other, &call).await.map(drop)
-            }
-            CrossCustomerTask::Seal(_) => Err(QueryError::internal("a shard seals its own customers").into()),
+    async fn execute(&self, request: &CrossCustomerRequest) -> Result<(), RpcError> {
+        let CustomerService { customers, list, .. } = &self.service;
+        if matches!(&request.task, CrossCustomerTask::Forget { tombstone, .. } if tombstone.expiry.is_none()) {
+            // Otherwise an archive could have the erasure of the alias without that of its primary.
+            copy_tombstone(customers, list, &request.customer).await?;
         }
+        let decide = |step| customers.command(request.customer.clone(), CustomerCommand::Merge(Box::new(step)));
+        merges::run_request(request, |call| self.call_other(request, call), decide).await
     }
 
-    async fn merge(&self, primary: &CustomerId, claim: &MergeClaim) -> Result<(), RpcError> {
-        let secondary = &claim.secondary;
-        let mut from = None;
-        loop {
-            let call = MergeCall::Seal { into: primary.clone(), claim: Some(claim.clone()), from };
-            let (piece, next) = match self.service.call(secondary, &call).await? {
-                MergeReply::Piece(piece, next) => (Arc::unwrap_or_clone(piece), next),
-                MergeReply::Refused(reason) => {
-                    let step = MergeStep::Refuse { secondary: secondary.clone(), claim: Some(claim.number), reason };
-                    return Ok(self.decide(primary, step).await.map(drop)?);
-                }
-                MergeReply::Done | MergeReply::OptOuts(_) => {
-                    return Err(QueryError::internal("a seal gave no piece").into());
-                }
-            };
-            if let Some(state) = &piece.state {
-                let tokens = state.profile.devices.keys().cloned().collect();
-                let handed_over = self.service.list.hand_over_tokens(tokens, secondary.clone(), primary.clone());
-                handed_over.await.map_err(ClusterError::from)?;
-            }
-            // Without an open claim, the merge is complete already or the primary was erased.
-            let is_open = self.decide(primary, MergeStep::Absorb(piece)).await? != CommandResponse::Unknown;
-            from = next.filter(|_| is_open);
-            if from.is_none() {
-                return self.service.call(secondary, &MergeCall::Confirm).await.map(drop);
-            }
+    /// Calls the other customer's shard. If the reply has their state, hands their push tokens over to the primary.
+    async fn call_other(&self, request: &CrossCustomerRequest, call: MergeCall) -> Result<MergeReply, RpcError> {
+        let CrossCustomerRequest { customer, other, .. } = request;
+        let reply = self.service.call(other, &call).await?;
+        if let MergeReply::Piece(piece, _) = &reply
+            && let Some(state) = &piece.state
+        {
+            let tokens = state.profile.devices.keys().cloned().collect();
+            let handed_over = self.service.list.hand_over_tokens(tokens, other.clone(), customer.clone());
+            handed_over.await.map_err(ClusterError::from)?;
         }
-    }
-
-    async fn decide(&self, customer: &CustomerId, step: MergeStep) -> Result<CommandResponse, QueryError> {
-        self.service.customers.command(customer.clone(), CustomerCommand::Merge(Box::new(step))).await
+        Ok(reply)
     }
 
     fn report_refusal(&self, customer: &CustomerId, reason: ReasonCode) {

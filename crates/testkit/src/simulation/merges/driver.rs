@@ -1,5 +1,5 @@
-//! The steps of merges and erasures that involve two shards. Each function mirrors its counterpart in
-//! `api/src/customers`, without previews and the suppression list.
+//! The steps of merges and erasures that involve two shards. Requests run the product's [`merges::run_request`]. The
+//! handlers of its calls model those in `api/src/customers`, without previews and the suppression list.
 
 use std::sync::Arc;
 
@@ -10,6 +10,7 @@ use baton_customer::{
 use baton_model::erasure::{RetainedState, Tombstone};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CustomerId, Owner};
+use baton_ports::errors::QueryError;
 use baton_storage::records::merges::{self, MergeCall, MergeCursor, MergeReply};
 use baton_storage::records::{erasures, identity_of, load_customer_lazily, merged_into};
 
@@ -19,26 +20,17 @@ use super::node::{MergeNode, SimCallError};
 use super::shard::erasure_id;
 
 impl MergeNode {
-    pub async fn carry_out(
-        &self,
-        CrossCustomerRequest { customer, other, task }: &CrossCustomerRequest,
-    ) -> Result<(), SimCallError> {
+    pub async fn carry_out(&self, request: &CrossCustomerRequest) -> Result<(), SimCallError> {
+        let CrossCustomerRequest { customer, other, task } = request;
+        let call = |call| async move { self.call_with_bugs(other, call).await.or(Err(QueryError::Unknown)) };
+        let decide = |step| async move { self.decide(customer, step).await.or(Err(QueryError::Unknown)) };
         match task {
-            CrossCustomerTask::Merge(claim) => self.merge(customer, claim).await,
             CrossCustomerTask::Forget { is_open: true, .. } if self.has_bug(MergeBug::SparesOpenClaims) => Ok(()),
-            CrossCustomerTask::Forget { tombstone, is_open } => {
-                let unless_not_of = is_open.then(|| customer.clone());
-                self.call(other, &MergeCall::Forget { tombstone: Arc::clone(tombstone), unless_not_of }).await.map(drop)
+            CrossCustomerTask::Seal(claim) => {
+                let seal = MergeStep::Seal { into: other.clone(), claim: claim.clone(), is_forced: true };
+                self.decide(customer, seal).await.map(drop)
             }
-            CrossCustomerTask::Resume(claim) => {
-                self.decide(customer, MergeStep::Claim { secondary: other.clone(), cause: claim.cause.clone() })
-                    .await?;
-                self.merge(customer, claim).await
-            }
-            CrossCustomerTask::Seal(claim) => self
-                .decide(customer, MergeStep::Seal { into: other.clone(), claim: claim.clone(), is_forced: true })
-                .await
-                .map(drop),
+            _ => merges::run_request(request, call, decide).await.or(Err(SimCallError)),
         }
     }
 
@@ -57,43 +49,30 @@ impl MergeNode {
         self.command(id, CustomerCommand::Merge(Box::new(step))).await
     }
 
-    async fn merge(&self, primary: &CustomerId, claim: &MergeClaim) -> Result<(), SimCallError> {
-        let secondary = &claim.secondary;
-        let mut from = None;
-        loop {
-            let call = MergeCall::Seal { into: primary.clone(), claim: Some(claim.clone()), from };
-            let reply = match self.call(secondary, &call).await {
-                Err(SimCallError) if self.has_bug(MergeBug::GivesUpClaims) => MergeReply::Refused(ReasonCode::Busy),
-                reply => reply?,
-            };
-            let (mut piece, next) = match reply {
-                MergeReply::Piece(piece, next) => (Arc::unwrap_or_clone(piece), next),
-                MergeReply::Refused(reason) => {
-                    self.record_case(reason.as_str());
-                    let step = MergeStep::Refuse { secondary: secondary.clone(), claim: Some(claim.number), reason };
-                    return self.decide(primary, step).await.map(drop);
-                }
-                MergeReply::Done | MergeReply::OptOuts(_) => panic!("a seal gave no piece"),
-            };
-            self.damage(&mut piece);
+    async fn call_with_bugs(&self, id: &CustomerId, call: MergeCall) -> Result<MergeReply, SimCallError> {
+        let gives_up = matches!(call, MergeCall::Seal { .. }) && self.has_bug(MergeBug::GivesUpClaims);
+        let mut reply = match self.call(id, &call).await {
+            Err(SimCallError) if gives_up => MergeReply::Refused(ReasonCode::Busy),
+            reply => reply?,
+        };
+        if let MergeReply::Refused(reason) = &reply {
+            self.record_case(reason.as_str());
+        } else if let MergeReply::Piece(piece, _) = &mut reply {
+            self.damage(Arc::make_mut(piece));
             if self.has_bug(MergeBug::ConfirmsEarly) {
-                self.call(secondary, &MergeCall::Confirm).await?;
-            }
-            let is_open = self.decide(primary, MergeStep::Absorb(piece)).await? != CommandResponse::Unknown;
-            from = next.filter(|_| is_open);
-            if from.is_none() {
-                return self.call(secondary, &MergeCall::Confirm).await.map(drop);
+                self.call(id, &MergeCall::Confirm).await?;
             }
         }
+        Ok(reply)
     }
 
     async fn call(&self, id: &CustomerId, call: &MergeCall) -> Result<MergeReply, SimCallError> {
         let call = call.encode();
-        let reply = self.remote(|node| node.answer_call(id.clone(), MergeCall::decode(&call).unwrap())).await?;
+        let reply = self.remote(|node| node.handle_call(id.clone(), MergeCall::decode(&call).unwrap())).await?;
         Ok(MergeReply::decode(&reply.encode()).unwrap())
     }
 
-    async fn answer_call(self, id: CustomerId, call: MergeCall) -> Result<MergeReply, SimCallError> {
+    async fn handle_call(self, id: CustomerId, call: MergeCall) -> Result<MergeReply, SimCallError> {
         match call {
             MergeCall::Repair(_) => panic!("only a rebuild makes this call"),
             MergeCall::Seal { from, .. } if self.has_bug(MergeBug::AbsorbsWithoutSeal) => {
