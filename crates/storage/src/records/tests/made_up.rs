@@ -227,7 +227,7 @@ impl MadeUp for RuleExplanation {
 
 impl MadeUp for RuleOperand {
     fn make_up(choices: &mut Choices<'_>) -> Self {
-        let kind = OperandMismatch::RowKind { is: ValueKind::Bool, meant: ValueKind::Map };
+        let kind = OperandMismatch::Kind { is: ValueKind::Bool, meant: ValueKind::Map };
         Self {
             name: MadeUp::make_up(choices),
             value: MadeUp::make_up(choices),
