@@ -108,9 +108,16 @@ impl ActiveCustomer {
         loaded: oneshot::Receiver<LoadResult>,
         memory: CustomerFootprint,
     ) -> Rc<Self> {
-        let (in_flight, undecided, mailbox) = Default::default();
         let state = RefCell::new(State::Loading(Some(loaded)));
-        Rc::new(Self { id, context, memory, in_flight, undecided, mailbox, state })
+        Rc::new(Self {
+            id,
+            context,
+            memory,
+            in_flight: Cell::new(0),
+            undecided: Cell::new(0),
+            mailbox: RefCell::default(),
+            state,
+        })
     }
 
     /// Admits a command, unless `queue_max` are undecided. The caller must then [run](Self::run) it.
@@ -169,9 +176,9 @@ impl ActiveCustomer {
             customer.evict_older_events();
         }
         if let CustomerCommand::Permit { send, .. } = command
-            && let Some(answer) = precheck_permit(&self.context, customer, send)
+            && let Some(response) = precheck_permit(&self.context, customer, send)
         {
-            self.context.enqueue(PendingDecision::without_writes(number, self.id.clone(), answer));
+            self.context.enqueue(PendingDecision::without_writes(number, self.id.clone(), response));
             return None;
         }
         let mut span = trace.child(span_name(&command));
@@ -224,7 +231,7 @@ impl ActiveCustomer {
                 State::Ready(customer)
             }
             Ok(Err(reason)) => self.fault("the records of a customer could not be read", &reason),
-            // The epoch has ended, or the shard has logged that it cannot read.
+            // The shard has stopped deciding, or has logged that it cannot read.
             Err(_) => State::Faulted,
         };
         self.state.replace(state);
@@ -328,8 +335,8 @@ impl ActiveCustomer {
                 }
                 Ok((decision, rows)) => decided.add_permit(send, decision, rows),
                 Err(reason) => {
-                    // The send stays released. The shard requests the permit again, and makes that command a dead
-                    // letter if it also fails.
+                    // The send stays released. The shard requests the permit again, and sets that command aside as a
+                    // dead letter if it also fails.
                     tracing::warn!(customer = %self.id.pseudonym(), shard = %self.context.shard, reason, "the final check before a delivery attempt failed");
                     self.context.cancel_early_attempt(send);
                     *state = State::Faulted;
@@ -359,9 +366,9 @@ impl ActiveCustomer {
             self.context.ports.observer.limit_exceeded(limit);
         }
         let changes = count_changes(&decision).collect();
-        let Decision { response: answer, timers, requests, .. } = decision;
+        let Decision { response, timers, requests, .. } = decision;
         let DecisionRows { writes, outbox, facts, feed } = rows;
-        let unwritten = PendingDecision::without_writes(command, self.id.clone(), answer);
+        let unwritten = PendingDecision::without_writes(command, self.id.clone(), response);
         PendingDecision { writes, changes, facts, feed, timers, outbox, requests, settles, ..unwritten }
     }
 }
@@ -385,20 +392,20 @@ fn render_input_writes(
     if environment.settings.format < DataFormat::RENDER_INPUTS {
         return Vec::new();
     }
-    let given = if let CommandResponse::Permit(PermitResponse::Given(permitted)) = &decision.response {
-        Some(&**permitted)
+    let given = if let CommandResponse::Permit(PermitResponse::Given(permit)) = &decision.response {
+        Some(&**permit)
     } else {
         None
     };
-    let write = |permitted: &DeliveryPermit| {
-        let reads = context.ports.renderer.variables_used(permitted.version, &permitted.template);
-        let inputs = RenderInputs::from_permit(permitted, &reads, environment.library);
-        records::render_inputs_write(customer, permitted.send, Some(&inputs))
+    let write = |permit: &DeliveryPermit| {
+        let reads = context.ports.renderer.variables_used(permit.version, &permit.template);
+        let inputs = RenderInputs::from_permit(permit, &reads, environment.library);
+        records::render_inputs_write(customer, permit.send, Some(&inputs))
     };
     given.into_iter().chain(&decision.suppressed).map(write).collect()
 }
 
-/// Returns an answer that replaces the permit decision and writes nothing, if the send must wait for admission or its
+/// Returns a response that replaces the permit decision and writes nothing, if the send must wait for admission or its
 /// catalog items must be read first. `None` means that the customer can decide.
 fn precheck_permit(context: &ShardContext, customer: &mut Customer, send: SendId) -> Option<CommandResponse> {
     let plan = context.with_environment(None, |environment| customer.plan(send, environment))?;

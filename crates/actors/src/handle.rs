@@ -2,7 +2,8 @@
 //! completes.
 //!
 //! An *epoch* is one activation of the shard by a leader. A delivery attempt is *settled* once its outcome is
-//! committed.
+//! committed. A *decision* is a customer's reaction to one event, timer or command. It follows the published
+//! *documents* (journeys, segments and so on), whose compiled form is called *definitions*.
 
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ use crate::shard::{
     RunCommand, ShardActor, StepShardClock, StopShard, WriteRows, retry,
 };
 
-/// How long a message that must not be rejected waits for a busy shard to handle it.
+/// How long [`ShardHandle::submit_or_wait`] waits for a busy shard. Other messages fail at once if the mailbox is full.
 const MAILBOX_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A handle to the actor of one shard on this node.
@@ -63,7 +64,8 @@ pub struct ShardStatus {
     pub standby_customers: usize,
     /// The number of messages in memory that wait for delivery.
     pub outbox: usize,
-    /// Since when the oldest merge, or erasure of an alias, has been waiting.
+    /// When the oldest unfinished request to another customer was made. Such a request is a step in merging two
+    /// customers, or in erasing an id that was merged.
     pub oldest_request: Option<Timestamp>,
     /// Whether the shard is still applying newly published documents to its idle customers.
     pub adopting: bool,
@@ -115,11 +117,12 @@ impl ShardHandle {
     }
 
     /// Ingests events of this shard's customers. Returns one result per event, once all are applied or rejected.
+    /// `parked` selects what happens to the events of a customer who is suspended after repeated failures.
     pub async fn ingest(&self, events: Vec<IngestEvent>, parked: ParkedEventPolicy) -> Vec<EventOutcome> {
         let count = events.len();
-        let (done, answers) = oneshot::channel();
+        let (done, results) = oneshot::channel();
         match self.submit(IngestCall { events, parked, trace: Trace::current(), done }) {
-            Ok(()) => answers.await.unwrap_or_else(|_| vec![EventOutcome::Unknown; count]),
+            Ok(()) => results.await.unwrap_or_else(|_| vec![EventOutcome::Unknown; count]),
             Err(reason) => vec![retry(reason); count],
         }
     }
@@ -133,7 +136,7 @@ impl ShardHandle {
         let (done, outcome) = oneshot::channel();
         self.submit(RunCommand { customer, command, trace: Trace::current(), done }).map_err(CommandError::Retry)?;
         match outcome.await {
-            Ok(CommandOutcome::Applied(answer, position)) => Ok((answer, position)),
+            Ok(CommandOutcome::Applied(response, position)) => Ok((response, position)),
             Ok(CommandOutcome::Retry(reason)) => Err(CommandError::Retry(reason)),
             Ok(CommandOutcome::Failed(detail)) => Err(CommandError::Failed(detail)),
             Ok(CommandOutcome::Unknown(_)) | Err(_) => Err(CommandError::Unknown),
@@ -141,7 +144,7 @@ impl ShardHandle {
     }
 
     /// Erases a customer, and returns once all their rows are deleted. If their erasure is already in progress, it
-    /// waits for that one. Fails if the id is an alias of a customer other than `alias_of`.
+    /// waits for that one. Fails if the id was merged into a customer other than `alias_of`.
     pub async fn erase(
         &self,
         customer: CustomerId,
@@ -153,7 +156,8 @@ impl ShardHandle {
         erased.await.map_err(|_| CommandError::Unknown)?.map_err(CommandError::Retry)
     }
 
-    /// Removes erased customers as examples from the statistics. Call it again until it returns `true`.
+    /// Removes the ids of erased customers from the statistics, which keep a few ids as examples. Call it again until
+    /// it returns `true`.
     pub async fn forget_examples(&self) -> Result<bool, String> {
         let (done, forgotten) = oneshot::channel();
         // If the shard is busy, `done` is dropped.
@@ -212,7 +216,7 @@ impl ShardHandle {
         Some(result)
     }
 
-    /// Stops the actor. Commands whose decisions were not proposed yet get `retry`.
+    /// Stops the actor. Commands whose decisions were not proposed yet fail with a retryable error.
     pub async fn stop(&self) {
         // An error means that the actor has already stopped.
         let _ = self.address.send(StopShard).await;

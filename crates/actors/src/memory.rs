@@ -46,11 +46,11 @@ impl MemoryShare {
     /// Records the shard's current usage, and returns how many bytes it must evict.
     pub(crate) fn report_usage(&mut self, bytes: usize) -> usize {
         let CustomerMemory { bytes_max, active, standby } = &*self.memory;
-        let (used, before) = if self.for_standby { (standby, active.load(Ordering::Relaxed)) } else { (active, 0) };
+        let (used, reserved) = if self.for_standby { (standby, active.load(Ordering::Relaxed)) } else { (active, 0) };
         used.fetch_sub(self.bytes, Ordering::Relaxed);
         let used = used.fetch_add(bytes, Ordering::Relaxed) + bytes;
         self.bytes = bytes;
-        let excess = (before + used).saturating_sub(*bytes_max).min(used);
+        let excess = (reserved + used).saturating_sub(*bytes_max).min(used);
         // Each shard evicts the same fraction. Dividing twice avoids multiplying byte counts, which could overflow.
         if excess == 0 { 0 } else { bytes.div_ceil(used.div_ceil(excess)) }
     }
@@ -117,7 +117,7 @@ mod tests {
         let mut active = MemoryShare::new(Arc::clone(&memory));
         let mut standby = MemoryShare::for_standby(memory);
         assert_eq!((active.report_usage(600), standby.report_usage(400)), (0, 0));
-        assert_eq!((active.report_usage(900), standby.report_usage(400)), (0, 200), "the rest goes next time");
+        assert_eq!((active.report_usage(900), standby.report_usage(400)), (0, 200), "the next report evicts the rest");
         assert_eq!((active.report_usage(1_500), standby.report_usage(400)), (500, 400));
         assert_eq!((active.report_usage(1_000), standby.report_usage(0)), (0, 0));
     }

@@ -23,6 +23,7 @@ pub(crate) fn follow_up(
     {
         writes.extend(piece.rendered.iter().map(|(send, inputs)| render_inputs_write(customer, *send, Some(inputs))));
     }
+    // A decision that completes or refuses a merge always changes the identity part of the customer's state.
     for row in decision.history.iter().filter(|_| decision.sections.contains(SectionSet::IDENTITY)) {
         let HistoryInput::Merge(step) = &row.input else { continue };
         let refusal = if let MergeStep::Refuse { reason, .. } = **step { Some(reason) } else { None };

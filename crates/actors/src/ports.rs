@@ -51,7 +51,8 @@ pub struct ShardPorts {
     pub budgets: Arc<dyn Budgets>,
     /// Delivers messages through providers.
     pub courier: Arc<dyn Courier>,
-    /// The documents this node knows; replaced as a whole at each publish.
+    /// The published documents (journeys, segments and so on) that this node knows; replaced as a whole at each
+    /// publish.
     pub library: Arc<RwLock<Arc<DefinitionsLibrary>>>,
     /// The cluster-wide settings; replaced as a whole when they change.
     pub settings: Arc<RwLock<Arc<DecisionSettings>>>,
@@ -83,7 +84,7 @@ pub enum ShardLimit {
     ShardQueue,
     /// The stored size of one customer.
     CustomerSize,
-    /// Live enrolments of one customer.
+    /// Unfinished enrolments (runs through a journey) of one customer.
     Enrolments,
     /// Pending sends of one customer.
     PendingSends,

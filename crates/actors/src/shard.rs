@@ -4,6 +4,9 @@
 //! The actor decides only within an *epoch*, which is one activation of the shard by a leader. [`activation`] opens and
 //! ends epochs, and [`writer`] batches decisions. Both do the I/O for pure state machines in `baton-shard-protocol`.
 //! [`housekeeping`] schedules the work.
+//!
+//! A *decision* is a customer's reaction to one command. It follows the published *documents* (journeys, segments and
+//! so on), whose compiled form is called *definitions*.
 
 mod activation;
 mod active_customers;
@@ -52,8 +55,9 @@ use baton_model::conversation::AgentAction;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_ports::events::{DecisionPosition, RetryReason};
-use baton_ports::replica::ApplyListener;
+use baton_ports::replica::{ApplyListener, ReplicaReadError};
 use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::ReadRowError;
 use baton_telemetry::trace::Trace;
 use jiff::Timestamp;
 use tokio::sync::{oneshot, watch};
@@ -198,6 +202,7 @@ impl ShardActor {
         ctx: &mut Context<Self>,
     ) {
         let is_seal = matches!(&command, CustomerCommand::Merge(step) if matches!(**step, MergeStep::Seal { .. }));
+        // A forced seal completes a merge that a restore left half done, so it cannot wait for the catch-up.
         let is_repair = matches!(&command, CustomerCommand::Merge(step) if matches!(**step, MergeStep::Seal { is_forced: true, .. }));
         if is_seal && ((self.is_catching_up() && !is_repair) || self.backlogs.retry_reason(id).is_some()) {
             // Sealing turns the customer into an alias of another, and an alias could not apply its stored events.
@@ -222,7 +227,7 @@ impl ShardActor {
                 CustomerCommand::Ingest(event) if AgentAction::from_event(&event.name, &event.context).is_some() => {
                     reply(self, ctx, CommandOutcome::Retry(RetryReason::Predecessor));
                 }
-                _ => self.send_command_at(context, id, (command, Some(at)), reply, ctx),
+                _ => self.send_command_at(context, id, command, Some(at), reply, ctx),
             };
         }
         match (self.backlogs.retry_reason(id), &command) {
@@ -231,7 +236,7 @@ impl ShardActor {
             }
             // A decision is never earlier than the previous one, so `UNIX_EPOCH` keeps the customer's time where it is.
             (retry_reason, _) => {
-                self.send_command_at(context, id, (command, retry_reason.map(|_| Timestamp::UNIX_EPOCH)), reply, ctx)
+                self.send_command_at(context, id, command, retry_reason.map(|_| Timestamp::UNIX_EPOCH), reply, ctx)
             }
         }
     }
@@ -241,7 +246,8 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         id: &CustomerId,
-        (command, at): (CustomerCommand, Option<Timestamp>),
+        command: CustomerCommand,
+        at: Option<Timestamp>,
         reply: ReplyFn,
         ctx: &mut Context<Self>,
     ) {
@@ -306,6 +312,7 @@ impl Handler<RunCommand> for ShardActor {
             let _ = done.send(CommandOutcome::Retry(RetryReason::ShardBusy));
             return;
         }
+        // A resume also unparks a customer who was suspended after failed decisions.
         let resumed =
             matches!(command, CustomerCommand::Resume { .. }).then(|| (Rc::clone(&context), customer.clone()));
         let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
@@ -388,4 +395,9 @@ impl Handler<StopShard> for ShardActor {
         self.leave_epoch("the node is shutting down", ctx);
         ctx.stop();
     }
+}
+
+/// Merges the two errors of a read, the replica's and a row's, into one message.
+fn flatten_read<T>(read: Result<Result<T, ReadRowError>, ReplicaReadError>) -> Result<T, String> {
+    read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }

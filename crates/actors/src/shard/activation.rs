@@ -19,7 +19,6 @@ use baton_shard_protocol::leadership::{ActivationStep, LeadershipState, PhaseGen
 use baton_shard_protocol::outcome::ProposalOutcome;
 use baton_storage::records::{self, AddressIndexProgress, AdoptionProgress, ReadRowError};
 
-use crate::shard::ShardActor;
 use crate::shard::backlog::Backlogs;
 use crate::shard::catch_up::CatchUpProgress;
 use crate::shard::context::ShardContext;
@@ -29,6 +28,7 @@ use crate::shard::erasures::PendingErasures;
 use crate::shard::in_flight::CommandOutcome;
 use crate::shard::kill_switches::LiftedSwitchScan;
 use crate::shard::writer::proposal_outcome;
+use crate::shard::{ShardActor, flatten_read};
 
 /// The first wait before activating again, after an activation failed or an epoch ended. A newly elected leader accepts
 /// proposals only once its first entry is committed, which takes milliseconds.
@@ -66,7 +66,8 @@ struct ShardMetadata {
     indexed: Option<AddressIndexProgress>,
     is_converted: bool,
     writes_feed: bool,
-    stats: (Option<records::GaugeCoverage>, records::JournalBounds),
+    gauge_coverage: Option<records::GaugeCoverage>,
+    journal_bounds: records::JournalBounds,
 }
 
 impl ShardMetadata {
@@ -84,7 +85,8 @@ impl ShardMetadata {
             is_converted: records::is_converted(rows)?,
             indexed: records::address_index_progress(rows)?,
             writes_feed: records::feed::state(rows)?.is_on,
-            stats: (records::gauge_coverage(rows)?, records::journal_bounds(rows)?),
+            gauge_coverage: records::gauge_coverage(rows)?,
+            journal_bounds: records::journal_bounds(rows)?,
         })
     }
 }
@@ -217,8 +219,9 @@ impl ShardActor {
         }
     }
 
-    /// Opens the epoch once this node has documents at least as new as those of the shard's last batch. They are
-    /// replicated separately, by the system group.
+    /// Opens the epoch once this node has published documents (the `definitions` of journeys and segments) at least as
+    /// new as those of the shard's last batch. They are replicated separately, by the Raft group that stores the
+    /// cluster's metadata.
     fn open_when_documents_are_current(&mut self, generation: PhaseGeneration, epoch: Epoch, ctx: &mut Context<Self>) {
         let gate = self.ports.replica.gate();
         let library = self.ports.library.read().map(|library| Arc::clone(&library)).ok();
@@ -242,10 +245,7 @@ impl ShardActor {
             if !actor.activation.leadership.is_still_activating(generation) {
                 return;
             }
-            match metadata
-                .map_err(|error| error.to_string())
-                .and_then(|metadata| metadata.map_err(|error| error.to_string()))
-            {
+            match flatten_read(metadata) {
                 Ok(metadata) => actor.open_epoch(epoch, library, metadata, ctx),
                 Err(error) => {
                     tracing::warn!(shard = %actor.shard, error, "the shard's metadata could not be read");
@@ -272,7 +272,8 @@ impl ShardActor {
             indexed,
             is_converted,
             writes_feed,
-            stats,
+            gauge_coverage,
+            journal_bounds,
         } = metadata;
         let at = self.ports.replica.gate().at;
         let ports = self.ports.clone();
@@ -290,7 +291,7 @@ impl ShardActor {
         if is_converted {
             context.conversion.set(ConversionState::Done);
         }
-        self.open_stats(&context, stats, ctx);
+        self.open_stats(&context, gauge_coverage, journal_bounds, ctx);
         self.open_requests(&context, requests, ctx);
         self.refill_timers(&context, ctx);
         // Messages that earlier epochs released are only on disk.

@@ -15,9 +15,9 @@ use baton_ports::replica::read_rows_ahead;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{self, AddressIndexProgress};
 
-use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
 use crate::shard::in_flight::{CommandOutcome, ReplyFn};
+use crate::shard::{ShardActor, flatten_read};
 
 /// The number of customers indexed in one batch: at most half a megabyte of rows.
 const PAGE_SIZE: usize = 512;
@@ -57,12 +57,10 @@ impl ShardActor {
         let replica = Arc::clone(&self.ports.replica);
         let read = read_rows_ahead(replica, move |rows| records::index_addresses(rows, after, PAGE_SIZE));
         let context = Rc::clone(context);
-        ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
-            match read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string())) {
-                _ if !actor.is_current_epoch(&context) => {}
-                Ok((rows, indexed)) => actor.write_index_page(&context, rows, indexed, ctx),
-                Err(error) => actor.abort_epoch(&format!("customers could not be read: {error}"), ctx),
-            }
+        ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| match flatten_read(read) {
+            _ if !actor.is_current_epoch(&context) => {}
+            Ok((rows, indexed)) => actor.write_index_page(&context, rows, indexed, ctx),
+            Err(error) => actor.abort_epoch(&format!("customers could not be read: {error}"), ctx),
         }));
     }
 
@@ -82,8 +80,8 @@ impl ShardActor {
             return;
         }
         rows.push(records::address_index_progress_write(Some(&indexed)));
-        let reply: ReplyFn = Box::new(move |actor, ctx, fate| {
-            if let (CommandOutcome::Applied(..), AddressIndexProgress::UpTo(last)) = (fate, indexed)
+        let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
+            if let (CommandOutcome::Applied(..), AddressIndexProgress::UpTo(last)) = (outcome, indexed)
                 && actor.is_current_epoch(&written_in)
             {
                 actor.index_next_page(&written_in, last, ctx);

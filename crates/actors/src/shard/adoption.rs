@@ -1,4 +1,4 @@
-//! Adoption: applying newly published documents to idle customers.
+//! Adoption: applying newly published documents (the *definitions* of journeys, segments and so on) to idle customers.
 //!
 //! A customer normally adopts new documents with their next event or timer. If the documents could enrol or move a
 //! customer, or change their segments, the shard also sends [`CustomerCommand::Adopt`] to every customer. If they only
@@ -98,11 +98,12 @@ impl ShardActor {
         let library = Arc::clone(&context.library.borrow());
         let version = library.current().version;
         let progress = &self.adoption.progress;
+        // `everybody` is the newest version that all customers have adopted.
         if progress.everybody >= version || self.adoption.in_progress == Some(version) || self.is_catching_up() {
             return;
         }
-        let concerned = library.affected_since(progress.everybody);
-        if concerned == AffectedCustomers::None {
+        let affected = library.affected_since(progress.everybody);
+        if affected == AffectedCustomers::None {
             if version.0 - progress.everybody.0 >= UNRECORDED_VERSIONS_MAX {
                 self.record_adoption(
                     context,
@@ -114,7 +115,7 @@ impl ShardActor {
         }
         let reached = progress.reached.as_ref().filter(|(reached, _)| *reached == version);
         let after = reached.map(|(_, customer)| customer.clone());
-        self.adoption.segments = match concerned {
+        self.adoption.segments = match affected {
             // Below this format every customer needs a timer for every schedule.
             AffectedCustomers::Members(segments) if context.format() >= DataFormat::AUDIENCE_TIMERS => Some(segments),
             _ => None,

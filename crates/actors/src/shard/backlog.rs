@@ -10,7 +10,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::{Bound as Limit, Range};
+use std::ops::{Bound, Range};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -24,9 +24,9 @@ use baton_ports::replica::read_rows;
 use baton_storage::records::{self, BacklogEvent};
 
 use crate::ports::ShardLimit;
-use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
 use crate::shard::in_flight::{CommandOutcome, ReplyFn};
+use crate::shard::{ShardActor, flatten_read};
 
 /// The longest backlog: ten times the number of events kept per customer. Further events are rejected, so that they do
 /// not block their sender.
@@ -100,7 +100,7 @@ impl Backlogs {
     /// Returns the customers after `customer` in id order, with the sequence numbers of their events.
     pub(super) fn after(&self, customer: Option<&CustomerId>) -> impl Iterator<Item = (CustomerId, Range<u64>)> {
         let rest =
-            self.by_id.range::<CustomerId, _>((customer.map_or(Limit::Unbounded, Limit::Excluded), Limit::Unbounded));
+            self.by_id.range::<CustomerId, _>((customer.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
         rest.map(|(customer, backlog)| (customer.clone(), backlog.numbers.clone()))
     }
 
@@ -153,7 +153,8 @@ impl ShardActor {
     pub(super) fn store_event(
         &mut self,
         context: &ShardContext,
-        (customer, event): (&CustomerId, Event),
+        customer: &CustomerId,
+        event: Event,
         reply: ReplyFn,
         ctx: &mut Context<Self>,
     ) {
@@ -202,12 +203,10 @@ impl ShardActor {
             let read =
                 read_rows(Arc::clone(&self.ports.replica), move |rows| records::backlog_events(rows, &id, numbers));
             let context = Rc::clone(context);
-            ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
-                match read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string())) {
-                    _ if !actor.is_current_epoch(&context) => {}
-                    Ok(events) => actor.release_events(&context, &customer, events, ctx),
-                    Err(error) => actor.abort_epoch(&format!("stored events could not be read: {error}"), ctx),
-                }
+            ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| match flatten_read(read) {
+                _ if !actor.is_current_epoch(&context) => {}
+                Ok(events) => actor.release_events(&context, &customer, events, ctx),
+                Err(error) => actor.abort_epoch(&format!("stored events could not be read: {error}"), ctx),
             }));
         }
     }
@@ -231,19 +230,14 @@ impl ShardActor {
             let customer = id.clone();
             let stored = event.clone();
             let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
+                // The sender already got `accepted`, so a rejection is recorded in the customer's history instead.
                 if let CommandOutcome::Applied(CommandResponse::Ingest(IngestVerdict::Rejected(rejection)), _) =
                     &outcome
                     && let Some(notice) = rejection.to_history_event(&stored)
                     && actor.is_current_epoch(&sent_in)
                 {
                     let command = CustomerCommand::Ingest(Box::new(Event { timestamp: None, ..notice }));
-                    actor.send_command_at(
-                        &sent_in,
-                        &customer,
-                        (command, Some(received_at)),
-                        Box::new(|_, _, _| {}),
-                        ctx,
-                    );
+                    actor.send_command_at(&sent_in, &customer, command, Some(received_at), Box::new(|_, _, _| {}), ctx);
                 }
                 outcomes.borrow_mut()[index] = Some(outcome);
                 if outcomes.borrow().iter().all(Option::is_some) && actor.is_current_epoch(&sent_in) {
@@ -253,7 +247,8 @@ impl ShardActor {
             self.send_command_at(
                 context,
                 id,
-                (CustomerCommand::Ingest(Box::new(event.stamped(received_at))), Some(received_at)),
+                CustomerCommand::Ingest(Box::new(event.stamped(received_at))),
+                Some(received_at),
                 reply,
                 ctx,
             );

@@ -1,5 +1,5 @@
-//! The catch-up of a shard after a restore or a rebuild. The shard only stores incoming events until the operator
-//! finishes the catch-up. It then applies each customer's events and overdue timers in time order, one *step*
+//! The catch-up of a shard after a restore or a rebuild. The shard only stores incoming events until the operator gives
+//! the command to finish. It then applies each customer's events and overdue timers in time order, one *step*
 //! (decision) at a time.
 //!
 //! Invariant: until a row records that the shard has caught up, no delivery attempt begins, and only
@@ -29,10 +29,10 @@ use baton_ports::replica::read_rows;
 use baton_storage::records;
 use jiff::Timestamp;
 
-use crate::shard::ShardActor;
 use crate::shard::backlog::Backlogs;
 use crate::shard::context::ShardContext;
 use crate::shard::in_flight::{CommandOutcome, ReplyFn};
+use crate::shard::{ShardActor, flatten_read};
 use page::CatchUpPage;
 
 /// Another page is read while fewer customers than this are in progress. Each step waits for a commit, so many
@@ -126,21 +126,22 @@ impl ShardActor {
         Some(earliest(&catch_up, &self.ports.settings.read().unwrap_or_else(PoisonError::into_inner)))
     }
 
-    /// Stores an event, unless its customer finds it to be a duplicate or invalid. For any other event,
-    /// [`CustomerCommand::Screen`] results in `CustomerParked`.
+    /// Stores an event, unless its customer finds it to be a duplicate or invalid. [`CustomerCommand::Screen`] makes
+    /// that check, and responds `CustomerParked` to mean that the event should be stored.
     pub(super) fn store_during_catch_up(
         &mut self,
         context: &Rc<ShardContext>,
-        (customer, event): (&CustomerId, Event),
+        customer: &CustomerId,
+        event: Event,
         reply: ReplyFn,
         ctx: &mut Context<Self>,
     ) {
         let hash = self.catch_up_progress.hasher.hash_one((customer.as_str(), event.message_id.as_str()));
         let stored: ReplyFn = Box::new(move |actor, ctx, mut outcome| {
-            if let CommandOutcome::Applied(CommandResponse::Ingest(answer @ IngestVerdict::Accepted), _) = &mut outcome
+            if let CommandOutcome::Applied(CommandResponse::Ingest(verdict @ IngestVerdict::Accepted), _) = &mut outcome
                 && actor.catch_up_progress.remember(hash)
             {
-                *answer = IngestVerdict::Duplicate;
+                *verdict = IngestVerdict::Duplicate;
             }
             reply(actor, ctx, outcome);
         });
@@ -154,7 +155,7 @@ impl ShardActor {
                 if !rows.is_empty() {
                     actor.push_rows(rows, Box::new(|_, _, _| {}));
                 }
-                actor.store_event(&screened_in, (&id, to_store), stored, ctx);
+                actor.store_event(&screened_in, &id, to_store, stored, ctx);
             }
             CommandOutcome::Retry(RetryReason::CustomerParked) => {
                 stored(actor, ctx, CommandOutcome::Retry(RetryReason::NoLeader))
@@ -164,14 +165,15 @@ impl ShardActor {
         self.send_command_at(
             context,
             customer,
-            (CustomerCommand::Screen(Box::new(event)), Some(context.now())),
+            CustomerCommand::Screen(Box::new(event)),
+            Some(context.now()),
             screened,
             ctx,
         );
     }
 
     /// Reads more customers if the limits allow, and ends the catch-up after the last one. Does nothing until the
-    /// operator has finished the catch-up.
+    /// operator has given the command to finish.
     pub(super) fn continue_catch_up(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let Some(finish) = self.catch_up().and_then(|catch_up| catch_up.finish) else { return };
         let CatchUpProgress { scan, customers, events, .. } = &mut self.catch_up_progress;
@@ -202,15 +204,13 @@ impl ShardActor {
         let limit = last.filter(|last| self.backlogs.after(Some(last)).next().is_some());
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
         let read = read_rows(Arc::clone(&self.ports.replica), move |rows| {
-            CatchUpPage::read(rows, (after, limit), stored, &|customer| is_behind(customer, until, &settings))
+            CatchUpPage::read(rows, after.as_ref(), limit, stored, &|customer| is_behind(customer, until, &settings))
         });
         let context = Rc::clone(context);
-        ctx.spawn(read.into_actor(self).map(move |page, actor, ctx| {
-            match page.map_err(|error| error.to_string()).and_then(|page| page.map_err(|error| error.to_string())) {
-                _ if !actor.is_current_epoch(&context) => {}
-                Ok(page) => actor.begin_page(&context, page, ctx),
-                Err(error) => actor.abort_epoch(&format!("stored events could not be read: {error}"), ctx),
-            }
+        ctx.spawn(read.into_actor(self).map(move |page, actor, ctx| match flatten_read(page) {
+            _ if !actor.is_current_epoch(&context) => {}
+            Ok(page) => actor.begin_page(&context, page, ctx),
+            Err(error) => actor.abort_epoch(&format!("stored events could not be read: {error}"), ctx),
         }));
     }
 
@@ -240,7 +240,7 @@ impl ShardActor {
                 actor.on_step_outcome(&sent_in, job, outcome, ctx);
             }
         });
-        self.send_command_at(context, &customer, (CustomerCommand::CatchUp { next }, Some(context.now())), reply, ctx);
+        self.send_command_at(context, &customer, CustomerCommand::CatchUp { next }, Some(context.now()), reply, ctx);
     }
 
     fn on_step_outcome(
@@ -251,9 +251,9 @@ impl ShardActor {
         ctx: &mut Context<Self>,
     ) {
         match outcome {
-            CommandOutcome::Applied(CommandResponse::Ingest(answer), _) => {
+            CommandOutcome::Applied(CommandResponse::Ingest(verdict), _) => {
                 let event = job.events.pop_front();
-                if let IngestVerdict::Rejected(rejection @ EventRejection { reason, field, .. }) = &answer {
+                if let IngestVerdict::Rejected(rejection @ EventRejection { reason, field, .. }) = &verdict {
                     if let Some(notice) = event.and_then(|event| rejection.to_history_event(&event)) {
                         job.events.push_front(notice);
                     }
@@ -264,6 +264,7 @@ impl ShardActor {
                 job.steps = 0;
                 job.tries = 0;
             }
+            // The response `Unknown` means that the customer has no step left.
             CommandOutcome::Applied(CommandResponse::Unknown, _)
             | CommandOutcome::Retry(RetryReason::CustomerParked) => return self.end_job(&job),
             CommandOutcome::Applied(..) if job.steps < STEPS_MAX => (job.steps, job.tries) = (job.steps + 1, 0),

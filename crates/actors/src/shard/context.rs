@@ -1,4 +1,5 @@
-//! The state that a shard shares with its customers: time, documents, and the queue of decisions to replicate.
+//! The state that a shard shares with its customers: time, the published documents (the *definitions* of journeys,
+//! segments and so on), and the queue of decisions to replicate.
 //!
 //! All of them run on one thread, so this is a plain [`Rc`] without locks. Each epoch (one activation of the shard by a
 //! leader) has its own context. Customers of an ended epoch keep the old context, whose queue is never read again.
@@ -42,7 +43,7 @@ pub(crate) struct ShardContext {
     flush_sent: Cell<bool>,
     /// This node's delivery attempts for the shard, including those of earlier epochs.
     attempts: ShardAttempts,
-    /// The provider slots that are reserved for sends (outbound messages).
+    /// The provider slots (capacity for one request each) that are reserved for sends (outbound messages).
     pub(crate) admissions: Admissions,
     /// Whether a send needs a provider slot before its permit. It does not while the test clock is stepped, because
     /// every send of an instant must then finish.

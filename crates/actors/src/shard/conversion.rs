@@ -17,9 +17,9 @@ use baton_storage::records;
 use futures::future::join_all;
 use tokio::sync::oneshot;
 
-use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
 use crate::shard::in_flight::{CommandOutcome, ReplyFn};
+use crate::shard::{ShardActor, flatten_read};
 
 /// The number of ids in one read, and so the most customers that are converted at once.
 const PAGE_SIZE: usize = 64;
@@ -58,8 +58,8 @@ struct Pass {
 }
 
 impl ShardActor {
-    /// Starts the conversion once every node reads base rows. A restore writes documents last, and until then customers
-    /// may be incomplete.
+    /// Starts the conversion once every node reads base rows. It also waits for a published version of the documents: a
+    /// restore writes those last, and until then customers may be incomplete.
     pub(super) fn begin_conversion(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let may_start =
             context.format() >= DataFormat::BASE_ROWS && context.version().0 > 0 && self.deciding_context().is_some();
@@ -83,7 +83,7 @@ impl ShardActor {
             records::unconverted_customers(rows, after.as_ref(), PAGE_SIZE)
         });
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
-match read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string())) {
+match flatten_read(read) {
 _ if !actor.is_current_epoch(&context) => {}
 _ if actor.transfers.is_in_progress() => Self::convert_later(&context, pass, TRANSFER_PAUSE, ctx),
 Ok((customers, None)) if customers.is_empty() && pass.found == 0 => {

@@ -1,5 +1,5 @@
-//! Counters that a shard updates with each batch, so that reading them needs no scan: segment sizes, and enrolment
-//! tallies per journey.
+//! Counters that a shard updates with each batch, so that reading them needs no scan: segment sizes, and per journey
+//! the *tallies* of enrolments (customers' runs through it).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,6 +60,7 @@ impl ShardCounts {
                     segments.insert(segment);
                 }
                 CountChange::Enrolment(journey, version, more) => {
+                    // Versions in which the journey did not change share one tally.
                     let since = library.last_changed(&journey, version);
                     *self.tallies.entry((journey.clone(), since)).or_default() += more;
                     journeys.insert((journey, since));

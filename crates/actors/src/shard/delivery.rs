@@ -122,8 +122,8 @@ impl ShardActor {
                 if !self.deliveries.attempts.borrow_mut().begin(waiting.send, queue.clone()) {
                     continue;
                 }
-                if let Some(permitted) = waiting.permit.take() {
-                    self.attempt(context, waiting, permitted, None, ctx);
+                if let Some(permit) = waiting.permit.take() {
+                    self.attempt(context, waiting, permit, None, ctx);
                 } else {
                     self.request_permit(context, waiting, ctx);
                 }

@@ -1,8 +1,9 @@
 //! Erases customers, in three steps. The next leader repeats them from the second, which is harmless.
 //!
-//! 1. A row records the request, unless a merge has made the id an alias since the caller read it. A restore writes
-//!    such rows too.
-//! 2. The customer decides. That batch writes the tombstone, and deletes the sections, timers, outbox and index rows.
+//! 1. A row records the request, unless the id was merged into another customer since the caller read it. A restore
+//! writes such rows too.
+//! 2. The customer decides. That batch writes a *tombstone*, which marks the id as erased, and deletes the customer's
+//!    state, timers, outbox and index rows.
 //! 3. The history is deleted in further batches. The last one also deletes the row of the request.
 //!
 //! If retention erases a customer who has just been active, the customer declines in step 2, and only the row of the
@@ -24,9 +25,9 @@ use baton_ports::replica::read_rows;
 use baton_storage::records::{erasures, merged_into};
 use tokio::sync::oneshot;
 
-use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
 use crate::shard::in_flight::{CommandOutcome, ReplyFn};
+use crate::shard::{ShardActor, flatten_read};
 
 /// The most customers that are erased at once, and the rows of one that go into a batch. Together they limit the delay
 /// of other decisions.
@@ -55,8 +56,8 @@ pub(super) struct PendingErasures {
     /// Customers whose erasure is retried at the next housekeeping tick.
     failed: Vec<CustomerId>,
     running: usize,
-    /// The ids that a merge is sealing (turning into aliases), once per command in flight. Their rows do not show the
-    /// result yet.
+    /// The ids that a merge is sealing (turning into aliases of other customers), once per command in flight. Their
+    /// rows do not show the result yet.
     sealing: Vec<CustomerId>,
 }
 
@@ -176,7 +177,7 @@ impl ShardActor {
                 _ => actor.erasures.fail(erased),
             });
             self.erasures.running += 1;
-            self.send_command_at(context, &customer, (command, None), reply, ctx);
+            self.send_command_at(context, &customer, command, None, reply, ctx);
         }
     }
 
@@ -186,7 +187,7 @@ impl ShardActor {
         let read =
             read_rows(Arc::clone(&self.ports.replica), move |rows| erasures::next_deletions(rows, &id, ROWS_AT_ONCE));
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
-            let read = read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string()));
+            let read = flatten_read(read);
             let (rows, is_last) = match read {
                 _ if !actor.is_current_epoch(&context) => return,
                 _ if actor.transfers.is_in_progress() => return actor.erasures.fail(customer),

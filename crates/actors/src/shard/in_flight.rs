@@ -49,7 +49,7 @@ pub(crate) struct PendingDecision {
     /// Steps of merges and erasures that involve another customer.
     pub(crate) requests: Vec<baton_customer::CrossCustomerRequest>,
     /// The response to the command.
-    pub(crate) answer: CommandResponse,
+    pub(crate) response: CommandResponse,
     /// The send whose delivery outcome this decision records, if any.
     pub(crate) settles: Option<SendId>,
     /// The results of the permits that were decided together with the release of their sends.
@@ -60,22 +60,21 @@ pub(crate) struct PendingDecision {
 
 impl PendingDecision {
     /// Creates a decision that only has a response. That response still waits for earlier decisions.
-    pub(crate) fn without_writes(command: CommandNumber, customer: CustomerId, answer: CommandResponse) -> Self {
-        let (writes, changes, facts, timers, outbox, requests, permits, commit) = Default::default();
+    pub(crate) fn without_writes(command: CommandNumber, customer: CustomerId, response: CommandResponse) -> Self {
         Self {
             command,
             customer,
-            writes,
-            changes,
-            facts,
-            timers,
-            outbox,
-            requests,
-            answer,
-            settles: None,
+            writes: Vec::new(),
+            changes: Vec::new(),
+            facts: Vec::new(),
             feed: Vec::new(),
-            permits,
-            commit,
+            timers: Vec::new(),
+            outbox: Vec::new(),
+            requests: Vec::new(),
+            response,
+            settles: None,
+            permits: Vec::new(),
+            commit: Span::default(),
         }
     }
 
@@ -241,11 +240,11 @@ pub(crate) enum CommandOutcome {
 impl CommandOutcome {
     /// Returns the outcome of an applied decision. A response with which the customer postpones the command becomes
     /// `Retry`.
-    pub(crate) fn from_applied(answer: CommandResponse, position: DecisionPosition) -> Self {
-        match answer {
+    pub(crate) fn from_applied(response: CommandResponse, position: DecisionPosition) -> Self {
+        match response {
             CommandResponse::Parked => Self::Retry(RetryReason::CustomerParked),
             CommandResponse::Later => Self::Retry(RetryReason::CustomerBusy),
-            answer => Self::Applied(answer, position),
+            response => Self::Applied(response, position),
         }
     }
 }

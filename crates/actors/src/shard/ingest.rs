@@ -236,8 +236,8 @@ impl ShardActor {
                 reply_call.borrow_mut().set_result(index, &reply_customer, event_result(outcome));
             });
             match self.backlogs.retry_reason(&customer) {
-                _ if is_catching_up => self.store_during_catch_up(context, (&customer, event), reply, ctx),
-                Some(_) if stores => self.store_event(context, (&customer, event), reply, ctx),
+                _ if is_catching_up => self.store_during_catch_up(context, &customer, event, reply, ctx),
+                Some(_) if stores => self.store_event(context, &customer, event, reply, ctx),
                 Some(reason) => reply(self, ctx, CommandOutcome::Retry(reason)),
                 None => {
                     let reply = if stores { store_if_parked(context, &customer, &event, reply) } else { reply };
@@ -258,7 +258,7 @@ fn store_if_parked(context: &Rc<ShardContext>, customer: &CustomerId, event: &Ev
     let event = event.clone();
     Box::new(move |actor, ctx, outcome| match outcome {
         CommandOutcome::Retry(RetryReason::CustomerParked) if actor.is_current_epoch(&context) => {
-            actor.store_event(&context, (&customer, event), reply, ctx);
+            actor.store_event(&context, &customer, event, reply, ctx);
         }
         outcome => reply(actor, ctx, outcome),
     })
@@ -308,7 +308,7 @@ mod tests {
             |done| IngestCall { events: Vec::new(), parked: ParkedEventPolicy::Retry, trace: Trace::default(), done };
         queue.push(at(1), call(given_up));
         queue.push(at(2), call(done));
-        assert_eq!(queue.oldest_arrival(), Some(at(2)), "how long the first waited says nothing about the second");
+        assert_eq!(queue.oldest_arrival(), Some(at(2)), "the abandoned call's arrival time is ignored");
         assert!(queue.pop().is_some() && queue.oldest_arrival().is_none());
     }
 }

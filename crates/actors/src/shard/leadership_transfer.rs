@@ -1,5 +1,5 @@
 //! Pauses a shard for a leadership transfer, so that another node can take over without any call failing halfway. A
-//! shard split uses the same pause to seal the shard.
+//! shard split uses the same pause to close the old shard to writes.
 //!
 //! New commands get `retry`, and those in flight finish. The caller may then transfer leadership. If this node still
 //! leads afterwards, the shard resumes without a new activation. Otherwise the node may be next in line to lead, and
@@ -38,7 +38,7 @@ pub(super) struct LeadershipTransfers {
 
 impl LeadershipTransfers {
     fn begin(&mut self) -> u64 {
-        self.begun = self.begun + 1;
+        self.begun += 1;
         self.in_progress = true;
         self.begun
     }

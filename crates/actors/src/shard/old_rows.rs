@@ -1,5 +1,5 @@
-//! Deletes a shard's expired rows that belong to no customer: the ids that providers gave to messages, and *leftovers*,
-//! the records that event sources could not ingest.
+//! Deletes a shard's expired rows that belong to no customer: the ids that providers gave to messages, and *skipped
+//! records*, which event sources could not ingest.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -15,8 +15,8 @@ use crate::shard::context::ShardContext;
 
 /// The most provider ids that one batch deletes.
 const PROVIDER_IDS_AT_ONCE: usize = 2_048;
-/// The most rows of leftovers per batch. Each has up to 24 KB, and may be rewritten instead of deleted.
-const LEFTOVERS_AT_ONCE: usize = 32;
+/// The most rows of skipped records per batch. Each has up to 24 KB, and may be rewritten instead of deleted.
+const SKIPPED_ROWS_AT_ONCE: usize = 32;
 
 /// The wait between two batches.
 const BATCH_PAUSE: Duration = Duration::from_secs(1);
@@ -26,12 +26,13 @@ const CHECK_EVERY: Duration = Duration::from_hours(1);
 impl ShardActor {
     /// Deletes expired rows periodically, for as long as `context` is that of the active leader.
     pub(super) fn remove_old_rows(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        let (context, now) = (Rc::clone(context), context.now());
-        let history = context.with_environment(None, |environment| environment.settings.history_retention);
-        let leftovers_since = saturating_add(self.ports.clock.wall_now(), -history);
+        let context = Rc::clone(context);
+        let now = context.now();
+        let retention = context.with_environment(None, |environment| environment.settings.history_retention);
+        let cutoff = saturating_add(self.ports.clock.wall_now(), -retention);
         let read = read_rows_ahead(Arc::clone(&self.ports.replica), move |rows| {
             let mut old = records::provider_id_expiry(rows, now, PROVIDER_IDS_AT_ONCE)?;
-            old.extend(records::skipped_records_expiry(rows, leftovers_since, LEFTOVERS_AT_ONCE)?);
+            old.extend(records::skipped_records_expiry(rows, cutoff, SKIPPED_ROWS_AT_ONCE)?);
             Ok::<_, records::ReadRowError>(old)
         });
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {

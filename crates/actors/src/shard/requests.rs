@@ -1,4 +1,4 @@
-//! Runs the shard's [requests](Request): the steps of merges and erasures that involve a second customer.
+//! Runs the shard's [requests](CrossCustomerRequest): the steps of merges and erasures that involve a second customer.
 //!
 //! A request's row is written with the decision that makes it, and deleted when it is done. The next leader reads the
 //! rows and starts again, which is harmless.
@@ -103,11 +103,13 @@ impl ShardActor {
             let reply: ReplyFn = Box::new(move |actor, _, outcome| {
                 actor.end_request(&started_in, request, matches!(outcome, CommandOutcome::Applied(..)));
             });
-            // A restored shard may be about to catch up from an earlier time.
+            // A restored shard may be about to replay events from an earlier time, so the seal must not advance the
+            // customer's time past them.
             return self.send_command_at(
                 context,
                 &customer,
-                (CustomerCommand::Merge(Box::new(step)), self.catch_up_time()),
+                CustomerCommand::Merge(Box::new(step)),
+                self.catch_up_time(),
                 reply,
                 ctx,
             );

@@ -92,6 +92,7 @@ impl RunQueue {
 fn load(rows: &dyn Records, id: &CustomerId, erasure_ids: &dyn ErasureIds) -> Result<Option<Customer>, ReadRowError> {
     match records::load_customer_lazily(rows, id) {
         Ok(None) => {}
+        // A customer with corrupt rows must still be erasable.
         Err(ReadRowError::Row { .. }) if erasures::is_pending(rows, id)? => {
             return records::salvage_customer(rows, id).map(Some);
         }

@@ -13,16 +13,16 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
 use baton_model::format::DataFormat;
 use baton_ports::record_store::Records;
-use baton_ports::replica::{ReplicaReadError, read_rows, scan_rows};
+use baton_ports::replica::{read_rows, scan_rows};
 use baton_shard_protocol::entry::RowWrite;
 use baton_stats::{CounterDelta, StatsCalendar, StatsJournalEntry};
 use baton_storage::records::{self, GaugeCoverage, GaugeRecount, JournalBounds, JournalFold, ReadRowError};
 use jiff::civil::Date;
 use tokio::sync::oneshot;
 
-use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
 use crate::shard::in_flight::{CommandOutcome, ReplyFn};
+use crate::shard::{ShardActor, flatten_read};
 
 /// Log filters name this target, so it does not follow the path of the module.
 const LOG_TARGET: &str = "baton_actors::shard::figures";
@@ -41,6 +41,7 @@ const RESCAN_AFTER: Duration = Duration::from_mins(10);
 /// The leader's state of the statistics journal.
 #[derive(Default)]
 pub(super) struct StatsJournal {
+    /// The number of the last entry.
     written: u64,
     /// The entry number at which the next fold starts; `None` while one is in progress.
     next_fold_at: Option<u64>,
@@ -62,20 +63,22 @@ impl StatsJournal {
 }
 
 impl ShardActor {
-    /// Resumes from the stored state when this node activates the shard.
+    /// Resumes from the stored state when this node activates the shard. `coverage` is whether existing customers have
+    /// been counted, or `None` if counting has not begun.
     pub(super) fn open_stats(
         &mut self,
         context: &Rc<ShardContext>,
-        (counting, position): (Option<GaugeCoverage>, JournalBounds),
+        coverage: Option<GaugeCoverage>,
+        bounds: JournalBounds,
         ctx: &mut Context<Self>,
     ) {
         self.journal = StatsJournal {
-            written: position.written,
-            next_fold_at: Some(position.folded + FOLD_AT),
+            written: bounds.written,
+            next_fold_at: Some(bounds.folded + FOLD_AT),
             ..StatsJournal::default()
         };
-        context.writes_stats.set(counting.is_some());
-        match counting {
+        context.writes_stats.set(coverage.is_some());
+        match coverage {
             None => self.begin_counting(context, ctx),
             Some(GaugeCoverage::Partial) => self.recount(context, ctx),
             Some(GaugeCoverage::Complete) => {}
@@ -149,7 +152,8 @@ impl ShardActor {
         if self.journal.next_fold_at.take_if(|due| written >= *due).is_none() {
             return;
         }
-        let (context, calendar) = (Rc::clone(context), context.calendar());
+        let context = Rc::clone(context);
+        let calendar = context.calendar();
         let today = calendar.day(calendar.now);
         let is_pruned = self.journal.pruned_on == Some(today);
         let read = read_rows(Arc::clone(&self.ports.replica), move |rows| fold_and_prune(rows, &calendar, is_pruned));
@@ -203,12 +207,12 @@ impl Handler<ForgetExamples> for ShardActor {
         let scan = scan_rows(Arc::clone(&self.ports.replica), records::remove_erased_examples);
         ctx.spawn(scan.into_actor(self).map(move |scanned, actor, ctx| match flatten_read(scanned) {
             _ if !actor.is_current_epoch(&context) => {}
-            Ok((rows, is_all)) if !rows.is_empty() && !actor.transfers.is_in_progress() => {
+            Ok((rows, is_complete)) if !rows.is_empty() && !actor.transfers.is_in_progress() => {
                 let written_in = Rc::clone(&context);
                 let reply: ReplyFn = Box::new(move |actor, _, outcome| {
                     if matches!(outcome, CommandOutcome::Applied(..)) && actor.is_current_epoch(&written_in) {
                         actor.journal.next_fold_at = Some(next_fold_at);
-                        let _ = done.send(Ok(is_all));
+                        let _ = done.send(Ok(is_complete));
                     }
                 });
                 actor.push_rows(rows, reply);
@@ -234,8 +238,4 @@ fn fold_and_prune(
     let is_pruned = old.is_empty();
     fold.writes.extend(old);
     Ok((fold, is_pruned))
-}
-
-fn flatten_read<T>(read: Result<Result<T, ReadRowError>, ReplicaReadError>) -> Result<T, String> {
-    read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }

@@ -115,8 +115,8 @@ impl ShardActor {
             self.timers.near.arm(other);
         }
         match outcome {
-            // The timer fired or became a dead letter, so its row is deleted. If even the dead letter failed, the
-            // shard's next activation retries.
+            // The timer fired or its failed decision was set aside as a dead letter, so its row is deleted. If setting
+            // it aside failed too, the shard's next activation retries.
             CommandOutcome::Applied(..) | CommandOutcome::Failed(_) => {}
             CommandOutcome::Retry(RetryReason::CustomerParked) => {
                 self.timers.refused.extend(self.timers.parked.keep_timer(timer))

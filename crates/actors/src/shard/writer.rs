@@ -63,7 +63,7 @@ pub(crate) struct ShardWriter {
 enum BatchItem {
     /// A customer's decision.
     Decision(PendingDecision),
-    /// A write or barrier of the shard itself.
+    /// A write of the shard itself, or a barrier, which has no rows and only waits for earlier items.
     ShardWrite(CommandNumber),
 }
 
@@ -127,8 +127,8 @@ impl ShardWriter {
         let Some(chain) = &mut self.chain else { return ChainAction::Nothing };
         let definitions_version = context.version();
         let at = context.now();
-        let since = context.machine_now().0;
-        chain.next_action(BatchStamp { definitions_version, at, machine_now: since }, arrivals)
+        let machine_now = context.machine_now().0;
+        chain.next_action(BatchStamp { definitions_version, at, machine_now }, arrivals)
     }
 }
 
@@ -176,7 +176,8 @@ impl ShardActor {
         for mut decided in context.take_queue() {
             self.in_flight.mark_decided(decided.command);
 
-            // A delivery outcome is not urgent, unless its send still holds a provider's slot.
+            // A delivery outcome is not urgent, unless its send keeps provider capacity (a slot) reserved until the
+            // outcome is recorded.
             let holds_slot = decided.settles.filter(|send| context.admissions.is_spent(*send));
             let writes = std::mem::take(&mut decided.writes);
             let awaited = decided.settles.is_none() || holds_slot.is_some();
@@ -322,17 +323,17 @@ impl ShardActor {
         ctx: &mut Context<Self>,
     ) {
         for (item, resolved) in resolved {
-            let outcome_for = |answer: CommandResponse| match resolved {
-                CommitStatus::Applied(seq) => CommandOutcome::from_applied(answer, self.position(context, seq)),
+            let outcome_for = |response: CommandResponse| match resolved {
+                CommitStatus::Applied(seq) => CommandOutcome::from_applied(response, self.position(context, seq)),
                 CommitStatus::Retry => CommandOutcome::Retry(RetryReason::NoLeader),
-                CommitStatus::Unknown => CommandOutcome::Unknown(answer),
+                CommitStatus::Unknown => CommandOutcome::Unknown(response),
             };
             match item {
-                BatchItem::Decision(PendingDecision { command, customer, answer, permits, mut commit, .. }) => {
+                BatchItem::Decision(PendingDecision { command, customer, response, permits, mut commit, .. }) => {
                     if !matches!(resolved, CommitStatus::Applied(_)) {
                         commit.fail("leadership_lost");
                     }
-                    let command_outcome = outcome_for(answer);
+                    let command_outcome = outcome_for(response);
                     let permits: Vec<_> =
                         permits.into_iter().map(|(send, permit)| (send, outcome_for(permit))).collect();
                     for (send, permit) in permits {
@@ -367,7 +368,8 @@ impl ShardActor {
         decided: PendingDecision,
         ctx: &mut Context<Self>,
     ) {
-        let PendingDecision { command, customer, timers, outbox, requests, answer, mut permits, commit, .. } = decided;
+        let PendingDecision { command, customer, timers, outbox, requests, response, mut permits, commit, .. } =
+            decided;
         self.requests.add(requests);
         let position = self.position(context, seq);
         for change in timers {
@@ -388,7 +390,7 @@ impl ShardActor {
                 QueueChange::Withdraw(send) => self.deliveries.outbox.withdraw(send),
             }
         }
-        self.finish_command(command, CommandOutcome::from_applied(answer, position), ctx);
+        self.finish_command(command, CommandOutcome::from_applied(response, position), ctx);
     }
 
     /// Ends the epoch if a proposal is in flight for too long.

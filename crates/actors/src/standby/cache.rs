@@ -107,8 +107,8 @@ impl StandbyCache {
     /// case the caller must read their other rows.
     pub(super) fn write(&mut self, customer: &str, part: CustomerPart, value: Option<&[u8]>) -> Option<CustomerId> {
         // State rows are deleted by an erasure or a format conversion. After an erasure the next leader must read the
-        // tombstone from the store, so deletions admit no customer. After a conversion, the new base row admits the
-        // customer again.
+        // tombstone (the row that marks the id as erased) from the store, so deletions admit no customer. After a
+        // conversion, the write of the converted state admits the customer again.
         if value.is_none() && matches!(part, CustomerPart::Base | CustomerPart::Section(_)) {
             self.remove(customer);
         }

@@ -37,7 +37,8 @@ fn empty_reads(ids: Vec<CustomerId>) -> Vec<(Result<CustomerRows, ReadRowError>,
 
 #[test]
 fn writes_during_a_read_are_replayed() {
-    let (standby, reference) = (standby(), standby());
+    let reference = standby();
+    let standby = standby();
     standby.applied(&[row("ana")]);
     let ids = standby.next_to_read().unwrap();
     standby.applied(&[RowWrite { value: Some(Bytes::from_static(b"longer")), ..row("ana") }, row("ana")]);
@@ -59,7 +60,7 @@ fn a_stale_read_is_ignored_after_readmission() {
     assert!(standby.take(&id("ana")).is_none());
     standby.applied(&[row("ana")]);
     standby.state().finish_read(empty_reads(ids));
-    assert_eq!(standby.size().cached, 0, "what was read is older than the last row");
+    assert_eq!(standby.size().cached, 0, "the read began before the last write");
 }
 
 #[test]
@@ -113,7 +114,7 @@ fn only_an_awaited_hand_off_is_cached_and_later_writes_are_replayed() {
     standby.await_hand_off([id("ana"), id("ben")].iter().map(|id| (id, MachineTime::default())), Epoch(2));
     standby.applied(&[row("ana")]);
     hand_off("ana", 1);
-    assert_eq!(standby.size().cached, 0, "somebody decided since that epoch");
+    assert_eq!(standby.size().cached, 0, "a hand-off from an earlier epoch is stale");
     hand_off("ana", 2);
     assert_eq!((standby.size().cached, standby.size().bytes > CustomerRows::default().bytes()), (1, true));
     standby.cancel_hand_off();

@@ -1,5 +1,6 @@
-//! Tests that a send (an outbound message) gets a provider slot before its *permit*, the committed decision that allows
-//! one attempt. A send is `released` while it waits, and `attempting` once it has a permit.
+//! Tests that a send (an outbound message) gets a provider slot (capacity for one request) before its *permit*, the
+//! committed decision that allows one attempt. A send is `released` while it waits, and `attempting` once it has a
+//! permit.
 //!
 //! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
 //! given as (customer, event id), whose journey sends one message immediately and another after a day.

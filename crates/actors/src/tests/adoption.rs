@@ -31,7 +31,7 @@ fn sign_up_all(fixture: &Fixture) {
 
 fn until_adopted(fixture: &Fixture, version: u64) {
     let adopted_version = || records::adoption(&fixture.replica.rows()).unwrap().everybody;
-    fixture.until("everybody has looked", || adopted_version() == DefinitionsVersion(version));
+    fixture.until("all customers have adopted the documents", || adopted_version() == DefinitionsVersion(version));
 }
 
 fn segment_size(fixture: &Fixture) -> u64 {
@@ -64,7 +64,7 @@ fn the_next_leader_continues_the_adoption() {
     let fixture = Fixture::new();
     sign_up_all(&fixture);
     fixture.publish(&format!("{DOCUMENTS}{SEGMENT_OF_ALL}"), DefinitionsVersion(2));
-    fixture.until("some have looked", || segment_size(&fixture) > 0);
+    fixture.until("some customers have adopted the documents", || segment_size(&fixture) > 0);
     let epoch = fixture.shard.status().epoch;
     fixture.replica.set_leadership(ReplicaLeadership::Leading { term: epoch.0 + 1 });
     fixture.until_epoch_after(epoch);
@@ -90,10 +90,10 @@ fn a_publish_that_is_reverted_during_adoption_leaves_no_members() {
     let fixture = Fixture::new();
     sign_up_all(&fixture);
     fixture.publish(&format!("{DOCUMENTS}{SEGMENT_OF_ALL}"), DefinitionsVersion(2));
-    fixture.until("some have looked", || segment_size(&fixture) > 0);
+    fixture.until("some customers have adopted the documents", || segment_size(&fixture) > 0);
     fixture.publish(DOCUMENTS, DefinitionsVersion(3));
     until_adopted(&fixture, 3);
-    assert_eq!(segment_size(&fixture), 0, "nobody stays in a segment that is gone");
+    assert_eq!(segment_size(&fixture), 0, "a deleted segment has no members");
 }
 
 /// Publishes two segments with 60 members in total, and then a scheduled journey for both. Returns the number of

@@ -53,12 +53,6 @@ fn send_states(fixture: &Fixture, customer: &str) -> Vec<&'static str> {
     customer.sections().ledger.sends().iter().map(|send| send.state.name()).collect()
 }
 
-fn change_epoch(fixture: &Fixture) {
-    let old = fixture.shard.status().epoch;
-    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: old.0 + 1 });
-    fixture.until_epoch_after(old);
-}
-
 fn command(fixture: &Fixture, command: CustomerCommand) {
     fixture.wait(fixture.shard.command(CustomerId::new("ana").unwrap(), command)).unwrap();
 }
@@ -67,7 +61,7 @@ fn command(fixture: &Fixture, command: CustomerCommand) {
 fn an_attempt_outlives_its_epoch() {
     let fixture = Fixture::with(fast_retries(), DOCUMENTS);
     start_blocked_attempt(&fixture);
-    change_epoch(&fixture);
+    fixture.change_leader();
     check_sent_once(&fixture);
 }
 
@@ -76,10 +70,10 @@ fn an_attempt_that_ends_without_a_leader_is_settled_by_the_next_epoch() {
     let fixture = Fixture::with(fast_retries(), DOCUMENTS);
     start_blocked_attempt(&fixture);
     fixture.replica.set_leadership(ReplicaLeadership::Following { leader: None });
-    fixture.until("nobody decides", || !fixture.shard.status().leading);
+    fixture.until("the shard stops leading", || !fixture.shard.status().leading);
     fixture.courier.responding(true);
     sleep_briefly();
-    change_epoch(&fixture);
+    fixture.change_leader();
     check_sent_once(&fixture);
 }
 
@@ -98,14 +92,16 @@ fn a_busy_customer_receives_the_outcome_later() {
     let fixture = Fixture::with(ActorsConfig { customer_queue_max: 1, ..fast_retries() }, DOCUMENTS);
     start_blocked_attempt(&fixture);
     // The new epoch must load ana again. Blocking that read fills her mailbox.
-    change_epoch(&fixture);
+    fixture.change_leader();
     sleep_briefly();
     fixture.replica.pause_reads();
     let waiting = fixture.spawn_ingest(&[("ana", "m2"), ("ana", "m3"), ("ana", "m4"), ("ana", "m5")]);
     fixture.until("her mailbox is full", || fixture.observer.refused(ShardLimit::CustomerQueue) > 0);
     let refused = fixture.observer.refused(ShardLimit::CustomerQueue);
     fixture.courier.responding(true);
-    fixture.until("she cannot listen", || fixture.observer.refused(ShardLimit::CustomerQueue) > refused);
+    fixture.until("ana's full mailbox rejects the outcome", || {
+        fixture.observer.refused(ShardLimit::CustomerQueue) > refused
+    });
     fixture.replica.resume_reads();
     fixture.wait(waiting).unwrap();
     fixture.until_settled();
@@ -130,7 +126,7 @@ fn a_message_is_not_sent_again_because_the_next_step_panics() {
     fixture.publish_compiled(damaged);
     start_blocked_attempt(&fixture);
     check_sent_once(&fixture);
-    change_epoch(&fixture);
+    fixture.change_leader();
     check_sent_once(&fixture);
     fixture.publish(&split, DefinitionsVersion(3));
     fixture.ingest(&[("ana", "m2")]);
@@ -138,7 +134,7 @@ fn a_message_is_not_sent_again_because_the_next_step_panics() {
     let waiting = ana.sections().enrolments.live.values().map(|live| live.position.waiting.clone()).collect::<Vec<_>>();
     assert!(
         waiting.iter().all(|waiting| matches!(waiting, WaitState::Faulted { .. })),
-        "its own version is damaged: {waiting:?}"
+        "the enrolment stays on the damaged version: {waiting:?}"
     );
 }
 
@@ -182,10 +178,10 @@ fn a_delivery_pause_blocks_new_attempts_and_lets_running_ones_finish() {
     let fixture = Fixture::with(fast_retries(), DOCUMENTS);
     start_blocked_attempt(&fixture);
     let pause = fixture.wait(fixture.shard.pause_delivery(Duration::from_millis(20))).unwrap();
-    assert!(!pause.all_settled, "a provider takes its time");
+    assert!(!pause.all_settled, "the provider has not responded yet");
     assert!(
         matches!(fixture.ingest(&[("bob", "m1")])[..], [EventOutcome::Accepted(_)]),
-        "events are taken all the same"
+        "events are accepted during the pause"
     );
     let shard = fixture.shard.clone();
     let second = fixture.spawn(async move { shard.pause_delivery(Duration::from_mins(1)).await.unwrap() });
@@ -197,7 +193,7 @@ fn a_delivery_pause_blocks_new_attempts_and_lets_running_ones_finish() {
     assert_eq!(send_states(&fixture, "ana"), ["accepted"]);
     drop(pause);
     sleep_briefly();
-    assert_eq!(fixture.courier.log().len(), 1, "somebody still wants the rest");
+    assert_eq!(fixture.courier.log().len(), 1, "the second pause still blocks attempts");
     drop(second);
     fixture.until_attempts(2);
     fixture.until_settled();
@@ -208,7 +204,7 @@ fn an_attempt_that_fails_after_its_epoch_is_retried() {
     let fixture = Fixture::with(fast_retries(), DOCUMENTS);
     fixture.courier.next_outcomes([ProviderOutcome::RetryLater { reason: "busy".to_owned(), after: None }]);
     start_blocked_attempt(&fixture);
-    change_epoch(&fixture);
+    fixture.change_leader();
     fixture.courier.responding(true);
     let attempts = fixture.until_attempts(2);
     assert_eq!((attempts[0].send_id, attempts[1].attempt), (attempts[1].send_id, 2));
@@ -224,7 +220,7 @@ fn with_remote_attempt() -> (Fixture, Vec<UnsettledAttempt>) {
     start_blocked_attempt(&old_leader);
     for each in [&fixture, &old_leader] {
         each.replica.set_leadership(ReplicaLeadership::Following { leader: None });
-        each.until("somebody else leads", || !each.shard.status().leading);
+        each.until("the shard stops leading", || !each.shard.status().leading);
     }
     for batch in old_leader.replica.batches() {
         fixture.replica.write(&batch.writes);
@@ -232,7 +228,7 @@ fn with_remote_attempt() -> (Fixture, Vec<UnsettledAttempt>) {
     let epoch = Epoch(old_leader.shard.status().epoch.0 + 1);
     let unsettled = old_leader.wait(old_leader.shard.unsettled_attempts(epoch)).unwrap();
     old_leader.courier.responding(true);
-    old_leader.until("it has ended there", || {
+    old_leader.until("the old leader's attempt has finished", || {
         old_leader
             .wait(old_leader.shard.unsettled_attempts(epoch))
             .unwrap()
@@ -250,7 +246,7 @@ fn a_remote_attempt_is_awaited_and_not_repeated() {
     let (fixture, unsettled) = with_remote_attempt();
     assert!(matches!(unsettled[..], [UnsettledAttempt { end: None, .. }]), "{unsettled:?}");
     fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
-    fixture.until("it hears of the end", || fixture.other_replicas.query_count() >= 4);
+    fixture.until("the new leader has polled the outcome", || fixture.other_replicas.query_count() >= 4);
     fixture.until_settled();
     assert!(fixture.courier.log().is_empty());
     assert_eq!(send_states(&fixture, "ana"), ["accepted"]);
@@ -265,7 +261,7 @@ fn a_lost_remote_attempt_is_repeated() {
     fixture.other_replicas.respond_with([RemoteAttempts { attempts: unsettled, is_complete: true }, gone]);
     fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
     let attempts = fixture.until_attempts(1);
-    assert_eq!(attempts[0].attempt, 2, "the first may have gone out");
+    assert_eq!(attempts[0].attempt, 2, "the lost attempt counts, because it may have been delivered");
     fixture.until_settled();
 }
 
@@ -277,7 +273,7 @@ fn delivery_waits_for_the_other_replicas_to_respond() {
     fixture.other_replicas.respond_with([silent.clone(), silent, nothing]);
     let queries = fixture.other_replicas.query_count();
     fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
-    fixture.until("somebody is asked again", || fixture.other_replicas.query_count() > queries + 1);
+    fixture.until("the other replicas are queried again", || fixture.other_replicas.query_count() > queries + 1);
     assert!(fixture.courier.log().is_empty());
     fixture.until_attempts(1);
     assert!(fixture.other_replicas.query_count() > queries + 2);

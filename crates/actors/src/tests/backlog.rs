@@ -22,8 +22,8 @@ fn ingest_or_store(fixture: &Fixture, customer: &str, numbers: Range<usize>) -> 
     fixture.wait(fixture.shard.ingest(events, ParkedEventPolicy::Store))
 }
 
-fn are_accepted(answers: &[EventOutcome]) -> bool {
-    answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_)))
+fn are_accepted(results: &[EventOutcome]) -> bool {
+    results.iter().all(|result| matches!(result, EventOutcome::Accepted(_)))
 }
 
 /// Returns the id and time of each numbered event in the customer's history, oldest first.
@@ -52,7 +52,7 @@ fn stored_events_survive_a_leader_change_and_are_decided_once_in_order() {
     assert_eq!((decided_events(&fixture, "ana").len(), decided_events(&fixture, "bob").len()), (0, 1));
     assert!(
         matches!(trigger_panic(&fixture, "ana", "r4"), EventOutcome::Retry { .. }),
-        "who can wait overtakes nobody"
+        "an event that can be retried must not overtake stored events"
     );
 
     resume(&fixture, "ana").unwrap();

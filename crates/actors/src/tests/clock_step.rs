@@ -26,8 +26,8 @@ fn advance(fixture: &Fixture, to: &str) -> tokio::task::JoinHandle<bool> {
 }
 
 fn sign_up_many(fixture: &Fixture, count: usize) {
-    let customer: Vec<String> = (0..count).map(|number| format!("c{number:03}")).collect();
-    let events: Vec<(&str, &str)> = customer.iter().map(|customer| (customer.as_str(), "m1")).collect();
+    let customers: Vec<String> = (0..count).map(|number| format!("c{number:03}")).collect();
+    let events: Vec<(&str, &str)> = customers.iter().map(|customer| (customer.as_str(), "m1")).collect();
     fixture.ingest(&events);
 }
 
@@ -42,7 +42,7 @@ fn timers_fire_at_their_due_time_during_a_step() {
     assert!(fixture.wait(advance(&fixture, to)).unwrap());
     assert_eq!(fixture.courier.log().len(), 2);
     let second = fixture.replica.batches().into_iter().find(|batch| batch.at > begun).unwrap();
-    assert_eq!(second.at, armed[0].0, "it was decided at its instant, not when the walk arrived");
+    assert_eq!(second.at, armed[0].0, "the batch has the timer's due time, not the step's target");
 }
 
 #[test]
@@ -52,8 +52,8 @@ fn events_are_refused_while_the_clock_is_stepped() {
     fixture.ingest(&[("ana", "m1")]);
     fixture.until_attempts(1);
     let step = advance(&fixture, "2024-03-01T00:00:00Z");
-    fixture.until("the walk begins", || fixture.ingest(&[("bob", "m1")]) == [retry(RetryReason::ClockStepping)]);
-    assert!(!fixture.wait(advance(&fixture, "2024-03-01T00:00:00Z")).unwrap(), "one walk at a time");
+    fixture.until("the clock step begins", || fixture.ingest(&[("bob", "m1")]) == [retry(RetryReason::ClockStepping)]);
+    assert!(!fixture.wait(advance(&fixture, "2024-03-01T00:00:00Z")).unwrap(), "a second clock step is rejected");
     fixture.courier.responding(true);
     assert!(fixture.wait(step).unwrap());
     assert!(matches!(fixture.ingest(&[("cid", "m1")])[..], [EventOutcome::Accepted(_)]));
@@ -144,7 +144,7 @@ fn a_throttled_attempt_from_before_a_step_is_retried_during_it() {
     fixture.ingest(&[("ana", "m1")]);
     fixture.until_attempts(1);
     let step = advance(&fixture, "2024-01-08T10:00:00Z");
-    fixture.until("the walk begins", || fixture.ingest(&[("bob", "m1")]) == [retry(RetryReason::ClockStepping)]);
+    fixture.until("the clock step begins", || fixture.ingest(&[("bob", "m1")]) == [retry(RetryReason::ClockStepping)]);
     fixture.courier.responding(true);
     assert!(fixture.wait(step).unwrap());
     let ana = fixture.stored_customer("ana").unwrap();

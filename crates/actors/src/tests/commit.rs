@@ -1,6 +1,6 @@
 //! Tests that a decision has no effect before its batch is applied, and none at all if the batch fails. A *permit* is
-//! the decision that allows a delivery attempt. An *epoch* is one activation of the shard, which is also its first
-//! proposal.
+//! the decision that allows a delivery attempt. An *epoch* is one activation of the shard by a leader. The activation
+//! is a log entry too, so `proposals()` is 1 before the first batch.
 //!
 //! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
 //! given as (customer, event id), whose journey sends one message immediately and another after a day.
@@ -77,12 +77,12 @@ fn a_refused_batch_and_later_ones_get_retry_and_the_next_epoch_accepts_them() {
     assert!(fixture.replica.batches().is_empty() && fixture.courier.log().is_empty());
 
     fixture.until_epoch_after(first);
-    let answers = fixture.ingest(&[("ana", "m1"), ("bob", "m2")]);
+    let results = fixture.ingest(&[("ana", "m1"), ("bob", "m2")]);
     assert!(
-        answers
+        results
             .iter()
-            .all(|answer| matches!(answer, EventOutcome::Accepted(accepted) if accepted.position.epoch > first)),
-        "{answers:?}"
+            .all(|result| matches!(result, EventOutcome::Accepted(accepted) if accepted.position.epoch > first)),
+        "{results:?}"
     );
 }
 

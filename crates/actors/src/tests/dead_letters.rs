@@ -16,8 +16,8 @@ use crate::ShardLimit;
 fn a_decision_that_panics_becomes_a_dead_letter() {
     let fixture = damaged_fixture();
     let trigger_panic = || fixture.ingest_all(vec![named_event("ana", "risk", "Risk Taken")]);
-    let answers = trigger_panic();
-    let EventOutcome::Rejected { reason, .. } = &answers[0] else { panic!("{answers:?}") };
+    let results = trigger_panic();
+    let EventOutcome::Rejected { reason, .. } = &results[0] else { panic!("{results:?}") };
     assert_eq!(reason.code, ReasonCode::Internal);
     assert!(reason.detail.contains("dead letter"), "{}", reason.detail);
     assert!(matches!(fixture.ingest(&[("bob", "m1")])[..], [EventOutcome::Accepted(_)]));
@@ -38,7 +38,7 @@ fn new_rules_that_read_a_long_history_reject_no_event() {
         )
     };
     fixture.publish(&(0..60).map(segment).collect::<Vec<_>>().join("---\n"), DefinitionsVersion(2));
-    let answers = fixture.ingest(&[("ana", "first"), ("bob", "m1"), ("ana", "second")]);
-    assert!(answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))), "{answers:?}");
+    let results = fixture.ingest(&[("ana", "first"), ("bob", "m1"), ("ana", "second")]);
+    assert!(results.iter().all(|result| matches!(result, EventOutcome::Accepted(_))), "{results:?}");
     assert_eq!(fixture.observer.refused(ShardLimit::DecisionBudget), 0);
 }

@@ -21,24 +21,16 @@ use crate::shard::{RETRY_DURING_TRANSFER, retry};
 
 const NEXT_DAY: &str = "2024-01-09T09:00:01Z";
 
-/// Ends the epoch and waits for the next one.
-#[track_caller]
-fn change_epoch(fixture: &Fixture) {
-    let old = fixture.shard.status().epoch;
-    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: old.0 + 1 });
-    fixture.until_epoch_after(old);
-}
-
 #[test]
 fn a_timer_fires_once_whatever_the_epoch() {
     let fixture = Fixture::new();
     fixture.ingest(&[("ana", "m1")]);
     fixture.until_settled();
-    change_epoch(&fixture);
+    fixture.change_leader();
     fixture.clock.step_to(NEXT_DAY);
     fixture.until_attempts(2);
     fixture.until_settled();
-    change_epoch(&fixture);
+    fixture.change_leader();
     sleep_briefly();
     let sends = fixture.courier.log();
     assert_eq!(sends.len(), 2, "{sends:?}");
@@ -91,7 +83,10 @@ fn without_leadership_every_call_is_answered() {
     assert_eq!(fixture.wait(queued).unwrap(), vec![retry(RetryReason::NoLeader); 2]);
     assert_eq!(fixture.ingest(&[("dan", "m4")]), [retry(RetryReason::NoLeader)]);
     fixture.replica.resume_applying();
-    assert!(matches!(fixture.wait(in_flight).unwrap()[..], [EventOutcome::Accepted(_)]), "it was applied all the same");
+    assert!(
+        matches!(fixture.wait(in_flight).unwrap()[..], [EventOutcome::Accepted(_)]),
+        "the proposed batch is still applied"
+    );
 }
 
 #[test]
@@ -99,9 +94,9 @@ fn a_command_that_waits_in_its_customers_mailbox_is_answered_when_the_epoch_ends
     let fixture = Fixture::new();
     // The call races with the leadership change, so some commands are still undecided when the epoch ends.
     for round in 0..30 {
-        let customer: Vec<String> = (0..20).map(|number| format!("c{round}-{number}")).collect();
+        let customers: Vec<String> = (0..20).map(|number| format!("c{round}-{number}")).collect();
         let events: Vec<(&str, &str)> =
-            customer.iter().map(|customer| (customer.as_str(), customer.as_str())).collect();
+            customers.iter().map(|customer| (customer.as_str(), customer.as_str())).collect();
         let call = fixture.spawn_ingest(&events);
         fixture.replica.set_leadership(ReplicaLeadership::Leading { term: round + 2 });
         assert_eq!(fixture.wait(call).unwrap().len(), 20);
@@ -130,7 +125,7 @@ fn throttled_tries_do_not_count_towards_the_attempt_limit() {
     fixture.courier.next_outcomes(std::iter::repeat_with(throttled).take(5));
     fixture.ingest(&[("ana", "m1")]);
     let attempts = fixture.until_attempts(6);
-    assert!(attempts.iter().all(|attempt| attempt.attempt == 1), "none was made before the last");
+    assert!(attempts.iter().all(|attempt| attempt.attempt == 1), "throttled tries keep the attempt number");
     fixture.until_settled();
     let ana = fixture.stored_customer("ana").unwrap();
     let states: Vec<&str> = ana.sections().ledger.sends().iter().map(|send| send.state.name()).collect();
@@ -140,10 +135,10 @@ fn throttled_tries_do_not_count_towards_the_attempt_limit() {
 #[test]
 fn a_send_waits_while_its_version_cannot_be_loaded() {
     let fixture = Fixture::with(ActorsConfig { attempts_max: 3, ..config() }, DOCUMENTS);
-    *fixture.templates.errors.lock().unwrap() = vec![RenderError::UnknownVersion { version: DefinitionsVersion(1) }; 5];
+    *fixture.services.errors.lock().unwrap() = vec![RenderError::UnknownVersion { version: DefinitionsVersion(1) }; 5];
     fixture.ingest(&[("ana", "m1")]);
     assert_eq!(fixture.until_attempts(1)[0].attempt, 1);
-    assert!(fixture.templates.errors.lock().unwrap().is_empty());
+    assert!(fixture.services.errors.lock().unwrap().is_empty());
 }
 
 #[test]
@@ -188,7 +183,7 @@ fn nothing_is_tried_again_while_leadership_is_transferred() {
     fixture.courier.next_outcomes([ProviderOutcome::RetryLater { reason: "busy".to_owned(), after: None }]);
     let proposals = fixture.replica.proposals();
     fixture.ingest(&[("ana", "m1")]);
-    fixture.until("the outcome is noted", || fixture.replica.proposals() >= proposals + 2);
+    fixture.until("the outcome is proposed", || fixture.replica.proposals() >= proposals + 2);
     fixture.courier.responding(false);
     let transfer = async {
         let proposals = fixture.replica.proposals();
@@ -209,7 +204,7 @@ fn losing_leadership_frees_the_memory_of_active_customers() {
     fixture.ingest(&events);
     fixture.until_settled();
     let all_is_free = || MemoryShare::for_standby(Arc::clone(&fixture.memory)).report_usage(MEMORY) == 0;
-    fixture.until("they take some", || !all_is_free());
+    fixture.until("the customers use memory", || !all_is_free());
     fixture.replica.set_leadership(ReplicaLeadership::Following { leader: None });
-    fixture.until("they take none", all_is_free);
+    fixture.until("their memory is freed", all_is_free);
 }

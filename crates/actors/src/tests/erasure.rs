@@ -8,7 +8,6 @@
 //! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
 //! given as (customer, event id), whose journey sends one message immediately and another after a day.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use baton_customer::{CustomerCommand, MergeCause, MergeClaim, MergeStep};
@@ -23,6 +22,7 @@ use baton_ports::erasure::ErasureIds;
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
 use baton_ports::replica::ReplicaLeadership;
 use baton_shard_protocol::entry::{RowBatch, RowWrite};
+use baton_storage::records::kinds::RowKind;
 use baton_storage::records::{self, erasures};
 use futures::future::join;
 
@@ -59,10 +59,20 @@ const NEXT_DAY: &str = "2024-01-09T09:00:01Z";
 
 /// The kinds of rows (first byte of the key) that an erasure deletes: the customer's state, history, pending work and
 /// index entries. Provider ids and statistics are not among them.
-const REMOVED_KINDS: [u8; 12] = [0x10, 0x11, 0x12, 0x14, 0x20, 0x21, 0x22, 0x23, 0x30, 0x31, 0x34, 0x37];
-
-/// The kind of the row that records an erasure in progress.
-const PENDING_KIND: u8 = 0x23;
+const REMOVED_KINDS: [RowKind; 12] = [
+    RowKind::Customer,
+    RowKind::Decision,
+    RowKind::RenderInputs,
+    RowKind::State,
+    RowKind::Timer,
+    RowKind::Outbox,
+    RowKind::Backlog,
+    RowKind::PendingErasure,
+    RowKind::Member,
+    RowKind::Approval,
+    RowKind::Address,
+    RowKind::Attention,
+];
 
 fn id(customer: &str) -> CustomerId {
     CustomerId::new(customer).unwrap()
@@ -102,8 +112,8 @@ fn erase_during(fixture: &Fixture, meanwhile: impl Future<Output = ()>) -> Resul
 /// Ingests events, and checks that all are accepted.
 #[track_caller]
 fn accept(fixture: &Fixture, events: Vec<IngestEvent>) {
-    let answers = fixture.wait(fixture.shard.ingest(events, ParkedEventPolicy::Store));
-    assert!(answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))), "{answers:?}");
+    let results = fixture.wait(fixture.shard.ingest(events, ParkedEventPolicy::Store));
+    assert!(results.iter().all(|result| matches!(result, EventOutcome::Accepted(_))), "{results:?}");
 }
 
 fn become_follower(fixture: &Fixture) {
@@ -125,26 +135,32 @@ fn apply(fixture: &Fixture, batches: &[RowBatch]) {
     }
 }
 
+fn kind_of(key: &[u8]) -> RowKind {
+    RowKind::from_key(key).unwrap()
+}
+
 fn contains_id(bytes: &[u8], customer: &str) -> bool {
     bytes.windows(customer.len()).any(|part| part == customer.as_bytes())
 }
 
 /// Returns those [`REMOVED_KINDS`] that have a row whose key or value contains the customer's id.
-fn stored_kinds(fixture: &Fixture, customer: &str) -> BTreeSet<u8> {
-    let rows = fixture.replica.rows().0.into_iter();
+fn stored_kinds(fixture: &Fixture, customer: &str) -> Vec<RowKind> {
+    let rows = fixture.replica.rows().into_iter();
     let naming = rows.filter(|(key, value)| contains_id(key, customer) || contains_id(value, customer));
-    naming.map(|(key, _)| key[0]).filter(|kind| REMOVED_KINDS.contains(kind)).collect()
+    let found: Vec<_> = naming.filter_map(|(key, _)| RowKind::from_key(&key)).collect();
+    REMOVED_KINDS.into_iter().filter(|kind| found.contains(kind)).collect()
 }
 
 /// Returns the kinds of the rows that contain the customer's id and were written (not deleted) after the first
 /// `earlier_batches` batches.
-fn written_kinds(fixture: &Fixture, earlier_batches: usize, customer: &str) -> BTreeSet<u8> {
+fn written_kinds(fixture: &Fixture, earlier_batches: usize, customer: &str) -> Vec<RowKind> {
     let writes = fixture.replica.batches().into_iter().skip(earlier_batches).flat_map(|batch| batch.writes);
     let kind = |RowWrite { key, value }| {
         let value = value?;
-        (contains_id(&key, customer) || contains_id(&value, customer)).then(|| key[0])
+        (contains_id(&key, customer) || contains_id(&value, customer)).then(|| kind_of(&key))
     };
-    writes.filter_map(kind).collect()
+    let found: Vec<_> = writes.filter_map(kind).collect();
+    RowKind::ALL.iter().copied().filter(|kind| found.contains(kind)).collect()
 }
 
 /// Waits until the customer's rows are gone and their events are rejected. No event may be accepted before that.
@@ -172,7 +188,20 @@ fn long_history(documents: &str) -> Vec<RowBatch> {
     for start in (0..1_100).step_by(50) {
         accept(&fixture, (start..start + 50).map(|number| named_event(FINN, &format!("s{number}"), "Seen")).collect());
     }
-    assert_eq!(Vec::from_iter(stored_kinds(&fixture, FINN)), [0x10, 0x11, 0x12, 0x14, 0x20, 0x21, 0x30, 0x31, 0x34]);
+    assert_eq!(
+        stored_kinds(&fixture, FINN),
+        [
+            RowKind::Customer,
+            RowKind::Decision,
+            RowKind::RenderInputs,
+            RowKind::State,
+            RowKind::Timer,
+            RowKind::Outbox,
+            RowKind::Member,
+            RowKind::Approval,
+            RowKind::Address
+        ]
+    );
     fixture.replica.batches()
 }
 
@@ -198,8 +227,8 @@ fn the_next_leader_completes_an_erasure_whichever_batch_was_the_last() {
             .replica
             .inject_faults(std::iter::repeat_n(BatchFault::Healthy, before).chain([BatchFault::AppliedUnconfirmed]));
         let make_everything_due = async {
-            let answers = fixture.shard.ingest(vec![sign_up(FINN, "m3")], ParkedEventPolicy::Store).await;
-            assert_eq!(answers, [retry(RetryReason::CustomerBusy)]);
+            let results = fixture.shard.ingest(vec![sign_up(FINN, "m3")], ParkedEventPolicy::Store).await;
+            assert_eq!(results, [retry(RetryReason::CustomerBusy)]);
             fixture.clock.step_to(NEXT_DAY);
             drop(pause);
         };
@@ -210,13 +239,15 @@ fn the_next_leader_completes_an_erasure_whichever_batch_was_the_last() {
         let batches = fixture.replica.batches();
         let interrupted: Vec<_> = batches[earlier_batches..].iter().filter(|batch| batch.epoch == epoch).collect();
         assert_eq!(interrupted.len(), before + 1, "after {step}");
-        let was_complete =
-            interrupted[before].writes.iter().any(|row| row.key[0] == PENDING_KIND && row.value.is_none());
+        let was_complete = interrupted[before]
+            .writes
+            .iter()
+            .any(|row| kind_of(&row.key) == RowKind::PendingErasure && row.value.is_none());
         assert_eq!(was_complete, before + 1 == STEPS.len(), "after {step}");
         // A delivery attempt or a fired timer would have written a history row.
         let written =
             written_kinds(&fixture, earlier_batches, FINN).into_iter().filter(|kind| REMOVED_KINDS.contains(kind));
-        assert_eq!(written.collect::<Vec<_>>(), [PENDING_KIND], "after {step}");
+        assert_eq!(written.collect::<Vec<_>>(), [RowKind::PendingErasure], "after {step}");
         assert!(fixture.courier.log().is_empty(), "after {step}");
         check_counts(&fixture);
     }
@@ -239,7 +270,10 @@ fn an_expiry_spares_a_customer_who_has_become_active_since_the_scan() {
     let expiring = fixture.shard.erase(id(FINN), None, Tombstone { expiry, ..tombstone(FINN) });
     assert_eq!(fixture.wait(join(expiring, requested)), (Ok(()), Err(CommandError::Retry(RetryReason::CustomerBusy))));
     let after = stored_kinds(&fixture, FINN);
-    assert!(after.contains(&0x10) && !after.contains(&PENDING_KIND), "{before:?} became {after:?}");
+    assert!(
+        after.contains(&RowKind::Customer) && !after.contains(&RowKind::PendingErasure),
+        "{before:?} became {after:?}"
+    );
     accept(&fixture, vec![named_event(FINN, "m2", "Seen")]);
 }
 
@@ -256,9 +290,9 @@ fn an_erasure_is_refused_for_an_id_that_has_become_an_alias() {
 
     fixture.replica.pause_applying();
     let meanwhile = async {
-        let answer = erase(None).await;
+        let result = erase(None).await;
         fixture.replica.resume_applying();
-        answer
+        result
     };
     assert_eq!(fixture.wait(join(fixture.shard.command(id(FINN), seal), meanwhile)).1, refused);
     assert_eq!(fixture.wait(erase(None)), refused);
@@ -281,7 +315,8 @@ fn a_parked_customer_is_erased_with_their_stored_events() {
         let fixture = damaged_fixture();
         park(&fixture, FINN);
         accept(&fixture, vec![named_event(FINN, "s1", "Seen"), named_event(FINN, "s2", "Seen")]);
-        assert!(stored_kinds(&fixture, FINN).is_superset(&BTreeSet::from([0x22, 0x37])));
+        let stored = stored_kinds(&fixture, FINN);
+        assert!(stored.contains(&RowKind::Backlog) && stored.contains(&RowKind::Attention), "{stored:?}");
         if is_found_at_activation {
             become_follower(&fixture);
             fixture.replica.write(&[erasures::pending_write(&id(FINN), &tombstone(FINN))]);
@@ -295,7 +330,6 @@ fn a_parked_customer_is_erased_with_their_stored_events() {
 
 #[test]
 fn an_outcome_that_arrives_after_the_erasure_writes_no_row() {
-    const PROVIDER_ID_KIND: u8 = 0x35;
     let fixture = Fixture::new();
     fixture.courier.responding(false);
     fixture
@@ -309,10 +343,10 @@ fn an_outcome_that_arrives_after_the_erasure_writes_no_row() {
     fixture.courier.responding(true);
     assert!(fixture.wait(fixture.shard.pause_delivery(Duration::from_mins(1))).unwrap().all_settled);
     assert!(
-        written_kinds(&fixture, earlier_batches, "bob").contains(&PROVIDER_ID_KIND),
+        written_kinds(&fixture, earlier_batches, "bob").contains(&RowKind::ProviderId),
         "an outcome usually writes a provider id"
     );
-    assert_eq!(written_kinds(&fixture, earlier_batches, FINN), BTreeSet::new());
+    assert_eq!(written_kinds(&fixture, earlier_batches, FINN), []);
     until_erased(&fixture);
 }
 

@@ -88,7 +88,7 @@ pub(super) struct Fixture {
     pub(super) observer: Arc<CountingObserver>,
     pub(super) memory: Arc<CustomerMemory>,
     pub(super) other_replicas: Arc<FakeOtherReplicas>,
-    pub(super) templates: Arc<FakeServices>,
+    pub(super) services: Arc<FakeServices>,
 }
 
 impl Fixture {
@@ -114,7 +114,7 @@ impl Fixture {
         replica.write(&[records::gauge_coverage_write(Some(records::GaugeCoverage::Complete))]);
         replica.write(&[records::converted_write()]);
         let other_replicas = Arc::<FakeOtherReplicas>::default();
-        let templates = Arc::<FakeServices>::default();
+        let services = Arc::<FakeServices>::default();
         let runtime = Runtime::new().unwrap();
         let arbiters = Arbiters::start(1).unwrap();
         let clock = Arc::new(StepClock { now: Mutex::new(START.parse().unwrap()), started: Instant::now() });
@@ -137,12 +137,12 @@ impl Fixture {
             replica: replica.clone(),
             other_replicas: other_replicas.clone(),
             clock: clock.clone(),
-            renderer: templates.clone(),
-            items: templates.clone(),
-            links: templates.clone(),
-            erasure_ids: templates.clone(),
+            renderer: services.clone(),
+            items: services.clone(),
+            links: services.clone(),
+            erasure_ids: services.clone(),
             merges: tokio::sync::mpsc::channel(1).0,
-            budgets: templates.clone(),
+            budgets: services.clone(),
             courier: Arc::new(CourierAdapter(courier.clone())),
             library: library.clone(),
             settings: Arc::clone(&settings),
@@ -165,7 +165,7 @@ impl Fixture {
             observer,
             memory,
             other_replicas,
-            templates,
+            services,
         };
         fixture.until("the shard decides", || fixture.shard.status().leading);
         fixture
@@ -191,14 +191,14 @@ impl Fixture {
     /// Blocks on a future, and panics after the timeout.
     #[track_caller]
     pub(super) fn wait<F: Future>(&self, future: F) -> F::Output {
-        self.runtime.block_on(async { tokio::time::timeout(self.timeout, future).await }).expect("it comes to an end")
+        self.runtime.block_on(async { tokio::time::timeout(self.timeout, future).await }).expect("the future timed out")
     }
 
     /// Transfers leadership, without waiting for attempts.
     #[track_caller]
     pub(super) fn transfer_leadership<T>(&self, transfer: impl Future<Output = T>) -> Option<T> {
-        let rest = self.wait(self.shard.pause_delivery(Duration::ZERO)).expect("the shard listens");
-        self.wait(self.shard.transfer_leadership(rest, transfer))
+        let pause = self.wait(self.shard.pause_delivery(Duration::ZERO)).expect("the shard handles the pause request");
+        self.wait(self.shard.transfer_leadership(pause, transfer))
     }
 
     /// Runs a future in the background.
@@ -211,7 +211,7 @@ impl Fixture {
     pub(super) fn until(&self, description: &str, condition: impl Fn() -> bool) {
         let deadline = Instant::now() + self.timeout;
         while !condition() {
-            assert!(Instant::now() < deadline, "{description}: it did not come to that");
+            assert!(Instant::now() < deadline, "timed out waiting until: {description}");
             std::thread::sleep(Duration::from_millis(2));
         }
     }
@@ -506,7 +506,7 @@ impl Budgets for FakeServices {
     }
 
     fn refund<'a>(&'a self, _: &'a BudgetCharge) -> BoxFuture<'a, ()> {
-        unreachable!("nothing was taken")
+        unreachable!("no budget was reserved")
     }
 }
 

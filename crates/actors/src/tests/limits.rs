@@ -23,18 +23,18 @@ fn a_full_customer_queue_affects_only_that_customer() {
     let ids: Vec<String> = (0..20).map(|number| format!("m{number}")).collect();
     let mut events: Vec<(&str, &str)> = ids.iter().map(|id| ("hot", id.as_str())).collect();
     events.push(("calm", "m1"));
-    let answers = fixture.ingest(&events);
-    let accepted = answers.iter().take_while(|answer| matches!(answer, EventOutcome::Accepted(_))).count();
-    assert!((4..=5).contains(&accepted), "{answers:?}");
-    assert_eq!(answers[accepted], retry(RetryReason::CustomerBusy));
-    assert!(answers[accepted + 1..20].iter().all(|answer| *answer == retry(RetryReason::Predecessor)));
-    assert!(matches!(answers[20], EventOutcome::Accepted(_)));
+    let results = fixture.ingest(&events);
+    let accepted = results.iter().take_while(|result| matches!(result, EventOutcome::Accepted(_))).count();
+    assert!((4..=5).contains(&accepted), "{results:?}");
+    assert_eq!(results[accepted], retry(RetryReason::CustomerBusy));
+    assert!(results[accepted + 1..20].iter().all(|result| *result == retry(RetryReason::Predecessor)));
+    assert!(matches!(results[20], EventOutcome::Accepted(_)));
     assert_eq!(fixture.observer.refused(ShardLimit::CustomerQueue), 1);
     // All remaining events are accepted when they are sent again in order.
     let mut sent = accepted;
     while sent < 20 {
         let again = fixture.ingest(&events[sent..20]);
-        sent += again.iter().filter(|answer| matches!(answer, EventOutcome::Accepted(_))).count();
+        sent += again.iter().filter(|result| matches!(result, EventOutcome::Accepted(_))).count();
     }
 }
 
@@ -43,8 +43,8 @@ fn a_new_customer_accepts_many_events_in_the_first_call() {
     let fixture = Fixture::new();
     let ids: Vec<String> = (0..40).map(|number| format!("m{number}")).collect();
     let events: Vec<(&str, &str)> = ids.iter().map(|id| ("ana", id.as_str())).collect();
-    let answers = fixture.ingest(&events);
-    assert!(answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))), "{answers:?}");
+    let results = fixture.ingest(&events);
+    assert!(results.iter().all(|result| matches!(result, EventOutcome::Accepted(_))), "{results:?}");
 }
 
 #[test]
@@ -64,10 +64,10 @@ fn a_timer_of_a_busy_customer_fires_later_and_blocks_no_others() {
     // Only bob is in memory. Blocking reads keeps ana loading, so her mailbox fills up.
     fixture.replica.pause_reads();
     let waiting = fixture.spawn_ingest(&[("ana", "m2"), ("ana", "m3"), ("ana", "m4"), ("ana", "m5"), ("ana", "m6")]);
-    fixture.until("ana is full", || fixture.observer.refused(ShardLimit::CustomerQueue) == 1);
+    fixture.until("ana's mailbox is full", || fixture.observer.refused(ShardLimit::CustomerQueue) == 1);
     fixture.clock.step_to("2024-01-09T09:00:00.001Z");
-    fixture.until("her wake is refused", || fixture.observer.refused(ShardLimit::CustomerQueue) >= 2);
-    assert!(matches!(fixture.ingest(&[("bob", "m2")])[..], [EventOutcome::Accepted(_)]), "the shard goes on");
+    fixture.until("her timer's command is rejected", || fixture.observer.refused(ShardLimit::CustomerQueue) >= 2);
+    assert!(matches!(fixture.ingest(&[("bob", "m2")])[..], [EventOutcome::Accepted(_)]), "other customers continue");
     fixture.replica.resume_reads();
     fixture.wait(waiting).unwrap();
     fixture.until("the timer fires", || {
@@ -83,10 +83,10 @@ fn a_full_shard_refuses_the_call() {
     fixture.replica.pause_applying();
     let accepted = fixture.spawn_ingest(&[("ana", "m1"), ("bob", "m1")]);
     // On a slow machine, each event gets its own batch.
-    fixture.until("they are proposed", || fixture.replica.proposals() >= 2);
+    fixture.until("a batch is proposed", || fixture.replica.proposals() >= 2);
     assert_eq!(fixture.ingest(&[("cid", "m1")]), [retry(RetryReason::ShardBusy)]);
     fixture.replica.resume_applying();
-    assert!(fixture.wait(accepted).unwrap().iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))));
+    assert!(fixture.wait(accepted).unwrap().iter().all(|result| matches!(result, EventOutcome::Accepted(_))));
 }
 
 /// Returns a shard that allows one command in flight, and a call that occupies it until the replica resumes applying.
@@ -98,7 +98,7 @@ fn busy_shard_with(config: &ActorsConfig) -> (Fixture, JoinHandle<Vec<EventOutco
     let fixture = Fixture::with(ActorsConfig { commands_in_flight_max: 1, ..config.clone() }, DOCUMENTS);
     fixture.replica.pause_applying();
     let accepted = fixture.spawn_ingest(&[("ana", "m1")]);
-    fixture.until("she is proposed", || fixture.replica.proposals() == 2);
+    fixture.until("ana's event is proposed", || fixture.replica.proposals() == 2);
     (fixture, accepted)
 }
 
@@ -109,15 +109,15 @@ fn queued_calls_start_in_order() {
         let events = customers.iter().map(|customer| sign_up(customer, "m1")).collect();
         Box::pin(fixture.shard.ingest(events, ParkedEventPolicy::Retry))
     });
-    assert!(waiting.iter_mut().all(|call| call.now_or_never().is_none()), "they are in flight in this order");
+    assert!(waiting.iter_mut().all(|call| call.now_or_never().is_none()), "the first poll submits each call, in order");
     // Two housekeeping ticks.
     std::thread::sleep(Duration::from_millis(1_100));
-    assert_eq!(fixture.shard.status().active_customers, 1, "nobody else has begun");
+    assert_eq!(fixture.shard.status().active_customers, 1, "the queued calls have not started");
     fixture.replica.resume_applying();
-    let mut answers = fixture.wait(accepted).unwrap();
-    answers.extend(waiting.into_iter().flat_map(|call| fixture.wait(call)));
-    let [first, second, third, fourth, repeat] = &answers[..] else { panic!("{answers:?}") };
-    let accepted = [first, second, third, fourth].map(|answer| match answer {
+    let mut results = fixture.wait(accepted).unwrap();
+    results.extend(waiting.into_iter().flat_map(|call| fixture.wait(call)));
+    let [first, second, third, fourth, repeat] = &results[..] else { panic!("{results:?}") };
+    let accepted = [first, second, third, fourth].map(|result| match result {
         EventOutcome::Accepted(accepted) => accepted.position.seq,
         other => panic!("{other:?}"),
     });
@@ -136,15 +136,15 @@ fn small_calls_overtake_a_large_one_unless_they_share_a_customer() {
                 .ingest(customers.iter().map(|customer| sign_up(customer, "m1")).collect(), ParkedEventPolicy::Retry),
         )
     });
-    assert!(calls.iter_mut().all(|call| call.now_or_never().is_none()), "they are in flight in this order");
-    fixture.until("one has passed", || fixture.shard.status().active_customers >= 2);
+    assert!(calls.iter_mut().all(|call| call.now_or_never().is_none()), "the first poll submits each call, in order");
+    fixture.until("one call has overtaken the queue", || fixture.shard.status().active_customers >= 2);
     assert_eq!(fixture.shard.status().active_customers, 2);
     fixture.replica.resume_applying();
-    let [large, same_customer, passed, _] = calls.map(|call| fixture.wait(call).remove(0));
-    let (EventOutcome::Accepted(large), EventOutcome::Accepted(passed)) = (large, passed) else {
-        panic!("both are taken")
+    let [large, same_customer, overtaking, _] = calls.map(|call| fixture.wait(call).remove(0));
+    let (EventOutcome::Accepted(large), EventOutcome::Accepted(overtaking)) = (large, overtaking) else {
+        panic!("both calls should be accepted")
     };
-    assert!(passed.position.seq < large.position.seq);
+    assert!(overtaking.position.seq < large.position.seq);
     assert_eq!(same_customer, EventOutcome::Duplicate);
 }
 
@@ -164,8 +164,8 @@ fn queued_calls_get_retry_when_leadership_is_lost() {
     let mut waiting = Box::pin(fixture.shard.ingest(vec![sign_up("bob", "m1")], ParkedEventPolicy::Retry));
     assert_eq!((&mut waiting).now_or_never(), None);
     fixture.replica.set_leadership(ReplicaLeadership::Following { leader: None });
-    let answers = fixture.wait(waiting);
-    assert!(matches!(answers[..], [EventOutcome::Retry { reason: RetryReason::NoLeader, .. }]), "{answers:?}");
+    let results = fixture.wait(waiting);
+    assert!(matches!(results[..], [EventOutcome::Retry { reason: RetryReason::NoLeader, .. }]), "{results:?}");
 }
 
 #[test]
@@ -187,10 +187,10 @@ fn only_idle_customers_are_evicted_and_they_reload_unchanged() {
     let call = fixture.spawn_ingest(&[("ana", "m1")]);
     // Two housekeeping ticks.
     std::thread::sleep(Duration::from_millis(1_100));
-    assert_eq!(fixture.shard.status().active_customers, 1, "its decision is in flight");
+    assert_eq!(fixture.shard.status().active_customers, 1, "ana's decision is in flight");
     fixture.replica.resume_applying();
     fixture.wait(call).unwrap();
-    fixture.until("it is evicted", || fixture.shard.status().active_customers == 0);
+    fixture.until("ana is evicted", || fixture.shard.status().active_customers == 0);
     assert_eq!(fixture.ingest(&[("ana", "m1")]), [EventOutcome::Duplicate]);
     assert_eq!(fixture.courier.log().len(), 1);
 }
@@ -211,10 +211,10 @@ fn a_rule_sees_the_whole_history_of_a_customer_in_memory() {
     for number in 0..100 {
         fixture.ingest_all(vec![paid(number)]);
     }
-    assert_eq!(fixture.observer.read_count(), 1, "she has stayed");
+    assert_eq!(fixture.observer.read_count(), 1, "ana has stayed in memory");
     for known in [0, 50] {
         assert_eq!(fixture.ingest_all(vec![paid(known)]), [EventOutcome::Duplicate]);
-        assert_eq!(fixture.observer.read_count(), 2, "older events are read once, and stay then");
+        assert_eq!(fixture.observer.read_count(), 2, "older events are read once and then kept");
     }
     let left = fixture.ingest_all(vec![named_event("ana", "last", "Left"), paid(1)]);
     assert!(matches!(left[..], [EventOutcome::Accepted(_), EventOutcome::Duplicate]), "{left:?}");
@@ -227,13 +227,13 @@ fn a_rule_sees_the_whole_history_of_a_customer_in_memory() {
 fn a_rule_sees_the_whole_history_of_a_reloaded_customer() {
     let documents = format!("{DOCUMENTS}{PAID_OFTEN}");
     let fixture = Fixture::with(ActorsConfig { idle_max: Duration::ZERO, ..config() }, &documents);
-    let is_evicted = || fixture.until("it is evicted", || fixture.shard.status().active_customers == 0);
+    let until_evicted = || fixture.until("ana is evicted", || fixture.shard.status().active_customers == 0);
     for first in (0..100).step_by(20) {
         fixture.ingest_all((first..first + 20).map(paid).collect());
-        is_evicted();
+        until_evicted();
     }
     assert_eq!(fixture.ingest_all(vec![paid(0)]), [EventOutcome::Duplicate]);
-    is_evicted();
+    until_evicted();
     let left = fixture.ingest_all(vec![named_event("ana", "last", "Left"), paid(1)]);
     assert!(matches!(left[..], [EventOutcome::Accepted(_), EventOutcome::Duplicate]), "{left:?}");
     fixture.until_attempts(1);
@@ -246,7 +246,7 @@ fn a_customer_who_cannot_be_read_is_refused_until_they_can_be() {
     // documents to all customers.
     fixture.ingest(&[("bob", "m1")]);
     fixture.until_attempts(1);
-    fixture.until("everybody has looked", || !fixture.shard.status().adopting);
+    fixture.until("all customers have adopted the documents", || !fixture.shard.status().adopting);
     fixture.replica.set_unreadable(true);
     assert_eq!(fixture.ingest(&[("ana", "m1")]), [retry(RetryReason::CustomerBusy)]);
     fixture.replica.set_unreadable(false);
@@ -260,8 +260,8 @@ fn customers_are_evicted_under_memory_pressure_and_reload_unchanged() {
     let ids: Vec<String> = (0..40).map(|number| format!("customer-{number}")).collect();
     let events: Vec<(&str, &str)> = ids.iter().map(|id| (id.as_str(), "m1")).collect();
     fixture.ingest(&events);
-    fixture.until("it is said that they are too many", || fixture.shard.status().memory_pressure);
+    fixture.until("the status reports memory pressure", || fixture.shard.status().memory_pressure);
     fixture.until_settled();
     fixture.until("most are evicted", || (1..10).contains(&fixture.shard.status().active_customers));
-    assert!(fixture.ingest(&events).iter().all(|answer| *answer == EventOutcome::Duplicate));
+    assert!(fixture.ingest(&events).iter().all(|result| *result == EventOutcome::Duplicate));
 }

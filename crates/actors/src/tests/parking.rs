@@ -96,7 +96,7 @@ fn assert_parked(fixture: &Fixture, customer: &str) {
 pub(super) fn resume(fixture: &Fixture, customer: &str) -> Result<CommandResponse, CommandError> {
     let command = CustomerCommand::Resume { by: Owner::new("eve").unwrap(), reason: String::new() };
     let request = fixture.shard.command(CustomerId::new(customer).unwrap(), command);
-    fixture.wait(request).map(|(answer, _)| answer)
+    fixture.wait(request).map(|(result, _)| result)
 }
 
 #[test]
@@ -107,9 +107,12 @@ fn the_third_panic_parks_only_that_customer() {
     assert_eq!(
         trigger_panic(&fixture, "ana", "r1"),
         EventOutcome::Duplicate,
-        "what was set aside is a repeat all the same"
+        "an event whose decision failed still counts as a duplicate"
     );
-    assert!(matches!(trigger_panic(&fixture, "bob", "r1"), EventOutcome::Rejected { .. }), "one panic parks nobody");
+    assert!(
+        matches!(trigger_panic(&fixture, "bob", "r1"), EventOutcome::Rejected { .. }),
+        "one panic does not park bob"
+    );
     assert!(matches!(
         fixture.ingest(&[("bob", "m1"), ("cid", "m1")])[..],
         [EventOutcome::Accepted(_), EventOutcome::Accepted(_)]
@@ -210,7 +213,7 @@ fn a_timer_whose_firing_panics_is_gone_and_its_enrolment_is_parked() {
         live.map(|enrolment| enrolment.position.waiting.clone()).collect::<Vec<_>>()
     };
     fixture.clock.step_to(NEXT_DAY);
-    fixture.until("it is parked", || matches!(waiting()[..], [WaitState::Faulted { .. }]));
+    fixture.until("the enrolment has faulted", || matches!(waiting()[..], [WaitState::Faulted { .. }]));
     fixture.until_attempts(2);
     let due: Timestamp = NEXT_DAY.parse().unwrap();
     fixture.until("every due timer's row is gone", || {

@@ -69,7 +69,11 @@ fn a_campaign_that_hangs_holds_up_no_other_category_and_no_other_channel() {
     let proposals = fixture.replica.proposals();
     ingest_for_customers(&fixture, "Paid", 1);
     check_attempts(&fixture, [IN_FLIGHT_MAX, 0, 1]);
-    assert_eq!(fixture.replica.proposals(), proposals + 1, "the permit came with the release");
+    assert_eq!(
+        fixture.replica.proposals(),
+        proposals + 1,
+        "one batch both creates the message and permits its attempt"
+    );
     ingest_for_customers(&fixture, "Tip", 3);
     check_attempts(&fixture, [IN_FLIGHT_MAX, IN_FLIGHT_MAX, 1]);
     fixture.until("the rest of the campaign is on disk", || fixture.shard.status().outbox == QUEUED_MAX + 3 + 1);

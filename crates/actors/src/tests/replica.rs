@@ -2,12 +2,10 @@
 //! batches of earlier leaders. Tests can pause the replica and inject faults.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Instant;
 
 use baton_model::ids::{Epoch, NodeId};
-use baton_ports::record_store::{KeyRange, RecordError, Records, Row, Rows};
 use baton_ports::replica::{ApplyListener, ProposeError, ReadJob, ReplicaLeadership, ReplicaPort, ReplicaReadError};
 use baton_shard_protocol::entry::{Activate, ApplyOutcome, GroupEntry, RowBatch, RowWrite};
 use baton_shard_protocol::gate::EpochGate;
@@ -99,7 +97,7 @@ impl State {
 }
 
 fn outcome_unknown() -> ProposeError {
-    ProposeError::Unknown { reason: "the answer was lost".to_owned() }
+    ProposeError::Unknown { reason: "the response was lost".to_owned() }
 }
 
 impl FakeReplica {
@@ -191,8 +189,8 @@ impl FakeReplica {
     }
 
     /// Returns a copy of the current rows.
-    pub(super) fn rows(&self) -> FakeRecords {
-        FakeRecords(self.state().rows.clone())
+    pub(super) fn rows(&self) -> BTreeMap<Bytes, Bytes> {
+        self.state().rows.clone()
     }
 }
 
@@ -232,7 +230,7 @@ impl ReplicaPort for FakeReplica {
             let (sender, result) = oneshot::channel();
             buffered.push((job, sender));
             return result
-                .map(|result| result.map_err(|_| ReplicaReadError { reason: "it was given up".to_owned() }))
+                .map(|result| result.map_err(|_| ReplicaReadError { reason: "the read was dropped".to_owned() }))
                 .boxed();
         }
         job(&self.rows());
@@ -261,25 +259,5 @@ impl ReplicaPort for FakeReplica {
 
     fn set_apply_listener(&self, listener: Arc<dyn ApplyListener>) {
         self.state().listener = Some(listener);
-    }
-}
-
-/// A snapshot of the replica's rows.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct FakeRecords(pub(super) BTreeMap<Bytes, Bytes>);
-
-impl Records for FakeRecords {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
-        Ok(self.0.get(key).cloned())
-    }
-
-    fn range(&self, range: KeyRange) -> Rows {
-        if range.is_empty() {
-            return Box::new(std::iter::empty());
-        }
-        let bounds: (Bound<Bytes>, Bound<Bytes>) = (range.start, range.end);
-        let row = |(key, value): (&Bytes, &Bytes)| Ok(Row { key: key.clone(), value: value.clone() });
-        let rows: Vec<Result<Row, RecordError>> = self.0.range(bounds).map(row).collect();
-        Box::new(rows.into_iter())
     }
 }

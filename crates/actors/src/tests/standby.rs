@@ -39,13 +39,13 @@ fn the_next_leader_uses_up_to_date_cached_customers_without_reads() {
     fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
     fixture.until("the shard decides", || fixture.shard.status().leading);
     let read = fixture.observer.read_count();
-    let answers = fixture.ingest(&[("ana", "m4"), ("eve", "m2")]);
-    assert!(answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))), "{answers:?}");
+    let results = fixture.ingest(&[("ana", "m4"), ("eve", "m2")]);
+    assert!(results.iter().all(|result| matches!(result, EventOutcome::Accepted(_))), "{results:?}");
     assert_eq!(fixture.observer.read_count(), read);
     assert_eq!(fixture.ingest(&[("ana", "m3"), ("eve", "m1")]), [EventOutcome::Duplicate, EventOutcome::Duplicate]);
     let read = fixture.observer.read_count();
     fixture.ingest(&[("ben", "m2")]);
-    assert_eq!(fixture.observer.read_count(), read + 1, "nothing came for him meanwhile");
+    assert_eq!(fixture.observer.read_count(), read + 1, "ben had no new event, so he was not cached");
 }
 
 #[test]
@@ -89,13 +89,13 @@ fn nothing_is_cached_while_active_customers_use_all_memory() {
     leader.ingest(&[("eve", "m1")]);
     leader.until_settled();
     let later = &leader.replica.batches()[earlier_batches.len()..];
-    fixture.until("somebody is to be read once there is room", || {
+    fixture.until("a read is queued once there is memory", || {
         for batch in later {
             fixture.replica.write(&batch.writes);
         }
         fixture.shard.status().customers_to_read > 0
     });
-    assert_eq!(fixture.shard.status().customers_to_read, 1, "ana and ben came while there was none");
+    assert_eq!(fixture.shard.status().customers_to_read, 1, "ana and ben were skipped while memory was full");
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn pending_reads_are_cancelled_when_memory_runs_out() {
     fixture.until("all are to be read", || fixture.shard.status().customers_to_read == events.len());
     let mut other_shards = MemoryShare::new(Arc::clone(&fixture.memory));
     other_shards.report_usage(MEMORY);
-    fixture.until("nobody is", || fixture.shard.status().customers_to_read == 0);
+    fixture.until("the reads are cancelled", || fixture.shard.status().customers_to_read == 0);
 }
 
 #[test]
@@ -140,8 +140,8 @@ fn a_transfer_leaves_all_active_customers_cached() {
     fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
     fixture.until("the shard decides", || fixture.shard.status().leading);
     let read = fixture.observer.read_count();
-    let answers = fixture.ingest(&[("ana", "m3"), ("ben", "m2")]);
-    assert!(answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))), "{answers:?}");
+    let results = fixture.ingest(&[("ana", "m3"), ("ben", "m2")]);
+    assert!(results.iter().all(|result| matches!(result, EventOutcome::Accepted(_))), "{results:?}");
     assert_eq!(fixture.observer.read_count(), read);
     assert_eq!(fixture.ingest(&[("ana", "m2"), ("ben", "m1")]), [EventOutcome::Duplicate, EventOutcome::Duplicate]);
 }
@@ -175,7 +175,7 @@ fn nothing_is_handed_off_if_another_leader_was_already_active() {
     fixture.replica.become_standby();
     fixture.until("leadership is lost", || !fixture.shard.status().leading);
     other.replica.batches().iter().for_each(|batch| fixture.replica.write(&batch.writes));
-    fixture.until("somebody is cached", || fixture.observer.standby_count() > 0);
+    fixture.until("a customer is cached", || fixture.observer.standby_count() > 0);
     assert_eq!(fixture.observer.standby_count(), 1, "only eve");
 }
 

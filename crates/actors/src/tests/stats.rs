@@ -16,7 +16,7 @@ use super::replica::BatchFault;
 fn total(fixture: &Fixture, wanted: &CounterKind) -> i64 {
     let totals =
         StatsReader::new(&fixture.replica.rows()).unwrap().totals(StatsDepth::Journey, SubjectFilter::All).unwrap();
-    totals.values().flatten().filter(|(figure, _)| figure.measure == *wanted).map(|(_, amount)| amount.count).sum()
+    totals.values().flatten().filter(|(counter, _)| counter.measure == *wanted).map(|(_, amount)| amount.count).sum()
 }
 
 fn sign_up_customers(fixture: &Fixture, numbers: std::ops::Range<usize>) {

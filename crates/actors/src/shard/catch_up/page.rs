@@ -28,15 +28,15 @@ impl CatchUpPage {
     /// customers in that range who have stored events, with the events' sequence numbers.
     pub(super) fn read(
         rows: &dyn Records,
-        (after, limit): (Option<CustomerId>, Option<CustomerId>),
+        after: Option<&CustomerId>,
+        limit: Option<CustomerId>,
         stored: Vec<(CustomerId, Range<u64>)>,
         is_behind: &dyn Fn(&Customer) -> bool,
     ) -> Result<Self, ReadRowError> {
-        let OutdatedCustomers { customers, last } = match find_overdue(rows, after.as_ref(), limit.as_ref(), is_behind)
-        {
+        let OutdatedCustomers { customers, last } = match find_overdue(rows, after, limit.as_ref(), is_behind) {
             // An unreadable customer must not block the others, so include the next customers without checking them.
             Err(ReadRowError::Row { .. }) => {
-                records::outdated_customers(rows, DefinitionsVersion(u64::MAX), after.as_ref(), CUSTOMERS_AT_ONCE)?
+                records::outdated_customers(rows, DefinitionsVersion(u64::MAX), after, CUSTOMERS_AT_ONCE)?
             }
             found => found?,
         };

@@ -23,8 +23,9 @@ enum Stage {
     /// No provider has a free slot for the send.
     Waiting(DeliveryPlan),
     Admitted(AdmittedSend),
-    /// The request of an at-most-once send has ended. Its slot stays reserved until the outcome is applied, so that a
-    /// crash leaves no more unknown outcomes than there are slots.
+    /// The request of an at-most-once send has ended. Such a send cannot be repeated if its outcome is lost. Its slot
+    /// therefore stays reserved until the outcome is applied, so that a crash leaves no more unknown outcomes than
+    /// there are slots.
     Spent(AdmittedSend),
 }
 

@@ -2,6 +2,9 @@
 //!
 //! An attempt needs a *permit*, the customer's committed decision to allow it. It renders the message and calls one
 //! provider. If the message needs catalog items, a preliminary attempt with the number 0 only reads those.
+//!
+//! A provider has a limited number of *slots* for concurrent requests. While the test clock is *stepped*, the shard
+//! jumps from one due time to the next, and finishes all sends of an instant before it continues.
 
 mod job;
 
@@ -31,42 +34,46 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         mut waiting: WaitingSend,
-        permitted: Box<DeliveryPermit>,
+        permit: Box<DeliveryPermit>,
         admitted: Option<AdmittedSend>,
         ctx: &mut Context<Self>,
     ) {
-        let attempt = permitted.attempt;
-        let is_unrepeatable = permitted.record_first;
+        let attempt = permit.attempt;
+        // `record_first` is set on channels that must never deliver a message twice.
+        let is_at_most_once = permit.record_first;
         let job = AttemptJob {
             ports: self.ports.clone(),
             epoch: context.epoch,
             customer: waiting.customer.clone(),
-            kind: channel_kind(context.library.borrow().current(), &permitted.channel),
+            kind: channel_kind(context.library.borrow().current(), &permit.channel),
             permit_times: admitted.as_ref().map(|admitted| (admitted.decided_at, context.machine_now())),
             is_clock_stepped: self.clock_step.is_some(),
         };
-        waiting.permit = self.clock_step.is_some().then(|| permitted.clone());
-        let mut span = waiting.trace.client(if permitted.lacks_items { "read items" } else { "send" });
-        span.set("baton.journey", &permitted.journey);
-        span.set("baton.channel", &permitted.channel);
+        waiting.permit = self.clock_step.is_some().then(|| permit.clone());
+        let mut span = waiting.trace.client(if permit.lacks_items { "read items" } else { "send" });
+        span.set("baton.journey", &permit.journey);
+        span.set("baton.channel", &permit.channel);
         let running = self.ports.runtime.spawn(span.trace().scope(async move {
             let mut admitted = admitted;
-            let attempted = job.run(*permitted, admitted.as_mut().map(|admitted| &mut admitted.admission)).await;
-            attempted.end_span(span);
-            (attempted, admitted)
+            let result = job.run(*permit, admitted.as_mut().map(|admitted| &mut admitted.admission)).await;
+            result.end_span(span);
+            (result, admitted)
         }));
+        // Attempts that begin together wait briefly for each other, so that their outcomes share a commit.
         let task = self.deliveries.cohort.join(running).into_actor(self);
         let context = Rc::clone(context);
-        ctx.spawn(task.map(move |result, actor, ctx| {
-            let (attempted, admitted) =
-                result.unwrap_or_else(|error| (AttemptOutcome::Unknown(join_error_reason(&error)).into(), None));
+        ctx.spawn(task.map(move |joined, actor, ctx| {
+            let (result, admitted) =
+                joined.unwrap_or_else(|error| (AttemptOutcome::Unknown(join_error_reason(&error)).into(), None));
             match admitted.filter(|_| actor.clock_step.is_none()) {
-                Some(admitted) if is_unrepeatable => context.admissions.mark_spent(waiting.send, admitted),
-                // After a crash this send is attempted again, so it need not keep its slot.
+                // If a crash loses this outcome, the send cannot be repeated and its result stays unknown. Keeping the
+                // slot until the outcome is recorded limits such sends to the number of slots.
+                Some(admitted) if is_at_most_once => context.admissions.mark_spent(waiting.send, admitted),
+                // This send can be repeated if its outcome is lost, so the next send gets the slot now.
                 Some(admitted) => actor.pass_on_slot(&context, &admitted, ctx),
                 None => {}
             }
-            actor.on_attempt_finished(attempt, waiting, attempted, ctx);
+            actor.on_attempt_finished(attempt, waiting, result, ctx);
         }));
     }
 
@@ -74,17 +81,17 @@ impl ShardActor {
         &mut self,
         attempt: AttemptId,
         mut waiting: WaitingSend,
-        attempted: AttemptResult,
+        result: AttemptResult,
         ctx: &mut Context<Self>,
     ) {
-        let AttemptResult { outcome, provider_reply, provider, retry_after } = attempted;
+        let AttemptResult { outcome, provider_reply, provider, retry_after } = result;
         waiting.last_provider = provider.or(waiting.last_provider);
         let was_provider_called = !matches!(outcome, AttemptOutcome::NotAttempted(_));
         let outcome = match outcome {
             outcome if outcome.is_over_budget() => outcome,
-            // A stepped test clock waits until every send of its instant has finished, so this must count towards the
-            // limit on attempts. An attempt that began before the step has no stored permit, and returns it to the
-            // customer first.
+            // A stepped test clock waits until every send of its instant has finished, so an unavailable provider must
+            // count as a failure, or the step might never end. `waiting.permit` is set only if the attempt began during
+            // the step. An earlier attempt is reported to the customer unchanged.
             AttemptOutcome::NotAttempted(reason) if self.clock_step.is_some() && waiting.permit.is_some() => {
                 AttemptOutcome::Failed(reason)
             }
@@ -92,7 +99,7 @@ impl ShardActor {
         };
         waiting.count_attempt(&outcome);
         let is_last = waiting.attempts >= self.config.attempts_max;
-        let may_repeat = |permitted: &DeliveryPermit| !is_last && (!was_provider_called || !permitted.record_first);
+        let may_repeat = |permit: &DeliveryPermit| !is_last && (!was_provider_called || !permit.record_first);
         let outcome = match outcome {
             // While the test clock is stepped, only the last outcome is recorded, because the number of tries depends
             // on real time. The retry reuses the permit.

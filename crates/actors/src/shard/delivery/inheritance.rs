@@ -135,7 +135,7 @@ impl ShardActor {
         unsettled: RemoteAttempts,
         ctx: &mut Context<Self>,
     ) {
-        let RemoteAttempts { attempts, is_complete: is_all } = unsettled;
+        let RemoteAttempts { attempts, is_complete } = unsettled;
         let now = context.machine_now();
         let in_flight =
             attempts.iter().filter(|unsettled| unsettled.end.is_none()).map(|unsettled| (unsettled.send, now));
@@ -149,7 +149,7 @@ impl ShardActor {
         let (ended, gone): (BTreeMap<_, _>, BTreeMap<_, _>) =
             before.into_iter().filter(is_over).partition(|(send, _)| finished.contains_key(send));
         for (send, reported_at) in gone {
-            if !is_all && now.since(reported_at) < UNREACHABLE_ATTEMPT_WAIT_MAX {
+            if !is_complete && now.since(reported_at) < UNREACHABLE_ATTEMPT_WAIT_MAX {
                 // The node that reported this attempt may be the one that did not respond, so keep waiting.
                 self.deliveries.inherited.elsewhere.insert(send, reported_at);
             } else {
@@ -185,14 +185,15 @@ impl ShardActor {
         attempts: Vec<UnsettledAttempt>,
         now: MachineTime,
     ) -> BTreeMap<SendId, FinishedAttempt> {
-        let mut newest = BTreeMap::<SendId, FinishedAttempt>::new();
+        let mut best = BTreeMap::<SendId, FinishedAttempt>::new();
         for UnsettledAttempt { send, end } in attempts {
             let Some(end) = end.filter(|_| !self.deliveries.inherited.is_attempted_elsewhere(send)) else { continue };
-            let UnsettledOutcome { customer, epoch, number, failed, outcome, provider, response: answer } = end;
+            let UnsettledOutcome { customer, epoch, number, failed, outcome, provider, response } = end;
             match records::decode_outcome(&outcome) {
                 Ok(outcome) => {
                     let waiting = WaitingSend::new(send, customer, now);
-                    let provider_reply = ProviderReply { provider, response: answer, extra_parts: 0 };
+                    // Other nodes do not report the number of SMS parts, so an inherited message counts as one part.
+                    let provider_reply = ProviderReply { provider, response, extra_parts: 0 };
                     let end = FinishedAttempt::new(
                         AttemptId { epoch, number, failed },
                         outcome,
@@ -200,8 +201,8 @@ impl ShardActor {
                         waiting,
                         None,
                     );
-                    if newest.get(&send).is_none_or(|known| known.rank() < end.rank()) {
-                        newest.insert(send, end);
+                    if best.get(&send).is_none_or(|known| known.rank() < end.rank()) {
+                        best.insert(send, end);
                     }
                 }
                 // The outcome is lost, so the send is attempted again.
@@ -210,6 +211,6 @@ impl ShardActor {
                 }
             }
         }
-        newest
+        best
     }
 }

@@ -36,14 +36,14 @@ impl ShardActor {
                     self.await_admission(queue, route, ctx);
                     break;
                 };
-                self.use_admission(context, (&queue, &route), admission, ctx);
+                self.use_admission(context, &queue, &route, admission, ctx);
             }
         }
     }
 
-    /// Passes on the slot of an at-most-once send, once its outcome is queued for the log. The next permit follows that
-    /// outcome in the log, so both can share a commit, and a crash still leaves no more unknown outcomes than there are
-    /// slots.
+    /// Passes on the slot of an at-most-once send, once its outcome is queued for the log. Such a send keeps its slot
+    /// until then, because it cannot be repeated if a crash loses its outcome. The next permit follows that outcome in
+    /// the log, so both can share a commit, and a crash still leaves no more unknown outcomes than there are slots.
     pub(in crate::shard) fn pass_on_spent_slot(
         &mut self,
         context: &Rc<ShardContext>,
@@ -73,7 +73,7 @@ impl ShardActor {
 
     fn use_successor(&mut self, context: &Rc<ShardContext>, next: Option<Successor>, ctx: &mut Context<Self>) {
         if let Some((queue, route, admission)) = next.filter(|_| self.is_current_epoch(context)) {
-            self.use_admission(context, (&queue, &route), admission, ctx);
+            self.use_admission(context, &queue, &route, admission, ctx);
         }
     }
 
@@ -103,9 +103,10 @@ impl ShardActor {
             actor.deliveries.awaiting_admission.remove(&lane);
             // Admissions stay valid even if the shard was activated again meanwhile. Surplus ones are dropped.
             let Some(context) = actor.deciding_context() else { return };
+            let (queue, route) = &lane;
             for admission in admissions {
-                if actor.startable_sends(&lane.0, &lane.1) > 0 {
-                    actor.use_admission(&context, (&lane.0, &lane.1), admission, ctx);
+                if actor.startable_sends(queue, route) > 0 {
+                    actor.use_admission(&context, queue, route, admission, ctx);
                 }
             }
             actor.make_progress(&context, ctx);
@@ -116,7 +117,8 @@ impl ShardActor {
     fn use_admission(
         &mut self,
         context: &Rc<ShardContext>,
-        (queue, route): (&QueueId, &DeliveryRoute),
+        queue: &QueueId,
+        route: &DeliveryRoute,
         admission: Box<dyn ProviderAdmission>,
         ctx: &mut Context<Self>,
     ) {

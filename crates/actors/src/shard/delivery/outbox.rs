@@ -229,9 +229,10 @@ impl Outbox {
             for retry in queue.retries() {
                 let Some(provider) = &retry.last_provider else { continue };
                 let (sends, since) = retries.entry(provider).or_insert((0, retry.since));
-                *sends = *sends + 1;
+                *sends += 1;
                 *since = retry.since.min(*since);
             }
+            // The shared queue of older data formats has no category.
             let category = if let QueueId::Named(category, _) | QueueId::Attachments(category, _) = id {
                 *category
             } else {

@@ -68,19 +68,19 @@ impl ShardActor {
             return self.deliveries.outbox.join_lane(waiting, plan);
         }
         match result {
-            CommandOutcome::Applied(CommandResponse::Permit(PermitResponse::Given(permitted)), _)
+            CommandOutcome::Applied(CommandResponse::Permit(PermitResponse::Given(permit)), _)
                 if leads && !self.transfers.is_in_progress() =>
             {
-                self.attempt(context, waiting, permitted, admitted, ctx);
+                self.attempt(context, waiting, permit, admitted, ctx);
             }
-            CommandOutcome::Applied(CommandResponse::Permit(PermitResponse::Given(permitted)), _)
-            | CommandOutcome::Unknown(CommandResponse::Permit(PermitResponse::Given(permitted)))
-                if permitted.attempt.number > 0 =>
+            CommandOutcome::Applied(CommandResponse::Permit(PermitResponse::Given(permit)), _)
+            | CommandOutcome::Unknown(CommandResponse::Permit(PermitResponse::Given(permit)))
+                if permit.attempt.number > 0 =>
             {
                 let reason =
                     Reason::new(ReasonCode::Internal, "the node lost leadership of the shard before the attempt began");
                 let outcome = AttemptOutcome::NotAttempted(reason);
-                let end = FinishedAttempt::new(permitted.attempt, outcome, ProviderReply::default(), waiting, None);
+                let end = FinishedAttempt::new(permit.attempt, outcome, ProviderReply::default(), waiting, None);
                 self.settle_attempt(end, ctx);
             }
             result => {

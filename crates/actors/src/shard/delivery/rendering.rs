@@ -13,40 +13,40 @@ use baton_ports::channel::{MessageFormat, RenderRequest, TemplateVariables};
 pub fn render_request(
     customer: &CustomerId,
     kind: Option<ChannelKind>,
-    permitted: DeliveryPermit,
+    permit: DeliveryPermit,
     library: &DefinitionsLibrary,
     form_link: impl Fn(FormLink) -> Option<String>,
 ) -> RenderRequest {
-    let text = |text: &str| Value::from(text);
+    let string = |string: &str| Value::from(string);
     let mut message: Fields = [
-        ("id", text(&permitted.send.to_string())),
-        ("channel", text(permitted.channel.as_str())),
-        ("journey", text(permitted.journey.as_str())),
-        ("step", text(permitted.step.as_str())),
-        ("time", text(&permitted.at.to_string())),
+        ("id", string(&permit.send.to_string())),
+        ("channel", string(permit.channel.as_str())),
+        ("journey", string(permit.journey.as_str())),
+        ("step", string(permit.step.as_str())),
+        ("time", string(&permit.at.to_string())),
     ]
     .into_iter()
     .map(|(name, value)| (name.to_owned(), value))
     .collect();
-    if let Ok(Some(documents)) = library.load(permitted.version)
-        && let Some(journey) = documents.journeys.get(&permitted.journey)
+    if let Ok(Some(definitions)) = library.load(permit.version)
+        && let Some(journey) = definitions.journeys.get(&permit.journey)
     {
-        message.extend(journey.message_fields(&permitted.step, form_link));
+        message.extend(journey.message_fields(&permit.step, form_link));
     }
-    let mut customer_fields = permitted.customer;
-    customer_fields.entry("id".to_owned()).or_insert_with(|| text(customer.as_str()));
+    let mut customer_fields = permit.customer;
+    customer_fields.entry("id".to_owned()).or_insert_with(|| string(customer.as_str()));
     RenderRequest {
-        version: permitted.version,
-        template: permitted.template,
+        version: permit.version,
+        template: permit.template,
         form: if kind == Some(ChannelKind::Email) { MessageFormat::Email { from: None } } else { MessageFormat::Note },
-        to: permitted.address,
-        language: permitted.language,
+        to: permit.address,
+        language: permit.language,
         unsubscribe: None,
         variables: TemplateVariables {
             customer: customer_fields,
-            event: permitted.event,
-            context: permitted.context,
-            vars: permitted.vars,
+            event: permit.event,
+            context: permit.context,
+            vars: permit.vars,
             message,
         },
     }

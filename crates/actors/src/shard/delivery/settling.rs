@@ -140,14 +140,14 @@ impl ShardActor {
         if let Some(context) = self.leading_context() {
             context.admissions.forget(send);
         }
-        if let CommandOutcome::Applied(answer, _) = result {
+        if let CommandOutcome::Applied(response, _) = result {
             let finished = self.deliveries.attempts.borrow_mut().report_applied(send);
             match finished {
                 // This outcome was of an earlier attempt. Keep tracking the one in flight on another node.
                 _ if self.deliveries.inherited.is_attempted_elsewhere(send) => {
                     let _ = self.deliveries.attempts.borrow_mut().begin(send, QueueId::Unnamed);
                 }
-                Some(finished) if finished.needs_retry() && *answer != CommandResponse::Unknown => {
+                Some(finished) if finished.needs_retry() && *response != CommandResponse::Unknown => {
                     if let AttemptOutcome::ItemsFetched(_) = finished.outcome {
                         self.deliveries.outbox.retry_at(finished.waiting, self.ports.clock.machine_now());
                     } else {
@@ -156,7 +156,7 @@ impl ShardActor {
                 }
                 // `Unknown` means that the outcome did not match the send's current state, so read its outbox row
                 // again.
-                _ => self.deliveries.outbox.forget(send, *answer == CommandResponse::Unknown),
+                _ => self.deliveries.outbox.forget(send, *response == CommandResponse::Unknown),
             }
             return;
         }

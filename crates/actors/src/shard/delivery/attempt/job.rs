@@ -35,8 +35,9 @@ use super::AttemptResult;
 use crate::ports::ShardPorts;
 use crate::shard::delivery::rendering::render_request;
 
-/// The maximum age of a permit when the provider request begins. An opt-out or exit that the permit missed was
-/// acknowledged after the permit was decided, so no request begins more than a second after that acknowledgement.
+/// The maximum age of a permit when the provider request begins. An opt-out or journey exit that the permit missed was
+/// acknowledged after the permit was decided, so this limit ensures that no request begins more than a second after
+/// that acknowledgement.
 const PERMIT_AGE_MAX: Duration = Duration::from_millis(750);
 
 /// The inputs of an attempt, apart from its permit and admission.
@@ -47,47 +48,47 @@ pub(super) struct AttemptJob {
     pub(super) kind: Option<ChannelKind>,
     /// When the permit was decided, and when it was applied.
     pub(super) permit_times: Option<(MachineTime, MachineTime)>,
-    /// Whether the test clock is being stepped. The shard is then ahead of the node's clock, so kill switches are
-    /// checked only by the permit.
+    /// Whether the test clock is being stepped. The shard is then ahead of the node's clock, so kill switches (an
+    /// operator's pauses on sending) are checked only by the permit.
     pub(super) is_clock_stepped: bool,
 }
 
 impl AttemptJob {
     pub(super) async fn run(
         self,
-        mut permitted: DeliveryPermit,
+        mut permit: DeliveryPermit,
         admission: Option<&mut Box<dyn ProviderAdmission>>,
     ) -> AttemptResult {
-        if permitted.lacks_items {
-            return Box::pin(self.prepare(permitted)).await.into();
+        if permit.lacks_items {
+            return Box::pin(self.prepare(permit)).await.into();
         }
-        let (extra_parts, price) = self.extra_parts(&permitted).unwrap_or_default();
-        if let Some(charge) = &mut permitted.charge {
+        let (extra_parts, price) = self.extra_parts(&permit).unwrap_or_default();
+        if let Some(charge) = &mut permit.charge {
             charge.cost = charge.cost.plus(price.times(extra_parts));
         }
-        let mut attempted = self.send_within_budget(permitted, admission).await;
-        attempted.provider_reply.extra_parts = extra_parts;
-        attempted
+        let mut result = self.send_within_budget(permit, admission).await;
+        result.provider_reply.extra_parts = extra_parts;
+        result
     }
 
     /// Returns the number of SMS parts after the first, and the price of each, if the channel charges per part.
-    fn extra_parts(&self, permitted: &DeliveryPermit) -> Option<(u32, Money)> {
+    fn extra_parts(&self, permit: &DeliveryPermit) -> Option<(u32, Money)> {
         if self.kind != Some(ChannelKind::Sms) {
             return None;
         }
         let library = Arc::clone(&self.ports.library.read().unwrap_or_else(PoisonError::into_inner));
-        let channel = library.current().taxonomy.channels.get(&permitted.channel).filter(|it| it.is_cost_per_part)?;
-        let delivery = self.render(permitted.clone(), self.screening(permitted).destination.as_ref()).ok()?;
+        let channel = library.current().taxonomy.channels.get(&permit.channel).filter(|it| it.is_cost_per_part)?;
+        let delivery = self.render(permit.clone(), self.screening(permit).destination.as_ref()).ok()?;
         let RenderedMessage::Note(note) = delivery.message else { return None };
         Some((baton_model::sms::parts(&note.body).saturating_sub(1), channel.cost))
     }
 
     async fn send_within_budget(
         &self,
-        mut permitted: DeliveryPermit,
+        mut permit: DeliveryPermit,
         admission: Option<&mut Box<dyn ProviderAdmission>>,
     ) -> AttemptResult {
-        let Some(charge) = permitted.charge.take() else { return self.send(permitted, admission).await };
+        let Some(charge) = permit.charge.take() else { return self.send(permit, admission).await };
         let refusal = match self.ports.budgets.reserve(&charge).await {
             Ok(()) => None,
             Err(BudgetError::Exhausted) => Some(Reason::new(ReasonCode::Budget, charge.budget.exhausted_message())),
@@ -96,22 +97,18 @@ impl AttemptJob {
         if let Some(reason) = refusal {
             return AttemptOutcome::NotAttempted(reason).into();
         }
-        let attempted = Box::pin(self.send(permitted, admission)).await;
-        if !attempted.outcome.is_accepted() && !matches!(attempted.outcome, AttemptOutcome::Unknown(_)) {
+        let result = Box::pin(self.send(permit, admission)).await;
+        if !result.outcome.is_accepted() && !matches!(result.outcome, AttemptOutcome::Unknown(_)) {
             self.ports.budgets.refund(&charge).await;
         }
-        attempted
+        result
     }
 
-    async fn send(
-        &self,
-        permitted: DeliveryPermit,
-        admission: Option<&mut Box<dyn ProviderAdmission>>,
-    ) -> AttemptResult {
+    async fn send(&self, permit: DeliveryPermit, admission: Option<&mut Box<dyn ProviderAdmission>>) -> AttemptResult {
         let Self { ports, .. } = self;
-        let route = route(&permitted);
-        let screening = self.screening(&permitted);
-        let mut delivery = match self.render(permitted, screening.destination.as_ref()) {
+        let route = route(&permit);
+        let screening = self.screening(&permit);
+        let mut delivery = match self.render(permit, screening.destination.as_ref()) {
             Ok(delivery) => delivery,
             Err(ended) => return ended.into(),
         };
@@ -124,33 +121,34 @@ impl AttemptJob {
         } else {
             Vec::new()
         };
-        let attempted = match admission.or(late_admissions.first_mut()) {
+        let result = match admission.or(late_admissions.first_mut()) {
             Some(admission) => self.request(admission.as_mut(), delivery, screening).await,
             None => Ok(ports.courier.blocker(&route).into()),
         };
-        let name = attempted.as_ref().map_or("failed", |attempted| attempted.outcome.name());
+        let name = result.as_ref().map_or("failed", |result| result.outcome.name());
         ports.observer.attempted(&route.channel, name, ports.clock.machine_now().since(began));
-        attempted.map_or_else(|suppressed| AttemptOutcome::Refused(suppressed).into(), attempt_result)
+        result.map_or_else(|suppressed| AttemptOutcome::Refused(suppressed).into(), attempt_result)
     }
 
     /// Reads the items of a message, which are stored so that each attempt shows the same. Its attachments go into the
     /// cache, so that no provider's slot waits for their download.
-    async fn prepare(&self, mut permitted: DeliveryPermit) -> AttemptOutcome {
-        let items = self.ports.items.resolve(permitted.version, &permitted.template, &permitted.vars).await;
+    async fn prepare(&self, mut permit: DeliveryPermit) -> AttemptOutcome {
+        let items = self.ports.items.resolve(permit.version, &permit.template, &permit.vars).await;
         let items = match items {
             Ok(items) => items,
             Err(error) => return items_error_outcome(error, &SensitiveValues::default()),
         };
-        let has_files =
-            |set: &Definitions| Some(!set.templates.get(&permitted.template)?.content.email.attachments.is_empty());
+        let has_files = |definitions: &Definitions| {
+            Some(!definitions.templates.get(&permit.template)?.content.email.attachments.is_empty())
+        };
         if self.kind == Some(ChannelKind::Email)
-            && self.documents(&permitted).as_deref().and_then(has_files) == Some(true)
+            && self.definitions(&permit).as_deref().and_then(has_files) == Some(true)
         {
-            let sensitive = permitted.reveal();
-            permitted.vars.extend(items.clone());
+            let sensitive = permit.reveal();
+            permit.vars.extend(items.clone());
             // Permanent failures are left to the real attempt, because the checks of its permit may still drop the
             // message.
-            if let Ok(mut delivery) = self.render(permitted, None)
+            if let Ok(mut delivery) = self.render(permit, None)
                 && let Err(error @ ItemsError::Unavailable(_)) =
                     self.ports.items.attach(&mut delivery.message, delivery.category).await
             {
@@ -176,13 +174,14 @@ impl AttemptJob {
         Ok(())
     }
 
-    fn documents(&self, permitted: &DeliveryPermit) -> Option<Arc<Definitions>> {
+    fn definitions(&self, permit: &DeliveryPermit) -> Option<Arc<Definitions>> {
         let library = Arc::clone(&self.ports.library.read().unwrap_or_else(PoisonError::into_inner));
-        library.load(permitted.version).ok()?.cloned()
+        library.load(permit.version).ok()?.cloned()
     }
 
-    fn screening(&self, permitted: &DeliveryPermit) -> ScreeningInput {
-        let DeliveryPermit { journey, address, country_traits: traits, category, topic, profile, .. } = permitted;
+    /// Returns the inputs of the last checks before the provider is called, such as the suppression list.
+    fn screening(&self, permit: &DeliveryPermit) -> ScreeningInput {
+        let DeliveryPermit { journey, address, country_traits: traits, category, topic, profile, .. } = permit;
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
         let destination = self
             .kind
@@ -190,8 +189,9 @@ impl AttemptJob {
         let mut contact = ContactIntent { category: *category, purpose: None, topic: topic.clone() };
         // A message to a third party counts as transactional for the customer, but its recipient may have opted out of
         // the journey's category or topic.
-        if !permitted.is_to_customer()
-            && let Some(journey) = self.documents(permitted).as_ref().and_then(|set| set.journeys.get(journey))
+        if !permit.is_to_customer()
+            && let Some(journey) =
+                self.definitions(permit).as_ref().and_then(|definitions| definitions.journeys.get(journey))
         {
             contact.category = journey.category;
             contact.topic.clone_from(&journey.topic);
@@ -208,37 +208,36 @@ impl AttemptJob {
     /// message is for the in-app inbox.
     fn render(
         &self,
-        mut permitted: DeliveryPermit,
+        mut permit: DeliveryPermit,
         destination: Option<&DestinationAddress>,
     ) -> Result<DeliveryAttempt, AttemptOutcome> {
         let Self { ports, epoch, customer, kind, .. } = self;
-        let sensitive = permitted.reveal();
-        let send_id = permitted.send;
-        let attempt = permitted.attempt.number;
-        let channel = permitted.channel.clone();
-        let category = permitted.category;
-        let device = permitted.device.take();
-        let tracking = permitted.tracking.take();
-        let rendered = if let Some(HttpCall { method, url, headers, body }) = permitted.call.take() {
+        let sensitive = permit.reveal();
+        let send_id = permit.send;
+        let attempt = permit.attempt.number;
+        let channel = permit.channel.clone();
+        let category = permit.category;
+        let device = permit.device.take();
+        let tracking = permit.tracking.take();
+        let rendered = if let Some(HttpCall { method, url, headers, body }) = permit.call.take() {
             Ok(RenderedMessage::Request(ServiceRequest { method, url, headers, body }))
         } else {
             let address = destination.map(|destination| &destination.address);
             let unsubscribe =
-                permitted.topic.as_ref().and_then(|topic| ports.links.link(customer, topic, send_id, address));
-            permitted.address = destination.and_then(|known| known.corrected.clone()).unwrap_or(permitted.address);
+                permit.topic.as_ref().and_then(|topic| ports.links.link(customer, topic, send_id, address));
+            permit.address = destination.and_then(|known| known.corrected.clone()).unwrap_or(permit.address);
             let library = Arc::clone(&ports.library.read().unwrap_or_else(PoisonError::into_inner));
-            if let Some(name) = permitted.missing_sensitive_value(&library, || {
-                ports.renderer.variables_used(permitted.version, &permitted.template)
-            }) {
+            if let Some(name) = permit
+                .missing_sensitive_value(&library, || ports.renderer.variables_used(permit.version, &permit.template))
+            {
                 let detail =
                     format!("`{name}` is sensitive: only a live enrolment that its event has started can send it");
                 return Err(AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, detail)));
             }
             let form_link = |form| ports.links.form_link(customer, send_id, form, address);
-            ports.renderer.render(&RenderRequest {
-                unsubscribe,
-                ..render_request(customer, *kind, permitted, &library, form_link)
-            })
+            ports
+                .renderer
+                .render(&RenderRequest { unsubscribe, ..render_request(customer, *kind, permit, &library, form_link) })
         };
         let message = match rendered {
             Ok(RenderedMessage::Note(note)) if *kind == Some(ChannelKind::Inbox) => {
@@ -308,8 +307,8 @@ impl AttemptJob {
     }
 }
 
-fn route(permitted: &DeliveryPermit) -> DeliveryRoute {
-    let DeliveryPermit { category, channel, providers, device, .. } = permitted;
+fn route(permit: &DeliveryPermit) -> DeliveryRoute {
+    let DeliveryPermit { category, channel, providers, device, .. } = permit;
     let platform = device.as_ref().map(|device| device.kind.clone());
     DeliveryRoute {
         category: *category,
@@ -340,12 +339,12 @@ fn inbox_outcome(ShortMessage { title, body, data, .. }: ShortMessage) -> Attemp
 }
 
 /// Converts the result of a provider call into the result that the customer records.
-fn attempt_result(attempted: courier::AttemptReport) -> AttemptResult {
-    let was_called = !matches!(attempted.outcome, ProviderOutcome::NotAttempted { .. });
-    let called_provider = attempted.provider.clone().filter(|_| was_called).unwrap_or_default();
+fn attempt_result(result: courier::AttemptReport) -> AttemptResult {
+    let was_called = !matches!(result.outcome, ProviderOutcome::NotAttempted { .. });
+    let called_provider = result.provider.clone().filter(|_| was_called).unwrap_or_default();
     let mut provider_reply = ProviderReply { provider: called_provider, ..ProviderReply::default() };
     let mut retry_after = None;
-    let outcome = match attempted.outcome {
+    let outcome = match result.outcome {
         ProviderOutcome::Accepted { provider_message_id } => {
             provider_reply.response = provider_message_id.unwrap_or_default();
             AttemptOutcome::Accepted
@@ -376,7 +375,7 @@ fn attempt_result(attempted: courier::AttemptReport) -> AttemptResult {
         }
         ProviderOutcome::AccountProblem { reason } => AttemptOutcome::NotAttempted(provider_reason(reason)),
     };
-    AttemptResult { outcome, provider_reply, provider: attempted.provider, retry_after }
+    AttemptResult { outcome, provider_reply, provider: result.provider, retry_after }
 }
 
 fn provider_reason(reason: String) -> Reason {
