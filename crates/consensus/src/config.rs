@@ -91,10 +91,11 @@ impl ConsensusConfig {
         Duration::from_millis(self.election_timeout_max_ms)
     }
 
-    /// Returns how long a leader may be silent before its followers resume their paused election ticks.
+    /// Returns how long a leader may be silent before its followers resume their election timers (ticks), which are
+    /// paused to save CPU.
     ///
-    /// The preferred successor starts its election at most one lease plus the longest election timeout later. The other
-    /// followers wait until then.
+    /// The preferred successor, the follower that should lead next, starts its election at most one lease plus the
+    /// longest election timeout later. The other followers wait until then.
     pub(crate) fn tick_delays(&self) -> TickDelays {
         let successor = Duration::from_millis(self.election_timeout_min_ms) / 2;
         TickDelays { successor, others: self.lease() + Duration::from_millis(self.election_timeout_max_ms) + successor }

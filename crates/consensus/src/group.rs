@@ -1,4 +1,4 @@
-//! The interface of one Raft group: propose entries, read the applied rows and watch leadership.
+//! The interface of one Raft group: propose entries, read the applied rows (the *records*) and watch leadership.
 //!
 //! [`RaftGroups`](groups::RaftGroups) owns all groups of a node. A failed proposal is never retried here, because only
 //! the caller knows whether applying it twice is safe.
@@ -325,7 +325,7 @@ impl GroupHandle {
 }
 
 /// A submitted entry. Resolves when this replica has applied the entry, or when the proposal fails.
-#[must_use = "the answer says whether the entry was applied"]
+#[must_use = "the result reports whether the entry was applied"]
 pub struct PendingProposal {
     response: oneshot::Receiver<ClientWriteResult<TypeConfig>>,
 }

@@ -1,8 +1,8 @@
-//! Raft replication for the shards and the system group, built on openraft.
+//! Raft replication for the shards and the system group (the cluster's metadata), built on openraft.
 //!
-//! [`Groups`](group::groups::RaftGroups) runs all Raft groups of a node. A [`GroupHandle`](group::GroupHandle) proposes
-//! entries, serves reads and reports leadership. Replicas communicate through a
-//! [`Transport`](network::transport::RaftTransport), and keep their log and records in `baton-storage`.
+//! [`RaftGroups`](group::groups::RaftGroups) runs all Raft groups of a node. A [`GroupHandle`](group::GroupHandle)
+//! proposes entries, serves reads and reports leadership. Replicas communicate through a
+//! [`RaftTransport`](network::transport::RaftTransport), and keep their log and records in `baton-storage`.
 //!
 //! No other crate may depend on openraft. This crate replicates rows without interpreting them, so it must not depend
 //! on journeys or customers.

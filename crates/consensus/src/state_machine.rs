@@ -120,17 +120,18 @@ impl ApplyBatch {
         S: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin,
     {
         let mut batch = Self::default();
-        if let Some(first) = entries.try_next().await? {
-            batch.push(first);
+        if let Some((entry, responder)) = entries.try_next().await? {
+            batch.push(entry, responder);
         }
         while !batch.entries.is_empty() && batch.entries.len() < BATCH_ENTRIES_MAX && batch.bytes < BATCH_BYTES_MAX {
             let Some(Some(ready)) = entries.next().now_or_never() else { break };
-            batch.push(ready?);
+            let (entry, responder) = ready?;
+            batch.push(entry, responder);
         }
         Ok(batch)
     }
 
-    fn push(&mut self, (entry, responder): EntryResponder<TypeConfig>) {
+    fn push(&mut self, entry: RaftLogEntry, responder: Option<ApplyResponder<TypeConfig>>) {
         if let EntryPayload::Normal(payload) = &entry.payload {
             self.bytes += payload.0.len();
         }

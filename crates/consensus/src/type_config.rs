@@ -35,7 +35,7 @@ pub struct RaftPayload(pub Bytes);
 
 impl fmt::Debug for RaftPayload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Payload({} bytes)", self.0.len())
+        write!(f, "RaftPayload({} bytes)", self.0.len())
     }
 }
 

@@ -34,5 +34,5 @@ fn openraft_never_purges_elects_or_restores_a_leader_by_itself() {
     assert_eq!(raft.max_in_snapshot_log_to_keep, u64::MAX);
     assert_eq!(raft.enable_leader_restore, Some(false));
     assert_eq!(raft.enable_pre_vote, Some(true));
-    assert!(!raft.enable_elect, "a replica stands before it is known whether it may");
+    assert!(!raft.enable_elect, "elections must stay off until the replica is eligible");
 }

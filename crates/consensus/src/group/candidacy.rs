@@ -3,7 +3,7 @@
 //! * After a restart it does neither for one lease period, because it has forgotten which leader it granted a lease.
 //! * With [`LeaderEligibility::WhenAllowed`], it starts elections only while its node is allowed to lead.
 //!
-//! A sole voter is exempt from both rules.
+//! A *lease* is a voter's promise to elect no other leader for a while. A sole voter is exempt from both rules.
 //!
 //! A replica that may not lead still follows and votes. It rejects leadership transfers, and postpones bootstrapping
 //! its group because that starts an election. If it already leads, it continues until leadership is transferred.
@@ -70,9 +70,9 @@ impl Candidacy {
     ) -> Result<Self, String> {
         let initialized = raft.is_initialized().await.map_err(|fatal| fatal.to_string())?;
         let bootstrap = match start_mode {
-            ReplicaStartMode::Bootstrap { members, first_candidate: first } if !initialized => Some(PendingBootstrap {
+            ReplicaStartMode::Bootstrap { members, first_candidate } if !initialized => Some(PendingBootstrap {
                 members: members.into_iter().map(|(id, member)| (id.0, member)).collect(),
-                is_first_candidate: first == replica,
+                is_first_candidate: first_candidate == replica,
             }),
             ReplicaStartMode::Bootstrap { .. } | ReplicaStartMode::Join => None,
         };

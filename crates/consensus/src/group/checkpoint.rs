@@ -108,20 +108,21 @@ pub(super) async fn checkpoint(inner: &GroupsState, targets: &ScrubTargets) -> R
     let snapshots = LocalSnapshotPolicy::for_node(inner, &groups).await;
     for (group, flushed) in groups.iter().zip(flushed) {
         let upto = flushed.last_log_id.map(|log_id| log_id.index);
+        // `upto` is the last index to purge. `None` purges nothing, and compares below every index.
         let required = targets.through.get(&group.id()).copied().filter(|through| upto >= Some(*through));
-        let before = group.inner().replica.mark_durable(flushed);
+        let previous_checkpoint = group.inner().replica.mark_durable(flushed);
         let upto = match group.members().all.len() {
             0 | 1 => upto,
-            _ if retains_log => replicated_to_all(group, before),
-            _ => before,
+            _ if retains_log => replicated_to_all(group, previous_checkpoint),
+            _ => previous_checkpoint,
         };
-        let sent = group.inner().replica.outgoing().last_index_min();
-        let upto = sent.map_or(upto, |sent| upto.min(Some(sent)));
+        let snapshot_index = group.inner().replica.outgoing().last_index_min();
+        let upto = snapshot_index.map_or(upto, |snapshot_index| upto.min(Some(snapshot_index)));
         let upto = upto.max(required.filter(|_| targets.is_urgent));
         let readers = [&inner.archived, &inner.copied].map(|indexes| indexes.borrow().get(&group.id()).copied());
         // A reader (archive or split) whose next entry is already purged cannot use the remaining entries.
-        let read = readers.into_iter().flatten().filter(|index| Some(*index) >= group.status().purged).min();
-        let upto = read
+        let slowest_reader = readers.into_iter().flatten().filter(|index| Some(*index) >= group.status().purged).min();
+        let upto = slowest_reader
             .filter(|_| can_retain_log(inner) && !targets.overrides_archive)
             .map_or(upto, |index| upto.min(Some(index)));
         let recoverable = match &snapshots {

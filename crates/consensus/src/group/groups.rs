@@ -23,7 +23,7 @@ use super::failure::GroupFatalError;
 use super::freshness::FreshnessTracker;
 use super::leadership::watch_leadership;
 use super::ticks::{self, LeaderContact, Succession};
-use super::{GroupHandle, RaftHandle, SharedGroupState as GroupInner};
+use super::{GroupHandle, RaftHandle, SharedGroupState};
 use crate::config::ConsensusConfig;
 use crate::log_store::LogStore;
 use crate::network::inbox::GroupsInbox;
@@ -181,7 +181,7 @@ impl RaftGroups {
         let id = spec.group;
         Box::pin(async move {
             let created = self.inner.runtime.spawn(async move { this.create(spec).await }).await;
-            created.unwrap_or_else(|lost| Err(CreateGroupError::Raft { group: id, reason: lost.to_string() }))
+            created.unwrap_or_else(|error| Err(CreateGroupError::Raft { group: id, reason: error.to_string() }))
         })
     }
 
@@ -211,7 +211,7 @@ impl RaftGroups {
             let readers = inner.readers.clone();
             let prefetchers = inner.prefetchers.clone();
             let scan_pool = inner.scan_pool.clone();
-            let group = GroupInner {
+            let group = SharedGroupState {
                 id,
                 replica_id,
                 raft,
@@ -307,8 +307,8 @@ impl RaftGroups {
 
     /// Returns a receiver that becomes `Some` when a group stops unexpectedly.
     ///
-    /// An entry that cannot be applied is not reported. A restarted process would fail on it too, and take all other
-    /// groups down with it.
+    /// The node exits on such a report. An entry that cannot be applied is therefore not reported: a restarted process
+    /// would fail on it too, and take all other groups down with it.
     pub fn failed(&self) -> watch::Receiver<Option<GroupFatalError>> {
         self.inner.failed.subscribe()
     }
@@ -407,9 +407,7 @@ impl GroupsState {
         }
         Ok(())
     }
-}
 
-impl GroupsState {
     /// Restores records that end before the log begins. `false` when there is nothing to restore them from.
     async fn restore(
         &self,

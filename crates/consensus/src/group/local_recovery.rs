@@ -1,5 +1,5 @@
 //! Writes snapshots to the local disk before a checkpoint purges the log. A group with too few peers recovers lost
-//! records from such a snapshot and the log after it.
+//! records (applied rows) from such a snapshot and the log after it.
 
 use std::io;
 

@@ -127,7 +127,7 @@ impl GroupHandle {
         progress.map(|(id, matched)| (ReplicaId(*id), matched.map(|log_id| log_id.index))).collect()
     }
 
-    /// Returns (bytes received, estimated total bytes) for each member that is being sent a snapshot.
+    /// Returns the progress of each member that is being sent a snapshot.
     pub fn snapshot_progress(&self) -> BTreeMap<ReplicaId, SnapshotSendProgress> {
         self.inner.replica.outgoing().progress()
     }
@@ -142,7 +142,8 @@ impl GroupHandle {
     }
 
     /// Waits for the voter `to` to catch up, transfers leadership to it, and returns when this replica no longer leads.
-    /// Stop proposing first, because no replica accepts entries during the transfer.
+    /// `Ok` does not guarantee that `to` has won the election. Stop proposing first, because no replica accepts entries
+    /// during the transfer.
     pub fn transfer_leadership(&self, to: ReplicaId) -> BoxFuture<'_, Result<(), LeadershipTransferError>> {
         Box::pin(async move {
             if !self.is_leader() {
@@ -158,8 +159,8 @@ impl GroupHandle {
             let raft = &self.inner.raft;
             raft.trigger().transfer_leader(to.0).await.map_err(|_| LeadershipTransferError::NotLeader)?;
             let mut leadership = self.leadership();
-            let elected = leadership.wait_for(|now| !matches!(now, GroupLeadership::Leading { .. }));
-            match tokio::time::timeout(TRANSFER_WAIT_MAX, elected).await {
+            let stepped_down = leadership.wait_for(|now| !matches!(now, GroupLeadership::Leading { .. }));
+            match tokio::time::timeout(TRANSFER_WAIT_MAX, stepped_down).await {
                 Ok(_) => Ok(()),
                 Err(_) => Err(LeadershipTransferError::NotElected { to }),
             }

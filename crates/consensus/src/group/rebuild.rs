@@ -31,8 +31,8 @@ pub enum RebuildError {
 }
 
 impl RaftGroups {
-    /// Stops this node's replica, and hands its log and records to `replica` as the only voter. Start that one with
-    /// [`Self::create_group`].
+    /// Stops this node's replica, and hands its log and records (applied rows) to `replica` as the only voter. Start
+    /// that one with [`Self::create_group`].
     ///
     /// Entries that are not known to be committed are kept, because a lost leader may have acknowledged them. The
     /// records change their owner last, so after a crash this is simply repeated.
@@ -57,7 +57,7 @@ impl RaftGroups {
             let voters = vec![BTreeSet::from([replica.0])];
             let members = Membership::new(voters, BTreeMap::from([(replica.0, member)])).map_err(io::Error::other)?;
             let position = LogId::new_term_index(term, self.inner.log.span(id.0).end);
-            // The rebuild has abandoned any split that was in progress.
+            // A shard split seals the group against writes. The rebuild abandons any such split, so it unseals.
             let unseal = RaftLogEntry::new_normal(
                 LogId::new_term_index(term, position.index + 1),
                 RaftPayload(encode(&GroupEntry::Unseal)),

@@ -73,6 +73,7 @@ impl RaftGroups {
             }
             // This flushes the applied deletions to the record store.
             self.checkpoint().await?;
+            // The observer returns `false` once this future is dropped, which cancels the store's scrub.
             let caller = Arc::downgrade(&running);
             let observer = move |wait| caller.upgrade().map(|waits_for| waits_for.send_replace(wait)).is_some();
             self.inner.scrubber.run(move || records.store().scrub(&observer)).await??;

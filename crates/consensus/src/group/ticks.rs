@@ -121,7 +121,7 @@ mod tests {
         assert!(!ticks(false, Some(0)));
         assert!(!ticks(false, Some(224)));
         assert!(ticks(false, Some(225)), "its leader is silent");
-        assert!(ticks(false, None), "it never had one");
+        assert!(ticks(false, None), "the follower never had a leader");
         assert!(ticks(true, Some(0)), "it has just begun to lead");
     }
 }

@@ -109,7 +109,8 @@ impl<S: Stream<Item = AppendRequest> + Unpin> AppendSession<'_, S> {
         let known = last
             .filter(|last| self.peer.factory.match_hints.has_entries_through(self.peer.target, &request.vote, *last));
         let request = match known {
-            // The request is still sent, because the lease depends on a real response, which also verifies the hint.
+            // The request is still sent, because the leader's read lease must rest on a real response, which also
+            // verifies the hint.
             Some(_) => {
                 let AppendRequest { vote, leader_commit, .. } = *request;
                 encode(&AppendRequest { vote, prev_log_id: known, entries: Vec::new(), leader_commit })

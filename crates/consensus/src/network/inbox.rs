@@ -191,7 +191,7 @@ async fn serve_lane(
     let mut results = Box::pin(group.inner().raft.stream_append(input.take_until(group.inner().until_released())));
     while let Some(result) = results.next().await {
         let completed = in_flight.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
-        let PendingAppend { id, notice } = completed.expect("each result is of a request that was taken before");
+        let PendingAppend { id, notice } = completed.expect("each result has a pending request");
         if matches!(result, Ok(Ok(_))) {
             group.record_leader_contact(notice);
         }
@@ -284,7 +284,7 @@ async fn receive_snapshot_part(
         let status = current.write_part(&part)?;
         Ok::<_, crate::snapshot::SnapshotError>((current, status))
     });
-    let (current, status) = writing.await.map_err(|lost| lost.to_string())?.map_err(|error| error.to_string())?;
+    let (current, status) = writing.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
     match status {
         ReceiveStatus::NeedsPart(next) => {
             *incoming = Some(current);

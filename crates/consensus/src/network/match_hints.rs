@@ -66,10 +66,10 @@ mod tests {
                 && hints.has_entries_through(VOTER, &vote, LogId::new_term_index(5, 40))
         );
         assert!(!hints.has_entries_through(VOTER, &vote, LogId::new_term_index(8, 61)));
-        assert!(!hints.has_entries_through(3, &vote, LogId::new_term_index(8, 60)), "it said nothing");
+        assert!(!hints.has_entries_through(3, &vote, LogId::new_term_index(8, 60)), "replica 3 did not vote");
         assert!(
             !hints.has_entries_through(VOTER, &Vote::new_committed(10, 1), LogId::new_term_index(8, 60)),
-            "that was another election"
+            "the hint is from an earlier term"
         );
     }
 

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use baton_model::ids::ReplicaId;
-use baton_wire::pb::peer::v1::snapshot_answer::Result as Answer;
+use baton_wire::pb::peer::v1::snapshot_answer::Result as SnapshotResult;
 use baton_wire::pb::peer::v1::{SnapshotAnswer, SnapshotPart};
 use bytes::Bytes;
 use openraft::alias::SnapshotOf;
@@ -90,7 +90,7 @@ pub(super) async fn send(
             let chunk = chunks.next().map(|chunk| chunk.map(|chunk| settings.compress_if_enabled(chunk)));
             (chunks, chunk)
         });
-        let (rest, chunk) = pulled.await.map_err(|lost| RaftCallError::Other(lost.to_string()))?;
+        let (rest, chunk) = pulled.await.map_err(|error| RaftCallError::Other(error.to_string()))?;
         chunks = rest;
         let Some(chunk) = chunk else { return Err(RaftCallError::other("the snapshot ends before its last chunk")) };
         let chunk = chunk.map_err(|error| RaftCallError::Other(error.to_string()))?;
@@ -113,23 +113,27 @@ pub(super) async fn send(
         let pause = peer.factory.snapshot_settings.transfer_time(part.chunk.len());
         let response = send_part(peer, part, time_max).await?;
         match (&response, &pin) {
-            (Answer::Installed(_), Some(pin)) => pin.record_installed(member),
-            (Answer::Next(_), Some(pin)) => pin.record_progress(member, sent),
+            (SnapshotResult::Installed(_), Some(pin)) => pin.record_installed(member),
+            (SnapshotResult::Next(_), Some(pin)) => pin.record_progress(member, sent),
             _ => {}
         }
         match response {
-            Answer::Installed(vote) => return Ok(SnapshotResponse::new(decode::<Vote>(&vote)?)),
-            Answer::Next(next) if next > number => next_needed = next,
-            Answer::Next(_) => {
+            SnapshotResult::Installed(vote) => return Ok(SnapshotResponse::new(decode::<Vote>(&vote)?)),
+            SnapshotResult::Next(next) if next > number => next_needed = next,
+            SnapshotResult::Next(_) => {
                 return Err(RaftCallError::other("the receiving replica restarted the snapshot transfer"));
             }
-            Answer::Refusal(refusal) => return Err(RaftCallError::Refused { detail: refusal.detail }),
+            SnapshotResult::Refusal(refusal) => return Err(RaftCallError::Refused { detail: refusal.detail }),
         }
         tokio::time::sleep(pause).await;
     }
 }
 
-async fn send_part(peer: &RaftPeerClient, part: SnapshotPart, time_max: Duration) -> Result<Answer, RaftCallError> {
+async fn send_part(
+    peer: &RaftPeerClient,
+    part: SnapshotPart,
+    time_max: Duration,
+) -> Result<SnapshotResult, RaftCallError> {
     let mut tries = 0;
     loop {
         let sending = peer.factory.links.transport().put_snapshot(&peer.member, part.clone());

@@ -27,18 +27,11 @@ fn id(term: u64, index: u64) -> LogId {
     LogId::new_term_index(term, index)
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
-}
-
-fn bytes(hex: &str) -> Vec<u8> {
-    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
-}
-
+/// Checks that `value` encodes to the hex string `expected`, and decodes back.
 #[track_caller]
 fn check<T: Serialize + DeserializeOwned + Debug>(value: &T, expected: &str) {
-    assert_eq!(hex(&encode(value).unwrap()), expected, "{value:?}");
-    let read: T = decode(&bytes(expected)).unwrap();
+    assert_eq!(hex::encode(encode(value).unwrap()), expected, "{value:?}");
+    let read: T = decode(&hex::decode(expected).unwrap()).unwrap();
     assert_eq!(format!("{read:?}"), format!("{value:?}"));
 }
 

@@ -1,5 +1,6 @@
 //! Tests how snapshots are split into chunks, encoded and verified, using rows in memory.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_model::ids::ReplicaId;
@@ -10,25 +11,13 @@ use super::outgoing::OutgoingSnapshots;
 use super::*;
 use baton_storage::chunk::HEADER_BYTES;
 
-/// A fixed list of rows. `range` always returns all of them.
-struct FakeRecords(Vec<Row>);
-
-impl Records for FakeRecords {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
-        Ok(self.0.iter().find(|row| row.key == key).map(|row| row.value.clone()))
-    }
-
-    fn range(&self, _range: KeyRange) -> Rows {
-        Box::new(self.0.clone().into_iter().map(Ok))
-    }
-}
-
 fn row(number: usize, value_bytes: usize) -> Row {
     Row { key: format!("key-{number:04}").into(), value: vec![b'v'; value_bytes].into() }
 }
 
 fn chunks_of(rows: Vec<Row>) -> Vec<RowChunk> {
-    SnapshotData::from_view(&FakeRecords(rows)).into_chunks().map(Result::unwrap).collect()
+    let records: BTreeMap<Bytes, Bytes> = rows.into_iter().map(|row| (row.key, row.value)).collect();
+    SnapshotData::from_view(&records).into_chunks().map(Result::unwrap).collect()
 }
 
 fn read(chunks: Vec<RowChunk>) -> Result<Vec<Row>, SnapshotError> {
@@ -62,7 +51,7 @@ fn a_retried_transfer_keeps_its_progress() {
     let member = ReplicaId(2);
     let record_progress =
         |(_, data): (SnapshotMeta, SnapshotData), bytes| data.pin.unwrap().record_progress(member, bytes);
-    record_progress(outgoing.begin(SnapshotMeta::default(), Arc::new(FakeRecords(Vec::new())), 1_000), 600);
+    record_progress(outgoing.begin(SnapshotMeta::default(), Arc::new(BTreeMap::<Bytes, Bytes>::new()), 1_000), 600);
     record_progress(outgoing.resumable().unwrap(), 10);
     assert_eq!(outgoing.progress()[&member], (600, 1_000));
 }

@@ -56,7 +56,7 @@ pub struct KeyspaceGeneration {
 impl ReplicaStore {
     /// Takes over a record store, and deletes every keyspace that belongs to no active generation.
     pub fn open(store: Arc<dyn RecordStore>) -> Result<Self, GenerationError> {
-        let own = KeyspaceName::new(KEYSPACE).expect("the name is spelled as names are");
+        let own = KeyspaceName::new(KEYSPACE).expect("a valid keyspace name");
         let rows = store.open(&own)?;
         let this = Self { store, rows };
         let mut active: BTreeSet<KeyspaceName> =
@@ -94,7 +94,7 @@ impl ReplicaStore {
         };
         let found = decode(&group.0.to_be_bytes(), &value)?;
         if found.replica != replica {
-            return Err(GenerationError::OtherReplica { group, found: found.replica, asked: replica });
+            return Err(GenerationError::OtherReplica { group, found: found.replica, claimant: replica });
         }
         Ok(found)
     }
@@ -106,8 +106,9 @@ impl ReplicaStore {
     }
 
     fn write_row(&self, generation: KeyspaceGeneration) -> Result<(), GenerationError> {
-        let form = (generation.replica.0, generation.number);
-        let mut value = postcard::to_extend(&form, vec![VERSION]).expect("two numbers always fit a vector");
+        let fields = (generation.replica.0, generation.number);
+        let mut value =
+            postcard::to_extend(&fields, vec![VERSION]).expect("encoding integers into a vector cannot fail");
         value.extend(generation.creator.into_iter().flat_map(|creator| creator.0.to_be_bytes()));
         let key = Bytes::copy_from_slice(&generation.group.0.to_be_bytes());
         self.rows.write(&[RowWrite { key, value: Some(value.into()) }])?;
@@ -146,7 +147,7 @@ impl KeyspaceGeneration {
         let Self { group, replica, number, creator } = self;
         let replica = creator.unwrap_or(replica);
         KeyspaceName::new(format!("group-{group}.replica-{replica}.generation-{number}"))
-            .expect("numbers and dashes are spelled as names are, and far below their length")
+            .expect("a valid keyspace name")
     }
 }
 
@@ -157,14 +158,14 @@ pub enum GenerationError {
     #[error(transparent)]
     Records(#[from] RecordError),
     /// The group's rows are another replica's.
-    #[error("the records of group {group} belong to replica {found}, not to {asked}: replica ids are never reused")]
+    #[error("the records of group {group} belong to replica {found}, not to {claimant}: replica ids are never reused")]
     OtherReplica {
         /// The group.
         group: GroupId,
         /// The replica that owns the rows.
         found: ReplicaId,
         /// The replica that tried to claim them.
-        asked: ReplicaId,
+        claimant: ReplicaId,
     },
     /// A row is missing or cannot be decoded.
     #[error("the table of record generations cannot be read: run the newest version of Baton, or rebuild this node")]

@@ -7,9 +7,9 @@
 //! Buffering is safe because the Raft log already has the rows, and large writes cost the store far less than small
 //! ones.
 //!
-//! Methods that touch the rows block on the disk, so call them on storage threads. openraft never applies and installs
-//! concurrently, and `write_lock` enforces that. The `state` lock is never held during a disk write, so async workers
-//! can always query the applied state. Take multiple locks in the order of the fields.
+//! Except for `try_apply`, methods that touch the rows block on the disk, so call them on storage threads. openraft
+//! never applies and installs concurrently, and `write_lock` enforces that. The `state` lock is never held during a
+//! disk write, so async workers can always query the applied state. Take multiple locks in the order of the fields.
 
 pub(crate) mod apply;
 pub mod error;

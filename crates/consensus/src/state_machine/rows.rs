@@ -90,7 +90,8 @@ pub enum AppliedStateError {
     },
 }
 
-/// Epoch, seq, definitions version, shard time in milliseconds since 1970.
+/// The epoch, and of the last accepted batch: its sequence number, the version of the published journeys that it used,
+/// and its time in milliseconds since 1970. The next leader must not use an older version or time.
 type GateRow = (u64, u64, u64, i64);
 /// Term, index.
 type PositionRow = (u64, u64);
@@ -102,7 +103,8 @@ fn gate_to_row(gate: &EpochGate) -> GateRow {
     (gate.epoch.0, gate.seq.0, gate.definitions_version.0, gate.at.as_millisecond())
 }
 
-fn gate_from_row((epoch, seq, definitions_version, at_ms): GateRow) -> Result<EpochGate, AppliedStateError> {
+fn gate_from_row(row: GateRow) -> Result<EpochGate, AppliedStateError> {
+    let (epoch, seq, definitions_version, at_ms) = row;
     Ok(EpochGate {
         epoch: Epoch(epoch),
         seq: Seq(seq),
@@ -115,7 +117,8 @@ fn position_to_row(position: LogId) -> PositionRow {
     (position.committed_leader_id().term, position.index)
 }
 
-fn position_from_row((term, index): PositionRow) -> LogId {
+fn position_from_row(row: PositionRow) -> LogId {
+    let (term, index) = row;
     LogId::new_term_index(term, index)
 }
 
@@ -126,18 +129,19 @@ fn membership_to_row(stored: &StoredMembership) -> MembershipRow {
     (stored.log_id().map(position_to_row), stored.membership().get_joint_config().clone(), members.collect())
 }
 
-fn membership_from_row((made_by, voters, members): MembershipRow) -> Result<StoredMembership, AppliedStateError> {
+fn membership_from_row(row: MembershipRow) -> Result<StoredMembership, AppliedStateError> {
+    let (position, voters, members) = row;
     let members: BTreeMap<u64, MemberLocation> = members
         .into_iter()
         .map(|(replica, (node, address, zone))| (replica, MemberLocation { node: NodeId(node), address, zone }))
         .collect();
     let membership =
         Membership::new(voters, members).map_err(|_| AppliedStateError::Malformed { row: "membership" })?;
-    Ok(StoredMembership::new(made_by.map(position_from_row), membership))
+    Ok(StoredMembership::new(position.map(position_from_row), membership))
 }
 
-fn row(key: &'static [u8], form: &impl Serialize) -> RowWrite {
-    let value = postcard::to_extend(form, vec![VERSION]).expect("numbers and texts always fit a vector");
+fn row(key: &'static [u8], fields: &impl Serialize) -> RowWrite {
+    let value = postcard::to_extend(fields, vec![VERSION]).expect("encoding into a vector cannot fail");
     RowWrite { key: Bytes::from_static(key), value: Some(value.into()) }
 }
 

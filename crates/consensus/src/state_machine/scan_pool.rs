@@ -31,7 +31,7 @@ pub(crate) struct ScanPool {
 
 impl ScanPool {
     pub(crate) fn start(parallel: usize) -> io::Result<Self> {
-        let threads = at_low_priority(|| StorageThreads::start("walk", parallel + WAITING_SCANS_MAX))?;
+        let threads = at_low_priority(|| StorageThreads::start("scan", parallel + WAITING_SCANS_MAX))?;
         Ok(Self { threads, turns: Arc::new(Semaphore::new(parallel)) })
     }
 

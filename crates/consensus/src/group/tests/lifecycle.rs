@@ -71,7 +71,7 @@ async fn a_checkpoint_purges_the_log_and_nothing_is_missing_after_a_crash() {
         }
         node.groups.checkpoint().await.unwrap();
         let status = writer.group.status();
-        assert_eq!(status.purged, status.applied, "the records hold all of it");
+        assert_eq!(status.purged, status.applied, "every applied entry is purged");
         let status = idle.group.status();
         assert_eq!(status.purged, status.applied, "an idle group pins no log");
         writer.put("after", "1").await;
@@ -93,14 +93,18 @@ async fn a_log_that_fails_stops_the_group() {
     writer.put("a", "1").await;
     disks.log.fail_syncs();
     let entry = writer.next_batch("b", "2");
-    assert_eq!(writer.group.propose(&entry).await, Err(GroupProposeError::Unknown), "it may be on the disk");
+    assert_eq!(
+        writer.group.propose(&entry).await,
+        Err(GroupProposeError::Unknown),
+        "the entry may have reached the disk"
+    );
     let mut leadership = writer.group.leadership();
     leadership.wait_for(|now| *now == GroupLeadership::Stopped).await.unwrap();
     let failed = node.groups.failed().borrow().clone();
     assert_eq!(failed.map(|failed| failed.group), Some(GroupId(1)));
     let entry = writer.next_batch("c", "3");
     assert!(matches!(writer.group.propose(&entry).await, Err(GroupProposeError::Stopped { .. })));
-    assert_eq!(rows(&writer.group).await, "a=1", "stale reads go on");
+    assert_eq!(rows(&writer.group).await, "a=1", "stale reads still work");
     node.shutdown().await;
 }
 
@@ -148,7 +152,7 @@ async fn an_interrupted_deletion_must_finish_before_the_group_starts() {
     log.drop_group(1).await.unwrap();
     drop(log);
     let node = disks.start();
-    assert_eq!(node.records.active_generations().unwrap().len(), 1, "it is still named");
+    assert_eq!(node.records.active_generations().unwrap().len(), 1, "the store still lists the replica");
     let refused = node.try_start_group(1).await.err().unwrap();
     assert!(matches!(refused, CreateGroupError::LogLost { .. }), "{refused}");
     node.groups.retire(GroupId(1), &node.records).await.unwrap();

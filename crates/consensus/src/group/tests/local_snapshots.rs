@@ -37,7 +37,11 @@ async fn log_and_snapshots() -> (PowerLossDisk, TempDir) {
     writer.put("last", "1").await;
     let listed = LocalSnapshots::new(snapshots.path(), 1).list(GroupId(1)).unwrap();
     assert_eq!(listed.len(), SNAPSHOTS_KEPT);
-    assert_eq!(writer.group.status().purged, Some(listed[1].last_log_id.index), "the older one still has its log");
+    assert_eq!(
+        writer.group.status().purged,
+        Some(listed[1].last_log_id.index),
+        "the log after the older snapshot is kept"
+    );
     node.shutdown().await;
     (log.after_kill(), snapshots)
 }
@@ -73,7 +77,11 @@ async fn lost_records_are_restored_from_a_local_snapshot_and_the_log() {
     let (log, snapshots) = log_and_snapshots().await;
     assert_eq!(restored_keys(&log.after_kill(), snapshots.path()).await.unwrap(), everything);
     corrupt_snapshot(snapshots.path(), 0);
-    assert_eq!(restored_keys(&log.after_kill(), snapshots.path()).await.unwrap(), everything, "from the older one");
+    assert_eq!(
+        restored_keys(&log.after_kill(), snapshots.path()).await.unwrap(),
+        everything,
+        "the older snapshot is used"
+    );
 }
 
 #[tokio::test]

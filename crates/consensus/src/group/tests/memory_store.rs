@@ -6,11 +6,10 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use baton_ports::record_store::{
-    KeyRange, Keyspace, KeyspaceName, RecordError, RecordStore, Records, Row, Rows, check_keys,
+    KeyRange, Keyspace, KeyspaceName, RecordError, RecordStore, Records, Rows, check_keys,
 };
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
@@ -124,7 +123,7 @@ impl Keyspace for MemoryKeyspace {
     }
 
     fn snapshot(&self) -> Result<Arc<dyn Records>, RecordError> {
-        Ok(Arc::new(TableSnapshot(self.table())))
+        Ok(Arc::new(self.table()))
     }
 
     fn disk_bytes(&self) -> u64 {
@@ -138,25 +137,7 @@ impl Records for MemoryKeyspace {
     }
 
     fn range(&self, range: KeyRange) -> Rows {
-        TableSnapshot(self.table()).range(range)
-    }
-}
-
-struct TableSnapshot(Table);
-
-impl Records for TableSnapshot {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
-        Ok(self.0.get(key).cloned())
-    }
-
-    fn range(&self, range: KeyRange) -> Rows {
-        if range.is_empty() {
-            return Box::new(std::iter::empty());
-        }
-        let bounds: (Bound<Bytes>, Bound<Bytes>) = (range.start, range.end);
-        let row = |(key, value): (&Bytes, &Bytes)| Ok(Row { key: key.clone(), value: value.clone() });
-        let rows: Vec<Result<Row, RecordError>> = self.0.range::<Bytes, _>(bounds).map(row).collect();
-        Box::new(rows.into_iter())
+        Records::range(&self.table(), range)
     }
 }
 

@@ -98,11 +98,11 @@ async fn a_removed_replica_never_votes_even_if_its_node_hosts_a_new_one() {
         leader.change_voters(BTreeSet::from([leader.replica_id(), groups[1].replica_id(), new])).await.unwrap();
         // The old replica restarts with all its state before it is removed from the group.
         drop(moving);
-        let killed = peers.remove(from).restart().await;
-        drop(killed.start_replica(1, old, ReplicaStartMode::Join).await);
+        let restarted = peers.remove(from).restart().await;
+        drop(restarted.start_replica(1, old, ReplicaStartMode::Join).await);
         leader.remove_learner(old).await.unwrap();
-        killed.groups.retire(GROUP, &killed.records).await.unwrap();
-        peers.insert(from, killed);
+        restarted.groups.retire(GROUP, &restarted.records).await.unwrap();
+        peers.insert(from, restarted);
         removed.insert(old);
         moving = next;
     }
@@ -113,14 +113,14 @@ async fn a_removed_replica_never_votes_even_if_its_node_hosts_a_new_one() {
     net.connect(2, 3);
     let voters = [groups[1].clone(), moving.clone()];
     let elected = tokio::time::timeout(NO_LEADER_WAIT, wait_for_leader(&voters)).await;
-    assert!(elected.is_err(), "a node leads that missed all moves");
+    assert!(elected.is_err(), "the node that missed all moves was elected");
     {
         let elections = net.traffic.lock().unwrap();
         assert!(
             elections.vote_requested.intersection(&removed).next().is_some(),
-            "who has gone was asked: {elections:?}"
+            "no removed replica received a vote request: {elections:?}"
         );
-        assert!(elections.vote_granted.is_disjoint(&removed), "{removed:?} have gone: {elections:?}");
+        assert!(elections.vote_granted.is_disjoint(&removed), "one of the removed {removed:?} voted: {elections:?}");
     }
     peers[2].groups.allow_leading(true);
     assert_eq!(tokio::time::timeout(WAIT, wait_for_leader(&voters)).await.unwrap(), 1);

@@ -191,6 +191,7 @@ pub(super) async fn rows(group: &GroupHandle) -> String {
 }
 
 pub(super) fn format_rows(records: &dyn Records) -> String {
+    // Skips the keys that start with a zero byte, which are reserved for consensus.
     let own = records.range(KeyRange::all().after(Bytes::from_static(&[0, u8::MAX]))).map(Result::unwrap);
     let text = |bytes: &Bytes| String::from_utf8(bytes.to_vec()).unwrap();
     own.map(|row| format!("{}={}", text(&row.key), text(&row.value))).collect::<Vec<_>>().join(" ")

@@ -21,6 +21,9 @@ const SEEDS: u64 = 50;
 /// The number of crashes in each scenario.
 const CRASHES: u64 = 3;
 
+/// An arbitrary seed, for power losses that only serve to copy a disk.
+const COPY_SEED: u64 = u64::MAX >> 32;
+
 /// A node's log and records, both in memory and able to lose unsynced writes.
 struct SimulatedDisks {
     log: PowerLossDisk,
@@ -41,21 +44,11 @@ impl SimulatedDisks {
     }
 }
 
-/// A deterministic pseudo-random number generator.
-struct SeededRng(u64);
-
-impl SeededRng {
-    fn below(&mut self, limit: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % limit
-    }
-}
-
 /// After each crash, the surviving batches are a prefix of the submitted ones, and include all acknowledged ones.
 #[tokio::test]
 async fn nothing_acknowledged_is_lost() {
     for seed in 0..SEEDS {
-        let mut rng = SeededRng(seed);
+        let mut rng = fastrand::Rng::with_seed(seed);
         let mut disks = SimulatedDisks::new();
         let mut history: Vec<String> = Vec::new();
         for crash in 0..CRASHES {
@@ -63,7 +56,7 @@ async fn nothing_acknowledged_is_lost() {
             let node = disks.start();
             let mut writer = LeaderWriter::new(node.start_group(1).await).await;
             let acknowledged = write_random_rows(&node, &mut writer, &mut rng, &mut history, crash).await;
-            disks = disks.after_power_loss(rng.below(1 << 20));
+            disks = disks.after_power_loss(rng.u64(..1 << 20));
             let restarted = disks.start();
             let writer = LeaderWriter::new(restarted.start_group(1).await).await;
             let found = rows(&writer.group).await;
@@ -82,21 +75,21 @@ async fn nothing_acknowledged_is_lost() {
 async fn write_random_rows(
     node: &SingleNode,
     writer: &mut LeaderWriter,
-    rng: &mut SeededRng,
+    rng: &mut fastrand::Rng,
     history: &mut Vec<String>,
     crash: u64,
 ) -> usize {
     let mut acknowledged = history.len();
-    for number in 0..=rng.below(20) {
+    for number in 0..=rng.u64(..20) {
         let key = format!("{crash}-{number:03}");
         let entry = writer.next_batch(&key, "v");
         history.push(format!("{key}=v"));
         let submitted = writer.group.submit(&entry).unwrap();
-        if rng.below(3) > 0 {
+        if rng.u64(..3) > 0 {
             submitted.await.unwrap();
             acknowledged = history.len();
         }
-        if rng.below(6) == 0 {
+        if rng.u64(..6) == 0 {
             node.groups.checkpoint().await.unwrap();
         }
     }
@@ -108,7 +101,7 @@ async fn snapshot_installed_but_log_not_purged() -> SimulatedDisks {
     let leader = SimulatedDisks::new();
     let node = leader.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
-    let behind = leader.after_power_loss(u64::MAX >> 32);
+    let behind = leader.after_power_loss(COPY_SEED);
     for number in 0..5 {
         writer.put(&format!("key-{number}"), "snapshot").await;
     }
@@ -127,7 +120,7 @@ async fn snapshot_installed_but_log_not_purged() -> SimulatedDisks {
 }
 
 #[tokio::test]
-async fn recovery_from_an_unpurged_snapshot_survives_power_loss_at_every_step() {
+async fn recovery_with_a_log_behind_the_snapshot_survives_power_loss_at_every_step() {
     let expected = "key-0=snapshot key-1=snapshot key-2=snapshot key-3=snapshot key-4=snapshot";
     let installed = snapshot_installed_but_log_not_purged().await;
     let mut steps = 0;
@@ -170,7 +163,7 @@ async fn snapshot_installation_is_atomic() {
     let source = SimulatedDisks::new();
     let node = source.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
-    let behind = source.after_power_loss(u64::MAX >> 32);
+    let behind = source.after_power_loss(COPY_SEED);
     writer.put("new", "1").await;
     node.shutdown().await;
     let store = Arc::new(ReplicaStore::open(Arc::new(source.records)).unwrap());
@@ -178,7 +171,7 @@ async fn snapshot_installation_is_atomic() {
     let (meta, _) = source.snapshot().unwrap().unwrap();
     let mut completed = 0;
     for step in 0..40 {
-        let records = behind.records.after_power_loss(u64::MAX >> 32);
+        let records = behind.records.after_power_loss(COPY_SEED);
         let store = Arc::new(ReplicaStore::open(Arc::new(records.clone())).unwrap());
         let replica = StoredReplica::open(store, GroupId(1), REPLICA).unwrap();
         let before = replica.applied_state();

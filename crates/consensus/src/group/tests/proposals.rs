@@ -41,11 +41,7 @@ async fn pipelined_proposals_keep_their_order() {
         proposals.push(writer.group.submit(&entry).unwrap());
     }
     for proposal in proposals {
-        assert_eq!(
-            proposal.await,
-            Ok(ApplyOutcome::Accepted),
-            "the gate takes dense seqs only, so each came in its turn"
-        );
+        assert_eq!(proposal.await, Ok(ApplyOutcome::Accepted), "the gate would refuse a batch that is out of order");
     }
     assert_eq!(rows(&writer.group).await, "last=499");
     node.shutdown().await;
@@ -59,7 +55,7 @@ async fn a_batch_of_an_older_epoch_is_refused() {
     writer.put("a", "old").await;
     let late = writer.next_batch("a", "late");
     let epoch = writer.group.activate(&activation()).await.unwrap();
-    assert!(epoch > writer.epoch, "an epoch is named once");
+    assert!(epoch > writer.epoch, "epochs increase");
     assert_eq!(writer.group.propose(&late).await, Ok(ApplyOutcome::Refused));
     assert_eq!(writer.group.propose(&batch(epoch, 2, &[("a", Some("gap"))])).await, Ok(ApplyOutcome::Refused));
     assert_eq!(rows(&writer.group).await, "a=old");
@@ -78,7 +74,7 @@ async fn a_reserved_key_is_rejected_before_it_is_appended() {
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     let before = writer.group.status().last_log_index;
     for key in [&b""[..], b"\0", b"\0\x01"] {
-        let GroupEntry::Batch(mut batch) = writer.next_batch("a", "1") else { panic!("next makes a batch") };
+        let GroupEntry::Batch(mut batch) = writer.next_batch("a", "1") else { panic!("expected a batch") };
         batch.writes.push(RowWrite { key: Bytes::copy_from_slice(key), value: None });
         let refused = writer.group.propose(&GroupEntry::Batch(batch)).await.unwrap_err();
         assert_eq!(refused, GroupProposeError::ReservedKey { key: Bytes::copy_from_slice(key) });
@@ -152,7 +148,7 @@ async fn the_port_keeps_the_order_of_calls() {
     assert!(matches!(leadership.next().await, Some(replica::ReplicaLeadership::Leading { .. })));
     node.shutdown().await;
     let last = leadership.collect::<Vec<_>>().await.pop();
-    assert_eq!(last, Some(replica::ReplicaLeadership::Following { leader: None }), "and then it ends");
+    assert_eq!(last, Some(replica::ReplicaLeadership::Following { leader: None }), "the stream ends with this state");
     let refused = port.propose(writer.next_batch("late", "x")).await;
     assert!(matches!(refused, Err(replica::ProposeError::Stopped { .. })));
 }

@@ -24,15 +24,19 @@ use crate::state_machine::generations::{GroupId, ReplicaStore};
 use crate::state_machine::replica::StoredReplica;
 use crate::type_config::{LogId, RaftLogEntry, RaftPayload, TypeConfig, Vote};
 
-/// The term and replica id of the new leader.
-const NEXT_LEADER: (u64, u64) = (50, 12);
+/// The term of the new leader.
+const NEXT_TERM: u64 = 50;
+
+/// The replica id of the new leader.
+const NEXT_LEADER: u64 = 12;
 
 /// The rows expected on restart, indexed by the number of completed steps of [`replace_tail`]. The replica restarts as
 /// the sole voter, so it commits its whole log.
 const ROWS_AFTER_STEP: [&str; 6] =
     ["a=1 b=2", "a=1 b=2 lost=1", "a=1 b=2 lost=1", "a=1 b=2", "a=1 b=2 won=1", "a=1 b=2 won=1"];
 
-/// The disks after the old leader's committed writes, with the epoch and sequence number of its last batch.
+/// The disks after the old leader's committed writes, with the epoch (that leader's activation) and sequence number of
+/// its last batch.
 struct InitialState {
     log: PowerLossDisk,
     records: PowerLossStore,
@@ -69,11 +73,11 @@ async fn replace_tail(
     let lost = batch(initial.epoch, initial.seq + 1, &[("lost", Some("1"))]);
     append(&mut store, vec![entry(*last.committed_leader_id(), last.index + 1, &lost)]).await?;
     *done = 1;
-    store.save_vote(&Vote::new_committed(NEXT_LEADER.0, NEXT_LEADER.1)).await?;
+    store.save_vote(&Vote::new_committed(NEXT_TERM, NEXT_LEADER)).await?;
     *done = 2;
     store.truncate_after(Some(last)).await?;
     *done = 3;
-    let leader = alias::LeaderIdOf::<TypeConfig>::new(NEXT_LEADER.0, NEXT_LEADER.1).to_committed();
+    let leader = alias::LeaderIdOf::<TypeConfig>::new(NEXT_TERM, NEXT_LEADER).to_committed();
     let won = batch(Epoch(last.index + 1), 1, &[("won", Some("1"))]);
     let entries =
         vec![entry(leader, last.index + 1, &GroupEntry::Activate(activation())), entry(leader, last.index + 2, &won)];
@@ -120,6 +124,7 @@ async fn cut_at_each_step(initial: &InitialState, applies: bool) -> Vec<usize> {
         let node = start(&log.after_power_loss(cut), Arc::new(records.after_power_loss(cut)));
         let mut writer = LeaderWriter::new(node.start_group(1).await).await;
         let found = rows(&writer.group).await;
+        // The interrupted step may or may not have reached the disk.
         let possible = &ROWS_AFTER_STEP[done..ROWS_AFTER_STEP.len().min(done + 2)];
         assert!(possible.contains(&found.as_str()), "power cut after {cut}, {done} steps done: {found}");
         writer.put("z", "after").await;

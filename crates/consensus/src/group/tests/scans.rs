@@ -47,7 +47,7 @@ async fn start_paused_scan(group: &GroupHandle) -> oneshot::Sender<()> {
         };
         group.scan(scan).await.unwrap();
     });
-    timeout(TIMEOUT, reading.recv()).await.expect("the walk has its turn").unwrap();
+    timeout(TIMEOUT, reading.recv()).await.expect("the scan gets a turn").unwrap();
     resume
 }
 
@@ -67,7 +67,7 @@ async fn long_scans_block_neither_reads_nor_short_scans() {
         .collect();
     assert_eq!(timeout(TIMEOUT, rows(&writer.group)).await.expect("a reader is free"), "a=1");
     let short = writer.group.scan(|records| Ok(records.get(b"a")?.is_some()));
-    assert!(timeout(TIMEOUT, short).await.expect("a short walk does not wait for the end of long ones").unwrap());
+    assert!(timeout(TIMEOUT, short).await.expect("a short scan does not wait for long ones").unwrap());
     stop.store(true, Ordering::Relaxed);
     for scan in scans {
         scan.await.unwrap().unwrap();
@@ -89,11 +89,11 @@ async fn a_scan_ends_when_it_is_dropped_or_its_group_stops() {
         })
     };
     assert!(timeout(Duration::from_millis(50), endless(ended.clone())).await.is_err());
-    let why = timeout(TIMEOUT, ends.recv()).await.expect("it reads no further").unwrap();
+    let why = timeout(TIMEOUT, ends.recv()).await.expect("the dropped scan ends").unwrap();
     assert!(why.contains("the caller has cancelled it"), "{why}");
     let (scanned, ()) = tokio::join!(endless(ended), async {
         tokio::time::sleep(Duration::from_millis(50)).await;
-        timeout(TIMEOUT, node.shutdown()).await.expect("a stopping node does not wait for a walk");
+        timeout(TIMEOUT, node.shutdown()).await.expect("shutdown cancels the scan");
     });
     assert!(matches!(scanned, Err(GroupReadError::Stopped { .. })), "{scanned:?}");
     assert!(ends.recv().await.is_some());
@@ -111,7 +111,7 @@ async fn a_local_snapshot_takes_turns_with_other_scans() {
     let resume = start_paused_scan(&writer.group).await;
     let groups = node.groups.clone();
     let mut checkpoint = tokio::spawn(async move { groups.checkpoint().await });
-    assert!(timeout(Duration::from_millis(200), &mut checkpoint).await.is_err(), "it waits for its turn");
+    assert!(timeout(Duration::from_millis(200), &mut checkpoint).await.is_err(), "the snapshot waits for a turn");
     assert_eq!(rows(&writer.group).await, "a=1");
     resume.send(()).unwrap();
     checkpoint.await.unwrap().unwrap();
@@ -121,6 +121,7 @@ async fn a_local_snapshot_takes_turns_with_other_scans() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_scan_at_an_index_sees_the_same_rows_on_every_replica() {
+    // Long enough for every replica to register its scan before the entry at `index` is written.
     const REGISTRATION_WAIT: Duration = Duration::from_millis(500);
     let net = TestNetwork::default();
     let (_peers, groups) = start_three_nodes(&net).await;
@@ -144,5 +145,5 @@ async fn a_scan_at_an_index_sees_the_same_rows_on_every_replica() {
     let (seen, written) = tokio::join!(futures::future::join_all(groups.iter().map(scan_at_index)), write);
     assert!(written.iter().all(|written| *written == Ok(ApplyOutcome::Accepted)), "{written:?}");
     assert_eq!(seen, vec![Some("k=20".to_owned()); 3]);
-    assert_eq!(scan_at_index(&groups[0]).await, None, "the rows have gone on");
+    assert_eq!(scan_at_index(&groups[0]).await, None, "the replica is past that index");
 }

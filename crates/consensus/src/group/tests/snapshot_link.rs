@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use baton_model::ids::NodeId;
-use baton_wire::pb::peer::v1::snapshot_answer::Result as Answer;
+use baton_wire::pb::peer::v1::snapshot_answer::Result as SnapshotResult;
 use baton_wire::pb::peer::v1::{SnapshotAnswer, SnapshotPart};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -101,6 +101,7 @@ impl SnapshotLinkStats {
 
     fn end(&mut self, from: NodeId, response: Option<&SnapshotAnswer>) {
         *self.in_flight.entry(from).or_default() -= 1;
-        self.installed += usize::from(matches!(response, Some(SnapshotAnswer { result: Some(Answer::Installed(_)) })));
+        self.installed +=
+            usize::from(matches!(response, Some(SnapshotAnswer { result: Some(SnapshotResult::Installed(_)) })));
     }
 }

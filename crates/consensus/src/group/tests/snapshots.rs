@@ -84,7 +84,7 @@ async fn an_interrupted_snapshot_resumes_at_the_missing_part() {
     net.snapshot_link.set_mode(LinkMode::DropFrom(2));
     net.heal();
     // The sender gives up, and openraft starts another transfer.
-    wait_until("it is tried again", async || {
+    wait_until("the transfer is retried", async || {
         writer.put("z", "1").await;
         net.snapshot_link.times_sent(0) > 1
     })
@@ -93,7 +93,7 @@ async fn an_interrupted_snapshot_resumes_at_the_missing_part() {
     assert!((PART_BYTES as u64..3 * PART_BYTES as u64).contains(&arrived) && total >= arrived, "{arrived} of {total}");
     net.snapshot_link.set_mode(LinkMode::Open);
     wait_until("the rows are equal", async || have_equal_rows(&groups[leader], &groups[behind]).await).await;
-    wait_until("nothing is on its way", async || groups[leader].snapshot_progress().is_empty()).await;
+    wait_until("no transfer is in progress", async || groups[leader].snapshot_progress().is_empty()).await;
     assert_eq!(
         (net.snapshot_link.times_sent(1), installed_count(&net).await),
         (1, 1),
@@ -104,12 +104,8 @@ async fn an_interrupted_snapshot_resumes_at_the_missing_part() {
 
 /// Returns a pseudo-random value of the size of one part.
 fn incompressible_value() -> String {
-    let mut state = 1_u64;
-    let letter = |_| {
-        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        char::from_digit(u32::try_from((state >> 33) % 36).unwrap(), 36).unwrap()
-    };
-    (0..PART_BYTES).map(letter).collect()
+    let mut rng = fastrand::Rng::with_seed(1);
+    (0..PART_BYTES).map(|_| rng.digit(36)).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -166,7 +162,11 @@ async fn the_log_is_kept_for_an_unreachable_member() {
     for _ in 0..2 {
         peers[leader].groups.checkpoint().await.unwrap();
     }
-    assert!(groups[leader].status().purged >= applied, "nobody is away: {:?}", groups[leader].status());
+    assert!(
+        groups[leader].status().purged >= applied,
+        "the log is purged while all members are reachable: {:?}",
+        groups[leader].status()
+    );
 
     let isolated = (leader + 1) % groups.len();
     net.isolate(peers[isolated].node.0);

@@ -102,7 +102,7 @@ async fn an_isolated_leader_is_replaced_without_losing_acknowledged_writes() {
     net.heal();
     wait_for_rows(&groups, "a=1 b=2").await;
     let outcome = tokio::time::timeout(WAIT, stranded).await.unwrap();
-    assert!(!matches!(outcome, Ok(ApplyOutcome::Accepted)), "a batch of the old epoch was taken: {outcome:?}");
+    assert!(!matches!(outcome, Ok(ApplyOutcome::Accepted)), "the old leader's batch was accepted: {outcome:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -121,7 +121,10 @@ async fn a_leader_with_a_long_election_timeout_serves_no_stale_read() {
     let cut = Instant::now();
     let next = tokio::time::timeout(WAIT, wait_for_leader(&groups[1..])).await.unwrap();
     LeaderWriter::new(groups[1 + next].clone()).await.put("a", "2").await;
-    assert!(cut.elapsed() < Duration::from_millis(LONG_MS), "the old leader has given up before it was asked");
+    assert!(
+        cut.elapsed() < Duration::from_millis(LONG_MS),
+        "the read must begin within the old leader's election timeout"
+    );
     let read = groups[0].ensure_linearizable().await;
     assert!(matches!(read, Err(GroupReadError::NotLeader { .. })), "{read:?}");
 }
@@ -258,7 +261,7 @@ async fn a_node_is_not_elected_until_it_is_allowed_to_lead() {
     net.isolate(peers[1].node.0);
     let others = [groups[0].clone(), groups[2].clone()];
     let elected = tokio::time::timeout(NO_LEADER_WAIT, wait_for_leader(&others)).await;
-    assert!(elected.is_err(), "a node leads that may not");
+    assert!(elected.is_err(), "an ineligible node was elected");
     peers[2].groups.allow_leading(true);
     assert_eq!(tokio::time::timeout(WAIT, wait_for_leader(&others)).await.unwrap(), 1);
     LeaderWriter::new(groups[2].clone()).await.put("b", "2").await;
@@ -404,11 +407,11 @@ async fn a_replica_knows_how_old_its_rows_may_be() {
     let known = groups[behind].fresh_as_of().await.unwrap();
     assert!(
         known <= cut + PARTITION_TIME / 4 && known.elapsed() >= PARTITION_TIME / 2,
-        "it has heard nothing for {:?}",
+        "the isolated replica reports a staleness of {:?}",
         known.elapsed()
     );
     tokio::time::sleep(PARTITION_TIME / 4).await;
-    assert_eq!(groups[behind].fresh_as_of().await, Some(known), "its rows get older");
+    assert_eq!(groups[behind].fresh_as_of().await, Some(known), "freshness does not advance during the partition");
     assert_eq!(rows(&groups[behind]).await, "a=1");
     wait_until_fresh(&groups[leader]).await;
 

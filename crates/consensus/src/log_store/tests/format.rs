@@ -2,7 +2,7 @@
 //! version.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::{Debug, Write as _};
+use std::fmt::Debug;
 
 use baton_model::ids::NodeId;
 use openraft::{EntryPayload, Membership};
@@ -47,10 +47,6 @@ fn membership() -> Membership<u64, MemberLocation> {
 /// Checks that `value` encodes to the hex string `expected`, and decodes back.
 fn check<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T, expected: &str) {
     let bytes = encode(value).unwrap();
-    let mut hex = String::new();
-    for byte in &bytes {
-        write!(hex, "{byte:02x}").unwrap();
-    }
-    assert_eq!(hex, expected, "{value:?}");
+    assert_eq!(hex::encode(&bytes), expected, "{value:?}");
     assert_eq!(decode::<T>(&bytes).unwrap(), *value);
 }

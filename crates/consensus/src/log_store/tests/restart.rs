@@ -131,7 +131,7 @@ async fn a_long_log_is_streamed_in_batches() {
         append(&mut store, [entry(1, index, &large)]).await.unwrap();
     }
     let batch = store.limited_get_log_entries(2, 12).await.unwrap();
-    assert_eq!(batch.iter().map(RaftLogEntry::index).collect::<Vec<_>>(), [2, 3, 4], "what fits a megabyte");
+    assert_eq!(batch.iter().map(RaftLogEntry::index).collect::<Vec<_>>(), [2, 3, 4], "three entries fit into 1 MiB");
     let all: Vec<RaftLogEntry> = store.entries_stream(1..11).await.try_collect().await.unwrap();
     assert_eq!(all.iter().map(RaftLogEntry::index).collect::<Vec<_>>(), (1..11).collect::<Vec<_>>());
 }

@@ -91,7 +91,11 @@ fn entries_applied_together_are_one_batch() {
     drop(replica);
     let replica = open(&store);
     assert_eq!(applied(&replica), Some(4), "a refused entry is applied, too");
-    assert_eq!(replica.apply(&[put(5, 1, 3, b"b", b"1")]).unwrap(), [ApplyOutcome::Accepted], "the gate is a row");
+    assert_eq!(
+        replica.apply(&[put(5, 1, 3, b"b", b"1")]).unwrap(),
+        [ApplyOutcome::Accepted],
+        "the gate survives a restart"
+    );
 }
 
 /// Counts the rows in the record store, which excludes buffered rows.
@@ -114,14 +118,14 @@ fn applied_rows_can_be_read_at_once_and_are_flushed_when_the_buffer_is_full() {
     assert_eq!(
         (read.gate, read.position),
         (replica.gate(), replica.applied_state().position),
-        "a backup says what it is as of"
+        "a view includes its own log position, which backups need"
     );
 
     let large = [put(3, 1, 2, b"b", vec![b'x'; 1 << 20].leak())];
-    assert!(replica.try_apply(&large).is_none(), "an async worker has other things to do");
+    assert!(replica.try_apply(&large).is_none(), "the entry is too large for the buffer");
     assert_eq!((replica.apply(&large).unwrap(), flushed_count(&records)), (vec![ApplyOutcome::Accepted], 1));
     let next = [put(4, 1, 3, b"c", b"1")];
-    assert!(replica.try_apply(&next).is_none(), "an async worker does not wait for the disk");
+    assert!(replica.try_apply(&next).is_none(), "the full buffer needs a blocking flush");
     assert_eq!((replica.apply(&next).unwrap(), flushed_count(&records)), (vec![ApplyOutcome::Accepted], 2));
     replica.flush().unwrap();
     assert_eq!(flushed_count(&records), 3);
@@ -188,7 +192,11 @@ fn a_snapshot_replaces_all_rows_and_is_durable() {
     drop(replica);
     let replica = open(&records);
     assert_eq!((rows(&replica).as_str(), applied(&replica)), ("new=1", Some(3)));
-    assert_eq!(replica.apply(&[put(4, 1, 2, b"a", b"1")]).unwrap(), [ApplyOutcome::Accepted], "the gate came with it");
+    assert_eq!(
+        replica.apply(&[put(4, 1, 2, b"a", b"1")]).unwrap(),
+        [ApplyOutcome::Accepted],
+        "the snapshot includes the gate"
+    );
 }
 
 /// Records the key of each applied row, and `all` for an installed snapshot.
@@ -249,7 +257,7 @@ fn the_applied_state_is_readable_during_an_installation() {
     let (resume, resumed) = mpsc::sync_channel(1);
     let chunks = chunks.into_iter().map(move |chunk| {
         begun.send(()).unwrap();
-        resumed.recv_timeout(WAIT).expect("whoever asks waits for the snapshot");
+        resumed.recv_timeout(WAIT).expect("reading the applied state must not wait for the installation");
         Ok(chunk)
     });
     let installing = std::thread::spawn({

@@ -20,7 +20,7 @@ fn buffered_and_flushed_rows_are_merged_in_key_order() {
     buffer.push(vec![change("f", Some("later"))], 0);
 
     let in_order: Vec<_> = buffer.rows().into_iter().map(|row| row.key).collect();
-    assert_eq!(in_order, ["a", "b", "c", "d", "f"], "what nobody has read yet comes last");
+    assert_eq!(in_order, ["a", "b", "c", "d", "f"], "writes since the last overlay come last");
 
     let text = |row: Result<Row, _>| row.map(|row| format!("{}={}", row.key.escape_ascii(), row.value.escape_ascii()));
     let read = |rows: &dyn Records, range: KeyRange| {
