@@ -157,7 +157,7 @@ pub struct EmailMessage {
 
 impl fmt::Debug for EmailMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Email")
+        f.debug_struct("EmailMessage")
             .field("to", &Masked(&self.to))
             .field("subject", &Masked(&self.subject))
             .finish_non_exhaustive()
@@ -193,7 +193,7 @@ pub struct HostedTemplate {
 /// Omits the parameters, which are personal data.
 impl fmt::Debug for HostedTemplate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("HeldTemplate")
+        f.debug_struct("HostedTemplate")
             .field("name", &self.name)
             .field("language", &self.language)
             .finish_non_exhaustive()
@@ -202,7 +202,7 @@ impl fmt::Debug for HostedTemplate {
 
 impl fmt::Debug for ShortMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Note")
+        f.debug_struct("ShortMessage")
             .field("data", &self.data)
             .field("to", &Masked(&self.to))
             .field("body", &Masked(&self.body))
@@ -225,7 +225,7 @@ pub struct ServiceRequest {
 
 impl fmt::Debug for ServiceRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Request")
+        f.debug_struct("ServiceRequest")
             .field("method", &self.method)
             .field("body", &self.body)
             .field("url", &Masked(&self.url))

@@ -39,6 +39,6 @@ impl EmailAttachment {
 /// Omits all fields, because each can contain personal data.
 impl fmt::Debug for EmailExtras {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Extras").finish_non_exhaustive()
+        f.debug_struct("EmailExtras").finish_non_exhaustive()
     }
 }

@@ -26,7 +26,7 @@ impl ExternalListChange {
 
 impl fmt::Debug for ExternalListChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ListChange")
+        f.debug_struct("ExternalListChange")
             .field("list", &self.list)
             .field("members", &self.members.len())
             .finish_non_exhaustive()

@@ -17,13 +17,13 @@ fn a_send_has_one_attempt_until_its_outcome_is_applied() {
     assert_eq!(
         (attempts.begin_report(SEND), attempts.begin_report(SEND)),
         (Some("accepted"), None),
-        "it is told once at a time"
+        "only one report is in flight at a time"
     );
     assert!(!attempts.begin(SEND, QUEUE));
-    attempts.report_failed(SEND, |outcome| *outcome = "accepted, told twice");
-    assert_eq!(attempts.unreported().collect::<Vec<_>>(), [(SEND, &"accepted, told twice")]);
-    assert_eq!(attempts.begin_report(SEND), Some("accepted, told twice"));
-    assert_eq!((attempts.report_applied(SEND), attempts.report_applied(SEND)), (Some("accepted, told twice"), None));
+    attempts.report_failed(SEND, |outcome| *outcome = "accepted, second report");
+    assert_eq!(attempts.unreported().collect::<Vec<_>>(), [(SEND, &"accepted, second report")]);
+    assert_eq!(attempts.begin_report(SEND), Some("accepted, second report"));
+    assert_eq!((attempts.report_applied(SEND), attempts.report_applied(SEND)), (Some("accepted, second report"), None));
     assert!(attempts.is_empty() && attempts.begin(SEND, QUEUE));
 }
 
@@ -35,8 +35,8 @@ fn only_an_attempt_in_flight_can_be_cancelled() {
     assert!(!attempts.contains(SEND) && attempts.begin(SEND, QUEUE));
     attempts.end(SEND, "accepted");
     attempts.cancel(SEND);
-    assert!(attempts.contains(SEND), "what a provider said is not forgotten");
-    assert_eq!(attempts.report_applied(SEND), None, "nobody was told yet");
+    assert!(attempts.contains(SEND), "a provider's response is kept");
+    assert_eq!(attempts.report_applied(SEND), None, "no report has begun");
 }
 
 #[test]

@@ -95,7 +95,7 @@ fn a_small_batch_lingers_while_more_may_come() {
     assert_eq!(next(&mut chain, DecisionArrivals::Expected), linger(5));
     assert!(
         matches!(next(&mut chain, DecisionArrivals::Unknown), ChainAction::Propose(_)),
-        "nobody else is deciding any more"
+        "no further decision is expected"
     );
     chain.push(row(1), "b");
     assert_eq!(next(&mut chain, DecisionArrivals::Unknown), linger(5), "a batch is in flight");
@@ -103,7 +103,7 @@ fn a_small_batch_lingers_while_more_may_come() {
     chain.push(row(1), "c");
     assert!(
         matches!(next(&mut chain, DecisionArrivals::Expected), ChainAction::Propose(batch) if batch.writes.len() == 2),
-        "that is a large one"
+        "a large batch does not linger"
     );
 }
 
@@ -164,7 +164,7 @@ fn the_first_failed_batch_breaks_the_chain() {
         chain.record_outcome(Seq(1), outcome.clone());
         chain.record_outcome(Seq(2), accepted());
         assert_eq!(chain.settle(), Some(SettledBatch::Broken(Seq(1), outcome.clone())));
-        assert_eq!(chain.settle(), Some(SettledBatch::Broken(Seq(1), outcome)), "and never goes on");
+        assert_eq!(chain.settle(), Some(SettledBatch::Broken(Seq(1), outcome)), "a broken chain stays broken");
         assert_eq!(next(&mut chain, DecisionArrivals::Blocked), ChainAction::Nothing);
     }
 }
@@ -187,7 +187,7 @@ fn ending_the_chain_resolves_each_item_once() {
     assert!(!ended.is_resolved());
     assert_eq!(ended.resolve(Seq(2), &unknown()), [("in flight", CommitStatus::Unknown)]);
     assert!(ended.is_resolved());
-    assert_eq!(ended.resolve(Seq(2), &accepted()), [], "nobody is told twice");
+    assert_eq!(ended.resolve(Seq(2), &accepted()), [], "a batch is resolved only once");
 }
 
 #[test]

@@ -20,7 +20,11 @@ fn an_epoch_is_opened_by_its_own_activate_only() {
     assert_eq!(state.on_activate_outcome(second, &activated(5)), ActivationStep::Open(Epoch(5)));
     state.open("five");
     assert_eq!(state.leading(), Some(&"five"));
-    assert_eq!(state.on_activate_outcome(second, &activated(5)), ActivationStep::Nothing, "it is heard of twice");
+    assert_eq!(
+        state.on_activate_outcome(second, &activated(5)),
+        ActivationStep::Nothing,
+        "a repeated outcome is ignored"
+    );
 }
 
 #[test]
