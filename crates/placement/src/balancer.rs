@@ -146,7 +146,7 @@ mod tests {
         };
         let mut results: Vec<_> = (0..=5).map(evaluate).collect();
         let last = results.pop().flatten();
-        assert!(results.iter().all(Option::is_none), "it acts too soon: {results:?}");
+        assert!(results.iter().all(Option::is_none), "the balancer acted too soon: {results:?}");
         last
     }
 
@@ -156,25 +156,29 @@ mod tests {
         assert_eq!(
             evaluate_until_patience_ends(&layout(), |_| 1, 2, true),
             Some([NodeId(2)].into()),
-            "it is not to wait for others"
+            "running moves do not delay a repair"
         );
         let mut in_maintenance = layout();
         in_maintenance.nodes.get_mut(&NodeId(2)).unwrap().may_lead = false;
         assert_eq!(
             evaluate_until_patience_ends(&in_maintenance, |_| 1, 2, false),
             None,
-            "it comes back from maintenance"
+            "a node in maintenance is expected to return"
         );
         let mut full = layout();
         full.nodes.remove(&NodeId(4));
-        assert_eq!(evaluate_until_patience_ends(&full, |_| 1, 2, false), None, "there is no other place");
+        assert_eq!(evaluate_until_patience_ends(&full, |_| 1, 2, false), None, "no other node can take the replicas");
     }
 
     #[test]
     fn replicas_that_stay_uneven_are_evened_out() {
         assert_eq!(evaluate_until_patience_ends(&layout(), |_| 1, 0, false), Some(BTreeSet::new()));
-        assert_eq!(evaluate_until_patience_ends(&layout(), |minute| minute / 3, 0, false), None, "somebody is at work");
-        assert_eq!(evaluate_until_patience_ends(&layout(), |_| 1, 0, true), None, "replicas are on their way");
+        assert_eq!(
+            evaluate_until_patience_ends(&layout(), |minute| minute / 3, 0, false),
+            None,
+            "the layout keeps changing"
+        );
+        assert_eq!(evaluate_until_patience_ends(&layout(), |_| 1, 0, true), None, "moves are running");
         assert_eq!(
             evaluate_until_patience_ends(&layout(), |_| 1, 4, false),
             None,

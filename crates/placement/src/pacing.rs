@@ -114,20 +114,29 @@ mod tests {
     #[test]
     fn leadership_returns_shard_by_shard_with_time_to_read_the_customers() {
         let mut pacer = TransferPacer::default();
-        assert!(pacer.may_transfer(ShardId(0), PREFERRED, Some(warm(400)), at(0)), "few are read in no time");
+        assert!(pacer.may_transfer(ShardId(0), PREFERRED, Some(warm(400)), at(0)), "a small shard does not wait");
         for second in 0..16 {
             assert!(!pacer.may_transfer(ShardId(1), PREFERRED, Some(warm(8_000)), at(second)));
         }
         assert!(pacer.may_transfer(ShardId(1), PREFERRED, Some(warm(8_000)), at(16)));
         pacer.record_transfer(Some(warm(8_000)), at(16));
-        assert!(pacer.may_transfer(ShardId(0), PREFERRED, Some(warm(400)), at(16)), "nobody is still to be read");
+        assert!(
+            pacer.may_transfer(ShardId(0), PREFERRED, Some(warm(400)), at(16)),
+            "the last transfer left no customers to read"
+        );
         pacer.record_transfer(Some(StandbyProgress { active: 8_000, cached: 4_000, unread: Some(0) }), at(16));
         pacer.record_transfer(Some(warm(8_000)), at(17));
-        assert!(!pacer.may_transfer(ShardId(0), PREFERRED, Some(warm(400)), at(23)), "one after the other");
+        assert!(
+            !pacer.may_transfer(ShardId(0), PREFERRED, Some(warm(400)), at(23)),
+            "an earlier transfer's customers are still being read"
+        );
         assert!(pacer.may_transfer(ShardId(0), PREFERRED, Some(warm(400)), at(24)));
         assert!(!pacer.may_transfer(ShardId(1), PREFERRED, None, at(25)), "the successor is behind");
-        assert!(pacer.may_transfer(ShardId(1), PREFERRED, Some(warm(8_000)), at(26)), "and soon no more");
-        assert!(!pacer.may_transfer(ShardId(1), PREFERRED, Some(warm(8_000)), at(50)), "its node was away once more");
+        assert!(
+            pacer.may_transfer(ShardId(1), PREFERRED, Some(warm(8_000)), at(26)),
+            "a brief lag does not restart the wait"
+        );
+        assert!(!pacer.may_transfer(ShardId(1), PREFERRED, Some(warm(8_000)), at(50)), "a long gap restarts the wait");
     }
 
     #[test]
@@ -152,7 +161,7 @@ mod tests {
         assert!(!pacer.may_transfer(ShardId(0), None, None, at(0)), "it was transferred");
         assert!(
             !pacer.may_transfer(ShardId(0), chosen, Some(warm(8_000)), at(0)),
-            "it is back because that one is away"
+            "leadership came back, so the next transfer waits"
         );
     }
 }

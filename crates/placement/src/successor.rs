@@ -89,10 +89,14 @@ mod tests {
     fn the_first_in_order_that_can_take_over_is_preferred() {
         assert_eq!(preferred(&candidates(&[2, 3], &[(2, 936, true), (3, 1_000, true)])), Some(2));
         assert_eq!(preferred(&candidates(&[2, 3], &[(2, 935, true), (3, 1_000, true)])), Some(3), "2 is behind");
-        assert_eq!(preferred(&candidates(&[2, 3], &[(2, 1_000, false), (3, 1_000, true)])), Some(3), "2 may not");
-        assert_eq!(preferred(&candidates(&[2], &[(2, 0, true), (3, 1_000, true)])), None, "nobody prefers 3");
+        assert_eq!(preferred(&candidates(&[2, 3], &[(2, 1_000, false), (3, 1_000, true)])), Some(3), "2 may not lead");
+        assert_eq!(
+            preferred(&candidates(&[2], &[(2, 0, true), (3, 1_000, true)])),
+            None,
+            "3 is not in the order of preference"
+        );
         assert_eq!(preferred(&candidates(&[1, 2], &[(2, 1_000, true)])), None, "the preferred leader leads");
-        assert_eq!(preferred(&candidates(&[2, 1], &[(2, 0, true)])), None, "the leader stands in for 2");
+        assert_eq!(preferred(&candidates(&[2, 1], &[(2, 0, true)])), None, "the leader substitutes for 2");
         assert_eq!(preferred(&candidates(&[2, 1], &[(2, 1_000, true)])), Some(2), "2 is back");
     }
 

@@ -99,7 +99,7 @@ proptest! {
         let mut group = group();
         let mut events = events.into_iter().chain(std::iter::repeat(StepOutcome::Applied));
         for turn in 0.. {
-            prop_assert!(turn < 40, "it ends: {:?} {:?}", operation, group);
+            prop_assert!(turn < 40, "the move does not finish: {:?} {:?}", operation, group);
             if cancel_at == Some(turn) && operation.state.may_be_cancelled() {
                 operation.cancelled = true;
             }
@@ -129,7 +129,7 @@ proptest! {
                 }
             }
             prop_assert!(group.voters.len() >= 3);
-            prop_assert!(!moves || operation.state < MoveState::Joint || group.leader != OLD.node, "the old replica does not lead while it goes");
+            prop_assert!(!moves || operation.state < MoveState::Joint || group.leader != OLD.node, "the old replica must not lead while it is removed");
         }
     }
 }

@@ -82,7 +82,7 @@ proptest! {
     fn plans_are_safe_balanced_and_stable(before in any_cluster()) {
         let plan = plan(&before);
         let after = &plan.after;
-        prop_assert_eq!(leaders_and_replicas(&apply_plan(&before, &plan)), leaders_and_replicas(after), "the moves lead there");
+        prop_assert_eq!(leaders_and_replicas(&apply_plan(&before, &plan)), leaders_and_replicas(after), "the moves produce the planned layout");
 
         let open: Vec<NodeId> = after.eligible_nodes().collect();
         let zones = after.zone_count(&open);
@@ -106,7 +106,7 @@ proptest! {
         }
         let able = |nodes: &Vec<NodeId>| nodes.iter().any(|node| after.may_lead(*node));
         for nodes in after.shards.values().filter(|nodes| able(nodes)) {
-            prop_assert!(after.may_lead(nodes[0]), "somebody else could lead");
+            prop_assert!(after.may_lead(nodes[0]), "an ineligible node leads although another could");
         }
         let again = super::plan(after);
         prop_assert!(again.is_empty(), "a second plan: {:?} {:?}", again.moves, again.leaders);
@@ -161,7 +161,11 @@ fn replicas_and_leaders_follow_node_capacity() {
     let mut before = cluster(&[""; 4], &[[1, 2, 3].as_slice(); 10]);
     before.nodes.get_mut(&NodeId(4)).unwrap().capacity = 2;
     let after = plan(&before).after;
-    assert_eq!(after.replica_counts().into_values().collect::<Vec<_>>(), [7, 7, 6, 10], "it has one of each shard");
+    assert_eq!(
+        after.replica_counts().into_values().collect::<Vec<_>>(),
+        [7, 7, 6, 10],
+        "node 4 has a replica of every shard"
+    );
     assert_eq!(after.leader_counts().into_values().collect::<Vec<_>>(), [2, 2, 2, 4]);
 }
 
@@ -173,10 +177,14 @@ fn replacement_leaders_are_the_nodes_that_lead_least() {
         let leaders = replacement_leaders(layout, NodeId(1), &led);
         leaders.into_iter().map(|(shard, node)| (shard.0, node.map(|node| node.0))).collect()
     };
-    assert_eq!(replacements(&layout, &[]), [(0, Some(3)), (1, Some(2)), (3, None)], "nobody else has shard 3");
+    assert_eq!(replacements(&layout, &[]), [(0, Some(3)), (1, Some(2)), (3, None)], "no other node has shard 3");
     assert_eq!(replacements(&layout, &[2]), replacements(&layout, &[]), "node 2 gets shard 2 back anyhow");
     let layout = with_unreachable(layout, 2);
-    assert_eq!(replacements(&layout, &[2]), [(0, Some(3)), (1, Some(3)), (2, Some(3)), (3, None)], "node 2 is away");
+    assert_eq!(
+        replacements(&layout, &[2]),
+        [(0, Some(3)), (1, Some(3)), (2, Some(3)), (3, None)],
+        "node 2 is unavailable"
+    );
 }
 
 #[test]
@@ -228,7 +236,7 @@ fn a_pinned_shard_is_led_by_its_node_whenever_possible() {
     assert_eq!(leaders.iter().map(|(shard, _)| shard.0).collect::<Vec<_>>(), [2]);
     layout.nodes.get_mut(&NodeId(1)).unwrap().may_lead = false;
     let after = plan(&layout).after;
-    assert_eq!(after.leader_counts()[&NodeId(1)], 0, "it cannot now");
+    assert_eq!(after.leader_counts()[&NodeId(1)], 0, "node 1 may no longer lead");
     layout.nodes.get_mut(&NodeId(1)).unwrap().may_lead = true;
     layout.shards = after.shards;
     assert_eq!(plan(&layout).after.leader_counts()[&NodeId(1)], 2, "but it is not forgotten");

@@ -13,7 +13,7 @@ struct SimulatedCluster {
     disks: BTreeMap<NodeId, u64>,
     /// The size in bytes and the load (microseconds of work per second) of each shard.
     shards: BTreeMap<ShardId, (u64, u64)>,
-    rng_state: u64,
+    rng: fastrand::Rng,
 }
 
 impl SimulatedCluster {
@@ -25,12 +25,16 @@ impl SimulatedCluster {
             spec.capacity = [2, 3, 4][usize::try_from((node.0 - 1) / 3 % 3).unwrap()];
         }
         layout.shards = plan(&layout.without(&(25..=30).map(NodeId).collect())).after.shards;
-        let mut this =
-            Self { layout: layout.clone(), disks: BTreeMap::new(), shards: BTreeMap::new(), rng_state: seed };
+        let mut this = Self {
+            layout: layout.clone(),
+            disks: BTreeMap::new(),
+            shards: BTreeMap::new(),
+            rng: fastrand::Rng::with_seed(seed),
+        };
         this.disks = layout
             .nodes
             .iter()
-            .map(|(node, spec)| (*node, u64::from(spec.capacity) * (700 + this.random_below(300)) * GB))
+            .map(|(node, spec)| (*node, u64::from(spec.capacity) * (700 + this.rng.u64(..300)) * GB))
             .collect();
         this.shards = layout
             .shards
@@ -40,14 +44,9 @@ impl SimulatedCluster {
         this
     }
 
-    fn random_below(&mut self, end: u64) -> u64 {
-        self.rng_state = self.rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (self.rng_state >> 33) % end
-    }
-
     /// Returns a random number that is usually near `least`, and up to about 13 times as large.
     fn random_skewed(&mut self, least: u64) -> u64 {
-        least * 108 / (8 + self.random_below(100))
+        least * 108 / (8 + self.rng.u64(..100))
     }
 
     /// Generates the nodes' status reports, with a random error of up to `noise_percent`.
@@ -56,8 +55,8 @@ impl SimulatedCluster {
             |(node, disk): (&NodeId, &u64)| (*node, NodeStatus { spare_bytes: *disk, ..NodeStatus::default() });
         let mut statuses: BTreeMap<_, _> = self.disks.iter().map(status).collect();
         for (shard, (bytes, load)) in self.shards.clone() {
-            let [bytes, mut load] = [bytes, load]
-                .map(|exact| exact * (100 - noise_percent + self.random_below(2 * noise_percent + 1)) / 100);
+            let [bytes, mut load] =
+                [bytes, load].map(|exact| exact * (100 - noise_percent + self.rng.u64(..=2 * noise_percent)) / 100);
             for node in &self.layout.shards[&shard] {
                 let status = statuses.get_mut(node).unwrap();
                 status.spare_bytes = status.spare_bytes.saturating_sub(bytes);
@@ -109,7 +108,8 @@ fn bytes_and_load_become_even_and_then_nothing_moves() {
 fn a_full_disk_is_relieved_and_a_small_one_is_not_filled() {
     let mut cluster = SimulatedCluster::new(0);
     cluster.measure(0);
-    let [full, small] = [NodeId(1), NodeId(30)];
+    let full = NodeId(1);
+    let small = NodeId(30);
     cluster.disks.extend([(full, cluster.layout.bytes_by_node()[&full] * 100 / 95), (small, 500 * GB)]);
     let plan = cluster.balance(0);
     assert!(plan.reasons.values().any(|reason| *reason == "its disk is almost full"));
