@@ -143,8 +143,8 @@ pub(crate) fn customer_of(key: &[u8]) -> Result<(CustomerId, usize), MalformedKe
     take_customer(key, 1 + size_of::<WorkspaceId>()).ok_or_else(|| MalformedKeyError::new("customer", key))
 }
 
-/// Splits a key of kind [`RowKind::Customer`] or [`RowKind::State`] into the customer's id and the part. Returns `None` for
-/// other keys.
+/// Splits a key of kind [`RowKind::Customer`] or [`RowKind::State`] into the customer's id and the part. Returns `None`
+/// for other keys.
 pub fn customer_row(key: &[u8]) -> Option<(&str, CustomerPart)> {
     let start = 1 + size_of::<WorkspaceId>();
     let text = key

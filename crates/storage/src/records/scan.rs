@@ -209,7 +209,8 @@ impl<'r> IdCursor<'r> {
         Self { records, kind, rows, peeked: None, prefix: None, id: None }
     }
 
-    /// Returns the current customer's next row with its parsed key. Only for [`RowKind::Customer`] and [`RowKind::State`].
+    /// Returns the current customer's next row with its parsed key. Only for [`RowKind::Customer`] and
+    /// [`RowKind::State`].
     fn next_part(&mut self) -> Result<Option<(CustomerPart, Row)>, ReadRowError> {
         let Some(row) = self.next_row()? else { return Ok(None) };
         Ok(Some((key::customer_part(&row.key, self.prefix.as_ref().map_or(0, Bytes::len))?, row)))
