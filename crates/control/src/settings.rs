@@ -106,9 +106,7 @@ impl SettingsUpdater {
     pub fn update(&self) {
         let mut known = self.built_from.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.system.topology();
-        if (&now.cluster, &now.kill_switches, now.restoration, &now.merge, &now.rebuilds)
-            != (&known.cluster, &known.kill_switches, known.restoration, &known.merge, &known.rebuilds)
-        {
+        if affects_decisions(&known, &now) {
             for (shard, shared) in &*self.shards.lock().unwrap_or_else(PoisonError::into_inner) {
                 *shared.write().unwrap_or_else(PoisonError::into_inner) = self.build(&now, *shard);
             }
@@ -130,6 +128,16 @@ impl SettingsUpdater {
             self.update();
         }
     }
+}
+
+/// Returns whether two topologies differ in a field from which decision settings are built.
+fn affects_decisions(before: &Topology, after: &Topology) -> bool {
+    before.cluster != after.cluster
+        || before.kill_switches != after.kill_switches
+        || before.restoration != after.restoration
+        || before.restore_source != after.restore_source
+        || before.merge != after.merge
+        || before.rebuilds != after.rebuilds
 }
 
 /// Returns how long events are retained, which limits how far rules can look back.
@@ -212,4 +220,21 @@ fn ignored_settings(configured: &ClusterConfig, cluster: &ClusterRecord) -> Vec<
     let differing =
         settings.into_iter().filter(|(_, [value, default, cluster])| value != cluster && is_explicit(value, default));
     differing.map(|(setting, [configured, _, cluster])| IgnoredSetting { setting, configured, cluster }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use baton_model::ids::DefinitionsVersion;
+
+    use super::*;
+
+    #[test]
+    fn a_new_restore_source_affects_decisions_but_a_replica_move_does_not() {
+        let before = Topology::default();
+        let mut after = before.clone();
+        after.placement.version += 1;
+        assert!(!affects_decisions(&before, &after));
+        after.restore_source.unadopted_version = DefinitionsVersion(2);
+        assert!(affects_decisions(&before, &after));
+    }
 }
