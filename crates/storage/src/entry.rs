@@ -36,9 +36,7 @@ pub fn encode(entry: &GroupEntry) -> Bytes {
     };
     let mut bytes = Vec::with_capacity(estimate_encoded_length(entry));
     bytes.push(VERSION);
-    postcard::to_extend(&stored, bytes)
-        .expect("a vector takes any number of bytes, and the form has no refusing part")
-        .into()
+    postcard::to_extend(&stored, bytes).expect("serialising numbers and bytes to a vector cannot fail").into()
 }
 
 /// Decodes an entry. Keys and values share the memory of `bytes`.

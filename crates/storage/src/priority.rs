@@ -57,7 +57,7 @@ mod tests {
             thread::sleep(Duration::from_millis(1));
             Some(priorities()).filter(|priorities| priorities.len() >= WORKER_THREADS)
         });
-        let priorities = found.expect("fjall has other threads than these");
+        let priorities = found.expect("fjall's threads should be named `fjall:worker`");
         assert!(priorities.iter().all(|nice| *nice == (own + NICE_INCREMENT).min(19)), "{priorities:?}");
         assert_eq!(getpriority_process(None).unwrap(), own);
         drop(store);

@@ -1,75 +1,26 @@
 //! The keys and values of all stored rows, with the functions that read them and build their writes.
 //!
-//! A row belongs to a shard, unless the table names one of the two Raft groups that every node has: the system group or
-//! the suppression list. A *send* is one message to one customer, and an *input* is an event, timer or other item of a
-//! customer's history.
+//! Each row is replicated by one Raft group:
+//!
+//! * A *shard* has a share of the customers: their state, history, timers and outgoing messages, and indexes of these.
+//! * The *system group* has cluster-wide state, such as nodes, settings and published documents.
+//! * The group of the *suppression list* has the addresses that must not get messages, and the state of integrations.
+//!
+//! Every key starts with one byte for the row's kind, and a u16 for the workspace (a namespace, currently always 0).
+//! [`kinds`] lists all kinds, and declares what backup, merge, export and erasure do with each. The module of a kind
+//! documents the rest of its key, and leaves out the workspace. For example:
 //!
 //! ```text
-//! kind  workspace  rest of the key                     value
-//! 0x10  u16        customer 0x00 0x7e page             a page of a customer's event index
-//! 0x10  u16        customer 0x00 0x80 number           one input of a customer
-//! 0x10  u16        customer 0x00 0x81 number           a message id of a customer whose event was removed
-//! 0x11  u16        customer 0x00 number                the records of one decision
-//! 0x12  u16        customer 0x00 send                  the template inputs of a send
-//! 0x13  u16        slot hash                           the tombstone of an erased customer
-//! 0x14  u16        customer 0x00 part                  the base or the delta of a customer's state
-//! 0x20  u16        due customer 0x00 timer             an armed timer
-//! 0x21  u16        send                                a released send, and its queue
-//! 0x22  u16        customer 0x00 number                a stored event of a parked (suspended) customer
-//! 0x23  u16        customer 0x00                       an erasure in progress
-//! 0x24  u16        state time slot hash                whether an erased customer's bytes are still on disk
-//! 0x25  u16        customer 0x00 other 0x00 task       a request: work that involves another customer
-//! 0x30  u16        segment 0x00 customer               one member of a segment
-//! 0x31  u16        customer 0x00 enrolment             an enrolment that waits for approval
-//! 0x32  u16        segment                             how many members a segment has
-//! 0x33  u16        journey 0x00 version                the enrolment counts of a journey version
-//! 0x34  u16        trait address 0x00 customer         a customer with that address
-//! 0x35  u16        week provider 0x00 id               a send by the id that its provider gave it
-//! 0x36  u16        part …                              journey statistics: a journal and its aggregated pages
-//! 0x37  u16        customer                            a customer who has a dead letter or is parked
-//! 0x38  u16                                            the backup from which the shard was restored
-//! 0x38  u16        shard piece                         a backup piece whose totals were added while resharding
-//! 0x39  u16                                            how far customers have adopted newly published documents
-//! 0x3a  u16                                            how far addresses are indexed
-//! 0x3b  u16        source 0x00 topic 0x00 partition    how far a partition is read
-//! 0x3c  u16        source 0x00 topic 0x00 partition    the last records of a partition that did not become events
-//! 0x3d  u16                                            whether the statistics include every customer
-//! 0x3e  u16                                            the last scrub for which the shard was swept
-//! 0x3f  u16                                            when the shard finished its catch-up after a restore
-//! 0x40  u16        kind 0x00 id 0x00 version           a published document, in the system group
-//! 0x41  u16                                            the cluster, in the system group
-//! 0x42  u16        node                                a node, in the system group
-//! 0x43  u16        shard                               where a shard's replicas are, in the system group
-//! 0x44  u16                                            cluster-wide placement state, in the system group
-//! 0x45  u16        operation                           a replica move, in the system group
-//! 0x46  u16        node                                a node's maintenance or decommissioning, in the system group
-//! 0x47  u16                                            the balancer's settings, in the system group
-//! 0x48  u16        number                              an audit log entry, in the system group
-//! 0x49  u16                                            kill switches, in the system group
-//! 0x4a  u16                                            the key that signs links, in the system group
-//! 0x4b  u16                                            the join token, in the system group
-//! 0x4c  u16                                            the API keys, in the system group
-//! 0x4d  u16        type 0x00 number                    a phone number's STOP or START, in the system group
-//! 0x4f  u16                                            the Raft group of the suppression list, in the system group
-//! 0x50  u16        hash                                the entries of an address, in the suppression list
-//! 0x51  u16        hash hash                           a phone number by its national digits, in the suppression list
-//! 0x52  u16        hash                                the owner of a push token, in the suppression list
-//! 0x53  u16        shard                               a shard with migrated bounces and tokens, in the suppression list
-//! 0x58  u16                                            the restore of the cluster, in the system group
-//! 0x59  u16                                            the schedule and progress of scrubs, in the system group
-//! 0x5a  u16                                            the settings for merging customers, in the system group
-//! 0x60  u16                                            counted names of events, properties and traits
-//! 0x61  u16 name                                       a draft of documents
-//! 0x62  u16 provider list field                        an external list, in the group of the suppression list
-//! 0x63  u16 provider list field key                    a member of that list
-//! 0x70  u16 epoch seq                                  the entries that one batch adds to the change feed
+//! kind  workspace  rest of the key                row
+//! 0x10  0x0000     customer 0x00 0x80 number      an event or another item of a customer's history
+//! 0x20  0x0000     due-time customer 0x00 timer   a timer, so that timers sort in firing order
+//! 0x30  0x0000     segment 0x00 customer          a member of a segment
+//! 0x41  0x0000                                    the cluster's identity and settings
 //! ```
 //!
 //! Numbers are big endian and timestamps have their sign bit flipped, so that byte order equals logical order. A
-//! customer id contains no control character, so 0x00 terminates it. Each value starts with its layout version.
-//!
-//! [`kinds`] lists every kind, and declares what backup, merge, export and erasure do with it. `legacy.rs` has the keys
-//! of customers up to data format 8.
+//! customer id contains no control character, so 0x00 terminates it. Each value starts with the version of its binary
+//! layout. `legacy.rs` has the keys that earlier releases used for customers.
 
 mod addresses;
 mod adoption;

@@ -3,7 +3,7 @@
 //! Each case gets a [`Fixture`] with an empty store, which it can reopen cleanly or crash. A crash is simulated by
 //! copying the directory while the store is running, and opening the copy.
 
-#![expect(clippy::needless_pass_by_value, reason = "the cases are one table, and some of them reopen their store")]
+#![expect(clippy::needless_pass_by_value, reason = "all cases share one signature, and some consume the fixture")]
 
 use std::fs;
 use std::path::Path;
@@ -17,30 +17,35 @@ use super::*;
 
 const CACHE_BYTES: u64 = 8 << 20;
 
-/// A test case: its description and its body.
+/// A test case: its name and its body.
 type Case = (&'static str, fn(Fixture));
 
-const CASES: &[Case] = &[
-    ("a row is read back, replaced and deleted", rows_are_written_replaced_and_deleted),
-    ("the last write of a key in a batch wins", the_last_write_wins),
-    ("ranges are in byte order, both ways", ranges_are_ordered),
-    ("every kind of bound", ranges_respect_their_bounds),
-    ("a long range gives each row once, from whichever end it is read", long_ranges),
-    ("keyspaces do not see each other", keyspaces_are_isolated),
-    ("a handle opened twice is one keyspace", handles_share_one_keyspace),
-    ("a snapshot does not move", snapshots_ignore_later_writes),
-    ("snapshots of different instants differ", snapshots_are_independent),
-    ("a range does not see later writes", ranges_ignore_later_writes),
-    ("a long snapshot range under writes", long_snapshot_range_under_writes),
-    ("a reader never sees half a batch", batches_are_atomic_for_readers),
-    ("a dropped keyspace is gone, also after a reopen", dropped_keyspaces_stay_deleted),
-    ("a dropped keyspace can be made anew, empty", recreated_keyspaces_are_empty),
-    ("rows survive a clean reopen after persist", rows_survive_a_reopen),
-    ("rows survive a crash after persist", rows_survive_a_crash),
-    ("a crash without persist keeps a prefix of whole batches", a_crash_keeps_a_prefix),
-    ("large values", large_values),
-    ("an empty batch and an empty value", empty_batches_and_values),
-    ("keys of every length that is allowed, and no other", key_lengths),
+/// Pairs each function with its name.
+macro_rules! cases {
+    ($($case:ident,)*) => { &[$((stringify!($case), $case),)*] };
+}
+
+const CASES: &[Case] = cases![
+    rows_are_written_replaced_and_deleted,
+    the_last_write_wins,
+    ranges_are_ordered,
+    ranges_respect_their_bounds,
+    long_ranges_yield_each_row_once_from_either_end,
+    keyspaces_are_isolated,
+    handles_share_one_keyspace,
+    snapshots_ignore_later_writes,
+    snapshots_are_independent,
+    ranges_ignore_later_writes,
+    long_snapshot_range_under_writes,
+    batches_are_atomic_for_readers,
+    dropped_keyspaces_stay_deleted,
+    recreated_keyspaces_are_empty,
+    rows_survive_a_reopen,
+    rows_survive_a_crash,
+    a_crash_keeps_a_prefix,
+    large_values_survive_a_crash,
+    empty_batches_and_values_are_accepted,
+    empty_and_oversized_keys_are_rejected,
 ];
 
 #[test]
@@ -191,7 +196,7 @@ fn ranges_respect_their_bounds(fixture: Fixture) {
     check(KeyRange::prefix("x"), "");
 }
 
-fn long_ranges(fixture: Fixture) {
+fn long_ranges_yield_each_row_once_from_either_end(fixture: Fixture) {
     let keyspace = fixture.keyspace("k");
     let rows: Vec<RowWrite> = (0..1000).map(|number| put(&zero_padded(number), "v")).collect();
     keyspace.write(&rows).unwrap();
@@ -233,7 +238,7 @@ fn handles_share_one_keyspace(fixture: Fixture) {
     let second = fixture.keyspace("k");
     second.write(&[put("a", "1")]).unwrap();
     assert_eq!(all_rows(&*first), "a=1");
-    assert_eq!(all_rows(&*snapshot), "", "a write through one handle moves no snapshot of another");
+    assert_eq!(all_rows(&*snapshot), "", "a snapshot must ignore writes through other handles");
     assert_eq!(fixture.names(), ["k"]);
 }
 
@@ -368,7 +373,7 @@ fn a_crash_keeps_a_prefix(fixture: Fixture) {
     assert_eq!(counted.as_deref(), kept.checked_sub(1).map(zero_padded).as_ref().map(String::as_bytes));
 }
 
-fn large_values(fixture: Fixture) {
+fn large_values_survive_a_crash(fixture: Fixture) {
     let value = "x".repeat(3 << 20);
     fixture.keyspace("k").write(&[put("large", &value), put("small", "s")]).unwrap();
     fixture.records.persist().unwrap();
@@ -377,7 +382,7 @@ fn large_values(fixture: Fixture) {
     assert_eq!(fixture.keyspace("k").get(b"small").unwrap().as_deref(), Some(&b"s"[..]));
 }
 
-fn empty_batches_and_values(fixture: Fixture) {
+fn empty_batches_and_values_are_accepted(fixture: Fixture) {
     let keyspace = fixture.keyspace("k");
     keyspace.write(&[]).unwrap();
     keyspace.write(&[put("a", "")]).unwrap();
@@ -386,7 +391,7 @@ fn empty_batches_and_values(fixture: Fixture) {
     assert_eq!(fixture.crash().keyspace("k").get(b"a").unwrap().as_deref(), Some(&b""[..]));
 }
 
-fn key_lengths(fixture: Fixture) {
+fn empty_and_oversized_keys_are_rejected(fixture: Fixture) {
     let keyspace = fixture.keyspace("k");
     for length in [1, 300, KEY_BYTES_MAX] {
         let key = "x".repeat(length);

@@ -72,7 +72,7 @@ impl FjallStore {
         };
         let database = match open() {
             Err(::fjall::Error::JournalRecovery(reason))
-                if journals::truncate_at_gap(directory).is_ok_and(|ended| ended) =>
+                if journals::truncate_at_gap(directory).is_ok_and(|was_truncated| was_truncated) =>
             {
                 tracing::warn!(
                     %reason,

@@ -1,5 +1,5 @@
 //! Tests the encoding of Raft log entries: golden bytes, round trips and invalid input. An `Activate` entry starts a
-//! leader's epoch, and a `Batch` writes rows.
+//! leader's epoch (its period of leadership), and a `Batch` writes rows.
 
 use super::*;
 
@@ -45,7 +45,7 @@ fn golden_bytes_of_version_1() {
 #[test]
 fn decoded_rows_share_the_memory_of_the_entry() {
     let bytes = encode(&batch());
-    let GroupEntry::Batch(decoded) = decode(&bytes).unwrap() else { panic!("a batch was encoded") };
+    let GroupEntry::Batch(decoded) = decode(&bytes).unwrap() else { panic!("expected a batch") };
     let memory = bytes.as_ptr_range();
     assert!(memory.contains(&decoded.writes[0].key.as_ptr()));
 }

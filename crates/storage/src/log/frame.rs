@@ -23,7 +23,7 @@ pub(super) fn begin(buffer: &mut Vec<u8>) {
 /// Completes a frame from [`begin`] by filling in the header for the position where it will be written.
 pub(super) fn seal(buffer: &mut [u8], segment: u64, offset: u64) {
     let (header, payload) = buffer.split_at_mut(FRAME_HEADER_LEN);
-    let length = u32::try_from(payload.len()).expect("the batch bound is far below 4 GiB");
+    let length = u32::try_from(payload.len()).expect("batches are limited to far less than 4 GiB");
     header[..4].copy_from_slice(&MAGIC);
     header[4..8].copy_from_slice(&length.to_le_bytes());
     header[8..12].copy_from_slice(&checksum(segment, offset, payload).to_le_bytes());

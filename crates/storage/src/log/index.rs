@@ -1,8 +1,9 @@
-//! The index of a full segment: where its live entries are. With it, a start does not have to read the segment.
+//! The index of a full segment (one file of the Raft log): the locations of its entries that are neither purged nor
+//! truncated. With it, a starting node does not have to read the segment.
 //!
 //! A checkpoint writes it to `<segment>.index`, as one frame with an `Entry` record for each group. The record's number
 //! is the index of the group's first entry, and its bytes are `offset u32 | length u32` of each entry. The file is a
-//! cache and is not synced: if it is missing or damaged, the start reads the segment.
+//! cache and is not synced: if it is missing or damaged, the node reads the segment.
 
 use std::collections::BTreeMap;
 

@@ -93,10 +93,10 @@ impl PowerLossDisk {
     #[must_use]
     pub fn after_power_loss(&self, seed: u64) -> Self {
         let state = self.state();
-        let mut rng = SeededRng(seed);
-        let survived = rng.below(state.unsynced_names.len() as u64 + 1);
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let survived = rng.usize(..=state.unsynced_names.len());
         let mut names = state.durable_names.clone();
-        for change in state.unsynced_names.iter().take(usize::try_from(survived).unwrap_or(usize::MAX)) {
+        for change in state.unsynced_names.iter().take(survived) {
             change.apply(&mut names);
         }
         let files = state.files.iter().map(|(id, content)| (*id, content.after_power_loss(&mut rng))).collect();
@@ -299,14 +299,14 @@ impl FileContent {
         }
     }
 
-    fn after_power_loss(&self, rng: &mut SeededRng) -> Self {
+    fn after_power_loss(&self, rng: &mut fastrand::Rng) -> Self {
         let mut bytes = self.durable.clone();
         for unsynced in &self.unsynced {
             let mut at = 0;
             while at < unsynced.bytes.len() {
                 let position = unsynced.offset + at;
                 let length = (SECTOR_BYTES - position % SECTOR_BYTES).min(unsynced.bytes.len() - at);
-                if rng.below(2) == 0 {
+                if rng.bool() {
                     put(&mut bytes, position, &unsynced.bytes[at..at + length]);
                 }
                 at += length;
@@ -322,17 +322,4 @@ fn put(content: &mut Vec<u8>, offset: usize, bytes: &[u8]) {
         content.resize(end, 0);
     }
     content[offset..end].copy_from_slice(bytes);
-}
-
-/// The splitmix64 generator, which is small and gives the same numbers on every machine.
-#[derive(Debug)]
-pub(super) struct SeededRng(pub u64);
-
-impl SeededRng {
-    pub(super) fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % bound
-    }
 }

@@ -131,7 +131,7 @@ impl RaftLog {
     ) -> Result<Vec<RawLogEntry>, ReadLogError> {
         self.inner.shared.check_running()?;
         let sources = self.inner.shared.lock().locate_entries(group, range, bytes_max);
-        if sources.iter().all(|(_, sources)| matches!(sources, EntrySource::InMemory(_))) {
+        if sources.iter().all(|(_, source)| matches!(source, EntrySource::InMemory(_))) {
             return read_entries(group, sources);
         }
         let read = tokio::task::spawn_blocking(move || read_entries(group, sources)).await;

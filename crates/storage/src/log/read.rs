@@ -48,12 +48,12 @@ impl LogState {
 }
 
 /// Reads entries from their sources. Blocks if any is on disk.
-pub(super) fn read_entries(group: u32, found: Vec<(u64, EntrySource)>) -> Result<Vec<RawLogEntry>, ReadLogError> {
-    let read = |(index, found)| match found {
+pub(super) fn read_entries(group: u32, sources: Vec<(u64, EntrySource)>) -> Result<Vec<RawLogEntry>, ReadLogError> {
+    let read = |(index, source)| match source {
         EntrySource::InMemory(bytes) => Ok(RawLogEntry { index, bytes }),
         EntrySource::OnDisk(file, location) => read_entry(group, index, file.as_ref(), location),
     };
-    found.into_iter().map(read).collect()
+    sources.into_iter().map(read).collect()
 }
 
 fn read_entry(

@@ -8,7 +8,7 @@
 //! | `Entry` | index | the encoded entry |
 //! | `Truncate` | first removed index | none |
 //! | `Purge` | last removed index | the consensus layer's id of that entry |
-//! | row | [`MetadataRow`] | the row's value |
+//! | `Row` | [`MetadataRow`] | the row's value |
 //! | `Drop` | 0 | none; deletes the group |
 //!
 //! Each record has its own checksum over its header and bytes, so that a single entry can be verified without its
@@ -64,7 +64,7 @@ impl MetadataRow {
 impl LogRecord<'_> {
     /// Appends the record to a frame and returns its length.
     pub(super) fn encode(&self, out: &mut Vec<u8>) -> u32 {
-        let length = u32::try_from(self.bytes.len()).expect("the batch bound is far below 4 GiB");
+        let length = u32::try_from(self.bytes.len()).expect("batches are limited to far less than 4 GiB");
         let start = out.len();
         out.push(self.kind as u8);
         out.extend_from_slice(&self.group.to_le_bytes());
@@ -73,7 +73,7 @@ impl LogRecord<'_> {
         let checksum = checksum(&out[start..], self.bytes);
         out.extend_from_slice(&checksum.to_le_bytes());
         out.extend_from_slice(self.bytes);
-        u32::try_from(out.len() - start).expect("the batch bound is far below 4 GiB")
+        u32::try_from(out.len() - start).expect("batches are limited to far less than 4 GiB")
     }
 }
 

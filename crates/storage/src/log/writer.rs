@@ -328,7 +328,7 @@ impl LogState {
             LogChange::Append { first, entries } => {
                 for (index, location) in (first..).zip(locations.by_ref().take(entries.len())) {
                     let follows = group.push_location(index, location);
-                    assert!(follows, "the handle let a hole pass at {index} of group {id}");
+                    assert!(follows, "`RaftLog` accepted an index gap at {index} of group {id}");
                 }
             }
             LogChange::Truncate { end } => {

@@ -2,7 +2,8 @@
 //!
 //! The archive is a continuous backup: a full copy (*base*) of each shard, followed by numbered *rounds* of changes.
 //!
-//! Keys: kinds 0x69, 0x6a and 0x6b alone, in the system group. Values: layout version 1.
+//! Keys: kinds 0x69, 0x6a and 0x6b alone, in the system group (the Raft group for cluster-wide state). Values: layout
+//! version 1.
 
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_ports::record_store::{KeyRange, Records};
@@ -20,7 +21,7 @@ use super::layout::layout_struct;
 pub struct ArchiveStatus {
     /// The address of the archive.
     pub address: String,
-    /// The time since which nothing new can be restored. Used if `restorable_at` is `None`.
+    /// The time from which the archive's lag is measured while `restorable_at` is `None`.
     pub since: Timestamp,
     /// Everything that was acknowledged before this can be restored.
     pub restorable_at: Option<Timestamp>,

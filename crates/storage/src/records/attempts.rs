@@ -51,8 +51,8 @@ pub fn attempts<'a>(
 
 /// Appends an attempt to `newer`, which is ordered newest first and has a size limit.
 fn push_older_attempt(newer: &mut Vec<AttemptSummary>, at: Timestamp, outcome: &AttemptOutcome, reply: ProviderReply) {
-    let answer = outcome.detail(&reply);
-    let older = AttemptSummary { at, provider: reply.provider, outcome: outcome.name(), response: answer, count: 1 };
+    let response = outcome.detail(&reply);
+    let older = AttemptSummary { at, provider: reply.provider, outcome: outcome.name(), response, count: 1 };
     // Collapse identical attempts that never reached a provider. They can repeat once a minute for days.
     if let Some(next) = newer.last_mut()
         && older.outcome == AttemptSummary::NOT_ASKED

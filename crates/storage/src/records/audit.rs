@@ -1,4 +1,5 @@
-//! The audit log, in the system group: which operator requested which action, and what it changed.
+//! The audit log, in the system group (the Raft group for cluster-wide state): which operator requested which action,
+//! and what it changed.
 //!
 //! Key: kind 0x48 and the entry's number (u64, big endian), from 1. Value: layout version 1.
 

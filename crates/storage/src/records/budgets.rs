@@ -1,4 +1,5 @@
-//! The amounts that nodes have drawn from the spending budgets of journeys, in the system group.
+//! The amounts that nodes have drawn from the spending budgets of journeys, in the system group (the Raft group for
+//! cluster-wide state).
 //!
 //! Key: kind 0x5c and the journey. The value lists the budget periods in the order of their first use, each with its
 //! amount in millionths.

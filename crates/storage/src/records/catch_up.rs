@@ -1,7 +1,8 @@
 //! The record of a cluster's restore, and the marker that a shard has *caught up*: it has applied the events that it
 //! stored after the restore.
 //!
-//! Keys: kind 0x58 alone, in the system group; kind 0x3f alone, in a shard. Values: layout version 1.
+//! Keys: kind 0x58 alone, in the system group (the Raft group for cluster-wide state); kind 0x3f alone, in a shard.
+//! Values: layout version 1.
 
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, RestoreState};
 use baton_ports::record_store::Records;

@@ -1,4 +1,4 @@
-//! The queue of a shard's conversations, and the layout of one conversation.
+//! The queue of a shard's support conversations with customers, and the layout of one conversation.
 //!
 //! Key: kind 0x2f, the [rank](ConversationQueueEntry::rank) (u64, big endian), 0x00 and the customer. Value: layout
 //! version 1, and the entry.
@@ -32,6 +32,7 @@ pub fn queue(
     state: ConversationState,
     after: Option<&(u64, CustomerId)>,
 ) -> impl Iterator<Item = Result<(CustomerId, ConversationQueueEntry), ReadRowError>> + use<> {
+    // The state is the first byte of the rank. The rank's other seven bytes and a 0x00 precede the customer.
     let prefix = [&key::prefix(RowKind::Conversation)[..], &[state as u8]].concat();
     let customer_at = prefix.len() + size_of::<u64>();
     let range = match after.map(|(rank, customer)| key_of(*rank, customer)) {
@@ -39,11 +40,11 @@ pub fn queue(
         Some(last) if last[..] > prefix[..] => None,
         _ => Some(KeyRange::prefix(prefix)),
     };
-    range.map(|range| records.range(range)).into_iter().flatten().map(move |found| {
-        let found = found?;
+    range.map(|range| records.range(range)).into_iter().flatten().map(move |row| {
+        let row = row?;
         let entry =
-            decode_row(VERSION, &found.value).map_err(|cause| ReadRowError::row("conversation", &found.key, cause))?;
-        Ok((key::read_member(&found.key, customer_at)?, entry))
+            decode_row(VERSION, &row.value).map_err(|cause| ReadRowError::row("conversation", &row.key, cause))?;
+        Ok((key::read_member(&row.key, customer_at)?, entry))
     })
 }
 

@@ -1,4 +1,5 @@
-//! The revisions of published documents (journeys, segments, templates and so on), in the system group.
+//! The revisions of published documents (journeys, segments, templates and so on), in the system group (the Raft group
+//! for cluster-wide state).
 //!
 //! Key: kind 0x40, the document's kind, 0x00, its id, 0x00, and the version that published the revision, big endian.
 //! Every change has its own row. Value: layout version 1.

@@ -1,4 +1,4 @@
-//! Drafts of documents, in the system group.
+//! Drafts of documents, in the system group (the Raft group for cluster-wide state).
 //!
 //! Key: kind 0x61 and the draft's name. Value: layout version 1, and an encoded `baton.v1.Draft`.
 

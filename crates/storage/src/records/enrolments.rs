@@ -1,7 +1,8 @@
 //! The enrolments section (number 4) of a customer's state: their active runs through journeys, and the counts of past
 //! runs.
 //!
-//! The oldest layout version that can represent the data is written:
+//! A *goal* stays *open* while a conversion can still count, and a *trial* tracks the customer's conversion in one
+//! experiment. The oldest layout version that can represent the data is written:
 //!
 //! * Version 2 adds how far schedules have enrolled the customer, and whether rules have changes left to process.
 //! * Version 3 adds experiments.
@@ -162,21 +163,21 @@ fn take_version_1(input: &mut ByteReader<'_>) -> Result<Enrolments, MalformedDat
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for Enrolments {
-    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        use super::tests::made_up::MadeUp;
+impl super::tests::generator::Generate for Enrolments {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        use super::tests::generator::Generate;
         Self {
-            live: MadeUp::make_up(choices),
-            runs: MadeUp::make_up(choices),
-            runs_floor: MadeUp::make_up(choices),
-            exposures: MadeUp::make_up(choices),
-            open_goals: MadeUp::make_up(choices),
-            throttles: MadeUp::make_up(choices),
-            scheduled_entries: MadeUp::make_up(choices),
-            served: MadeUp::make_up(choices),
-            has_stale_rules: MadeUp::make_up(choices),
-            experiments: MadeUp::make_up(choices),
-            analytics: MadeUp::make_up(choices),
+            live: Generate::generate(choices),
+            runs: Generate::generate(choices),
+            runs_floor: Generate::generate(choices),
+            exposures: Generate::generate(choices),
+            open_goals: Generate::generate(choices),
+            throttles: Generate::generate(choices),
+            scheduled_entries: Generate::generate(choices),
+            served: Generate::generate(choices),
+            has_stale_rules: Generate::generate(choices),
+            experiments: Generate::generate(choices),
+            analytics: Generate::generate(choices),
             conversation: None,
         }
     }
@@ -196,9 +197,9 @@ impl Layout for DateTime {
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for DateTime {
-    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        TimeZone::UTC.to_datetime(Timestamp::make_up(choices))
+impl super::tests::generator::Generate for DateTime {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        TimeZone::UTC.to_datetime(Timestamp::generate(choices))
     }
 }
 
@@ -241,9 +242,9 @@ impl Layout for RunCounts {
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for RunCounts {
-    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        SmallMap::<RunKey, LastRun>::make_up(choices).into()
+impl super::tests::generator::Generate for RunCounts {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        SmallMap::<RunKey, LastRun>::generate(choices).into()
     }
 }
 

@@ -40,9 +40,9 @@ impl Layout for Slot {
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for Slot {
-    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        Self(u8::make_up(choices).into())
+impl super::tests::generator::Generate for Slot {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        Self(u8::generate(choices).into())
     }
 }
 

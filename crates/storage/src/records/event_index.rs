@@ -47,8 +47,8 @@ pub(super) fn write(
     let grown = pages(paged_below(moved.start).max(first)..end);
     writes.extend(grown.clone().map(page_row));
 
-    // Each retention pass changes the marks section. Remove the entries of expired events then, without waiting for
-    // their whole page to expire.
+    // A change to the `MARKS` section shows that retention has run. Remove the entries of expired events then, without
+    // waiting for their whole page to expire.
     let may_have_expired =
         decision.sections.contains(SectionSet::MARKS) && first > CustomerHead::default().first_input.0;
     let oldest = first / PAGE_INPUTS;

@@ -45,45 +45,31 @@ pub(crate) struct EventPage {
     pub(crate) events: Vec<EventPageEntry>,
 }
 
-/// The stored fields of an [`EventEntry`]. `message` is the hash of the message id, and `fields_weight` the size of the
-/// properties and context. If `counts` is `false`, rules ignore the event, and it only serves deduplication.
+/// The stored fields of an [`EventEntry`]. `fields_weight` is the size of the
+/// properties and context. An event that is not visible to rules only serves deduplication.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EventPageEntry {
     pub(crate) number: InputNumber,
-    message: u64,
+    message_id_hash: u64,
     received_at: Timestamp,
     fields_weight: u64,
-    counts: bool,
+    is_visible_to_rules: bool,
 }
 
 layout_struct!(EventPage { events });
-layout_struct!(EventPageEntry { number, message, received_at, fields_weight, counts });
+layout_struct!(EventPageEntry { number, message_id_hash, received_at, fields_weight, is_visible_to_rules });
 
 impl From<EventEntry> for EventPageEntry {
     fn from(event: EventEntry) -> Self {
-        let EventEntry {
-            number,
-            message_id_hash: message,
-            received_at,
-            fields_weight,
-            is_visible_to_rules: counts,
-            event: _,
-        } = event;
-        Self { number, message, received_at, fields_weight: fields_weight as u64, counts }
+        let EventEntry { number, message_id_hash, received_at, fields_weight, is_visible_to_rules, event: _ } = event;
+        Self { number, message_id_hash, received_at, fields_weight: fields_weight as u64, is_visible_to_rules }
     }
 }
 
 impl From<EventPageEntry> for EventEntry {
     fn from(event: EventPageEntry) -> Self {
-        let EventPageEntry { number, message, received_at, fields_weight, counts } = event;
+        let EventPageEntry { number, message_id_hash, received_at, fields_weight, is_visible_to_rules } = event;
         let fields_weight = usize::try_from(fields_weight).unwrap_or(usize::MAX);
-        Self {
-            number,
-            message_id_hash: message,
-            received_at,
-            fields_weight,
-            is_visible_to_rules: counts,
-            event: EventContent::OnDisk,
-        }
+        Self { number, message_id_hash, received_at, fields_weight, is_visible_to_rules, event: EventContent::OnDisk }
     }
 }

@@ -50,7 +50,7 @@ pub(super) struct ExperimentsV3 {
     assignments: Vec<AssignmentV3>,
 }
 
-/// A customer's side in a journey's hold-out, in layout version 3.
+/// Whether a customer is in a journey's hold-out (control group), in layout version 3.
 #[derive(Debug)]
 struct TrialV3 {
     version: DefinitionsVersion,

@@ -1,6 +1,7 @@
 //! The automatic erasure of inactive customers: its settings, and the check whether a customer has expired.
 //!
-//! Key of the settings: kind 0x5b, in the system group. Value: layout version 1.
+//! Key of the settings: kind 0x5b, in the system group (the Raft group for cluster-wide state). Value: layout version
+//! 1.
 
 use baton_customer::CustomerHead;
 use baton_model::erasure::CustomerRetention;
@@ -39,8 +40,8 @@ pub fn cutoff_if_expired(
 ) -> Result<Option<Timestamp>, ReadRowError> {
     let Some(days) = retention.days_for(id) else { return Ok(None) };
     let cutoff = saturating_add(now, SignedDuration::from_hours(-24 * i64::from(days)));
-    // The stored head section can only understate the last activity, so it rules out most customers without a full
-    // load.
+    // The stored head section (the customer's counters and times) is not written for every event. It can only
+    // understate the last activity, and so safely rules out most customers without a full load.
     let stored =
         read_section(records, id, head::SECTION, |section| decode_row::<CustomerHead>(head::VERSION, section))?;
     if stored.is_some_and(|head| cutoff <= head.last_active()) || merged_into(records, id)?.is_some() {

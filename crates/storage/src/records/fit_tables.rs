@@ -1,4 +1,5 @@
-//! The tables that classifiers and recommenders have learned, stored in pieces in the system group.
+//! *Fit tables*: the model parameters that result from training (fitting) a classifier or recommender. A table can be
+//! large, so it is stored in pieces in the system group (the Raft group for cluster-wide state).
 //!
 //! Key: kind 0x5f, the table's digest (u128) and the piece's number (u32), big endian. Value: layout version 1, then
 //! the piece.

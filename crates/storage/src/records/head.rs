@@ -43,10 +43,10 @@ impl Layout for CustomerHead {
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for CustomerHead {
-    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        use super::tests::made_up::MadeUp;
-        let ((at, version), ((first_input, next_input), (first_record, next_record))) = MadeUp::make_up(choices);
+impl super::tests::generator::Generate for CustomerHead {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        use super::tests::generator::Generate;
+        let ((at, version), ((first_input, next_input), (first_record, next_record))) = Generate::generate(choices);
         Self { at, version, first_input, next_input, first_record, next_record, silent_since: None }
     }
 }

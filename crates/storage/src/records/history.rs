@@ -4,7 +4,7 @@
 //! Key: kind 0x10, the customer, 0x00, 0x80 and the input's number, big endian. Value: layout version 1. A customer
 //! keeps up to 10,000 events, and the other inputs between them.
 
-use baton_customer::{EventContent, EventEntry, EventRow, HistoryInput as CustomerInput, HistoryRow, ModelChoice};
+use baton_customer::{EventContent, EventEntry, EventRow, HistoryInput, HistoryRow, ModelChoice};
 use baton_governance::{AttemptOutcome, ProviderReply};
 use baton_model::event::EventKind;
 use baton_model::history::{InputNumber, StoredEvent};
@@ -24,7 +24,7 @@ pub(crate) const VERSION: u8 = 1;
 
 layout_struct!(HistoryRow { number, at, version, input });
 layout_struct!(ModelChoice { value, confidence });
-layout_enum!(CustomerInput {
+layout_enum!(HistoryInput {
     1 => Event { event, traits, from_the_future },
     2 => Timer { timer, due },
     3 => Permit { send, epoch },
@@ -56,7 +56,7 @@ layout_enum!(AttemptOutcome {
     5 => Exhausted { reason, maybe_delivered },
     6 => RenderError(reason),
     7 => NotAttempted(reason),
-    8 => Responded(answer),
+    8 => Responded(response),
     9 => StoredInInbox(message),
     10 => ItemsFetched(items),
 });
@@ -81,13 +81,13 @@ pub(crate) struct InputSummary {
     pub(crate) event: Option<EventEntry>,
 }
 
-/// The tags of [`CustomerInput`] whose inputs hold an event.
+/// The tags of [`HistoryInput`] whose inputs hold an event.
 const EVENT: u8 = 1;
 const SET_ASIDE: u8 = 10;
 const EMITTED: u8 = 11;
 const ABSORBED: u8 = 20;
 
-/// The tags of [`CustomerInput`] whose inputs hold the outcome of a delivery attempt.
+/// The tags of [`HistoryInput`] whose inputs hold the outcome of a delivery attempt.
 const OUTCOME: u8 = 4;
 const OUTCOME_NOTED: u8 = 14;
 const ATTEMPTED: u8 = 15;
@@ -106,11 +106,11 @@ pub(crate) fn read_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<AttemptRes
             input.bytes(input.rest().len())?;
             return Ok((at, None));
         }
-        let ended = match CustomerInput::take(input)? {
-            CustomerInput::Outcome { send, outcome } | CustomerInput::OutcomeNoted { send, outcome } => {
+        let ended = match HistoryInput::take(input)? {
+            HistoryInput::Outcome { send, outcome } | HistoryInput::OutcomeNoted { send, outcome } => {
                 Some((send, outcome, ProviderReply::default()))
             }
-            CustomerInput::Attempted { send, outcome, asked: reply, .. } => Some((send, outcome, reply)),
+            HistoryInput::Attempted { send, outcome, asked: reply, .. } => Some((send, outcome, reply)),
             _ => None,
         };
         Ok((at, ended))
@@ -142,7 +142,7 @@ pub(crate) fn summarise_input(bytes: &[u8]) -> Result<InputSummary, MalformedDat
                 event
             }
             _ => {
-                CustomerInput::take(input)?;
+                HistoryInput::take(input)?;
                 None
             }
         };
@@ -152,10 +152,10 @@ pub(crate) fn summarise_input(bytes: &[u8]) -> Result<InputSummary, MalformedDat
 
 /// Validates an encoded event and extracts its metadata. The fields must be read in the order of the layout of
 /// [`StoredEvent`].
-fn summarise_event(input: &mut ByteReader<'_>, visible_to_rules: bool) -> Result<EventEntry, MalformedDataError> {
+fn summarise_event(input: &mut ByteReader<'_>, is_visible_to_rules: bool) -> Result<EventEntry, MalformedDataError> {
     let bytes = input.rest();
     let number = Layout::take(input)?;
-    let message = EventEntry::hash(validate(input.text()?, MessageId::check)?);
+    let message_id_hash = EventEntry::hash(validate(input.text()?, MessageId::check)?);
     let has_client_timestamp = input.bool()?;
     if has_client_timestamp {
         input.text()?;
@@ -167,17 +167,10 @@ fn summarise_event(input: &mut ByteReader<'_>, visible_to_rules: bool) -> Result
     let _historical = input.bool()?;
     let fields_weight = EncodedFields::skip(input)? + EncodedFields::skip(input)?;
     let bytes = bytes[..bytes.len() - input.rest().len()].into();
-    let read =
-        |row: &[u8]| StoredEvent::take(&mut ByteReader::new(row)).expect("the row was checked when it was looked over");
-    let event = EventContent::Row(EventRow { bytes, decode: read });
-    Ok(EventEntry {
-        number,
-        message_id_hash: message,
-        received_at,
-        fields_weight,
-        is_visible_to_rules: visible_to_rules,
-        event,
-    })
+    let decode =
+        |row: &[u8]| StoredEvent::take(&mut ByteReader::new(row)).expect("`summarise_event` has validated these bytes");
+    let event = EventContent::Row(EventRow { bytes, decode });
+    Ok(EventEntry { number, message_id_hash, received_at, fields_weight, is_visible_to_rules, event })
 }
 
 fn validate(text: &str, check: fn(&str) -> Result<(), TextIdError>) -> Result<&str, MalformedDataError> {

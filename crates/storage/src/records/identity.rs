@@ -91,17 +91,17 @@ impl Layout for MergeHandover {
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for MergeHandover {
-    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        use super::tests::made_up::MadeUp;
-        let ((version, profile), (segments, enrolments)) = MadeUp::make_up(choices);
+impl super::tests::generator::Generate for MergeHandover {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        use super::tests::generator::Generate;
+        let ((version, profile), (segments, enrolments)) = Generate::generate(choices);
         Self {
             version,
             profile,
             segments,
             enrolments,
-            ledger: MadeUp::make_up(choices),
-            aliases: MadeUp::make_up(choices),
+            ledger: Generate::generate(choices),
+            aliases: Generate::generate(choices),
         }
     }
 }

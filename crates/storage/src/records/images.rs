@@ -1,4 +1,4 @@
-//! Uploaded images, in the system group.
+//! Uploaded images, in the system group (the Raft group for cluster-wide state).
 //!
 //! Keys: kind 0x6f, then 1 for the description or 2 for the content, then the image's id. Layout version 1.
 

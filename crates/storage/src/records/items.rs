@@ -1,4 +1,5 @@
-//! The uploaded items of catalogs. They are in the system group, so every node has all of them.
+//! The uploaded items of catalogs. They are in the system group (the Raft group for cluster-wide state), so every node
+//! has all of them.
 //!
 //! Key: kind 0x4e, the catalog, 0x00 and the item's id. Value, layout version 1: the item's fields. The row with an
 //! empty id holds the catalog's item count.

@@ -1,4 +1,4 @@
-//! The last successful run of each scheduled job, in the system group.
+//! The last successful run of each scheduled job, in the system group (the Raft group for cluster-wide state).
 //!
 //! Key: kind 0x66, the job's name, 0x00 and its instance. Value, layout version 1.
 

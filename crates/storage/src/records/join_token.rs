@@ -1,5 +1,5 @@
-//! The token with which nodes join the cluster. It is stored in the system group so that operators can retrieve it.
-//! Joins are checked against the hash in the cluster record instead.
+//! The token with which nodes join the cluster. It is stored in the system group (the Raft group for cluster-wide
+//! state) so that operators can retrieve it. Joins are checked against the hash in the cluster record instead.
 //!
 //! Key: kind 0x4b alone, from data format 5 on. Value: layout version 1. Backups omit it.
 

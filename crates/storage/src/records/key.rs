@@ -1,5 +1,5 @@
-//! Builds and parses the keys of rows. A key starts with the row's kind and the workspace, and is encoded so that byte
-//! order equals logical order.
+//! Builds and parses the keys of rows. A key starts with the row's kind and the workspace (a namespace), and is encoded
+//! so that byte order equals logical order.
 //!
 //! A customer's state is a *base* row plus a *delta* row of later changes. Their history is a numbered series of
 //! *inputs*.

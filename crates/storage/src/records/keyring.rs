@@ -1,4 +1,5 @@
-//! The API keys, and whether the cluster is secured (requires a key), in the system group.
+//! The API keys, and whether the cluster is secured (requires a key), in the system group (the Raft group for
+//! cluster-wide state).
 //!
 //! Key: kind 0x4c alone, from data format 5 on. Value: layout version 1. A backup stores the row as a separate part,
 //! which is restored only on request.
@@ -53,8 +54,8 @@ impl Layout for WebOrigin {
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for WebOrigin {
-    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        format!("https://*.shop.example:{}", u8::make_up(choices)).parse().unwrap()
+impl super::tests::generator::Generate for WebOrigin {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        format!("https://*.shop.example:{}", u8::generate(choices)).parse().unwrap()
     }
 }

@@ -1,4 +1,5 @@
-//! The kill switches that pause a journey, a channel or all sending, in the system group.
+//! The kill switches that pause a journey, a channel or all sending, in the system group (the Raft group for
+//! cluster-wide state).
 //!
 //! Key: kind 0x49 alone. Value: layout version 1.
 

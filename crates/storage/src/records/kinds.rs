@@ -30,15 +30,16 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// An input of a customer, a page of their event index, or a message id. Up to format 8, also a section.
+    /// An item of a customer's history, a page of their event index, or a message id. Up to data format 8, also a
+    /// section of their state.
     Customer = 0x10,
     /// The records of a decision.
     Decision = 0x11,
     /// The values from which a message's template was rendered.
     RenderInputs = 0x12,
-    /// The tombstone of an erased customer.
+    /// The record that a customer was erased.
     Tombstone = 0x13,
-    /// The base or the delta of a customer's state.
+    /// A full copy of a customer's state (the base), or the changes since (the delta).
     State = 0x14,
     /// An armed timer.
     Timer = 0x20,
@@ -68,7 +69,7 @@ kinds! {
     ProviderId = 0x35,
     /// Journey statistics.
     Statistics = 0x36,
-    /// A customer who has a dead letter or is parked.
+    /// A customer who has a dead letter (a failed decision) or is parked.
     Attention = 0x37,
     /// The backup from which the shard was restored.
     Restored = 0x38,
@@ -82,9 +83,9 @@ kinds! {
     SkippedRecords = 0x3c,
     /// Whether the statistics include every customer.
     GaugeCoverage = 0x3d,
-    /// The last scrub for which the shard was swept.
+    /// The last scrub for which the shard has deleted the rows that name erased customers.
     Swept = 0x3e,
-    /// The shard has applied the events that it stored during a catch-up.
+    /// The shard has applied the events that it stored after a restore or rebuild.
     CaughtUp = 0x3f,
     /// A published document, in the system group.
     Document = 0x40,
@@ -166,14 +167,14 @@ kinds! {
     ArchiveRound = 0x6a,
     /// What the cluster was restored from, in the system group.
     RestoreSource = 0x6b,
-/// A split of a shard, in the system group.
-Split = 0x6c,
-/// The slot table after a split, in the system group.
-SlotTable = 0x6d,
-/// How far a shard was copied from its parent.
-CopyProgress = 0x6e,
-/// An uploaded image or its description, in the system group.
-Image = 0x6f,
+    /// A split of a shard, in the system group.
+    Split = 0x6c,
+    /// The slot table after a split, in the system group.
+    SlotTable = 0x6d,
+    /// How far a shard was copied from its parent.
+    CopyProgress = 0x6e,
+    /// An uploaded image or its description, in the system group.
+    Image = 0x6f,
     /// The entries that a batch adds to the change feed, in a shard or in the suppression list.
     Feed = 0x70,
     /// Whether that feed is on, and where it begins.
@@ -184,17 +185,16 @@ Image = 0x6f,
     Incarnation = 0x73,
     /// A consumer of the change feed.
     FeedConsumer = 0x74,
-    /// The removal brake and the resync state of an external list.
+    /// The guard against mass removals and the resync state of an external list.
     ListControl = 0x75,
     /// The syncs that are paused.
     PausedSyncs = 0x76,
-    /// A customer who has or had a key of an external list.
+    /// A customer to whom a member key of an external list, such as an email address, belongs or belonged.
     KeyHolder = 0x77,
     /// An entry of the index of key holders, by a short hash of a key or an address.
     KeyHolderTag = 0x78,
     /// Why a provider refused a member.
     MemberRefusal = 0x79,
-
 }
 
 /// How backups and privacy operations treat the rows of one kind.

@@ -41,8 +41,8 @@ pub(crate) fn write(ledger: &SendLedger, format: DataFormat) -> Bytes {
     // No send is counted as unknown before all nodes read version 6.
     let has_unknown = !ledger.unknown().is_empty();
     if has_unknown || !reports.is_empty() || !ledger.contents().is_empty() {
-        let SendContents { items, inbox, positions: places } = ledger.contents();
-        let version = if places.is_empty() { 5 + u8::from(has_unknown) } else { 7 };
+        let SendContents { items, inbox, positions } = ledger.contents();
+        let version = if positions.is_empty() { 5 + u8::from(has_unknown) } else { 7 };
         return encode_row_with(version, |out| {
             ledger.put(out);
             reports.put(out);
@@ -52,7 +52,7 @@ pub(crate) fn write(ledger: &SendLedger, format: DataFormat) -> Bytes {
                 ledger.unknown().put(out);
             }
             if version >= 7 {
-                places.put(out);
+                positions.put(out);
             }
         });
     }
@@ -115,8 +115,8 @@ fn take_with_contents(version: u8, input: &mut ByteReader<'_>) -> Result<SendLed
     if version >= 6 {
         ledger = ledger.with_unknown(Layout::take(input)?);
     }
-    let places = if version >= 7 { Layout::take(input)? } else { BTreeMap::new() };
-    Ok(ledger.with_contents(SendContents { items, inbox, positions: places }))
+    let positions = if version >= 7 { Layout::take(input)? } else { BTreeMap::new() };
+    Ok(ledger.with_contents(SendContents { items, inbox, positions }))
 }
 
 layout_struct!(InboxPosition { released_at, number, expires_at });
@@ -159,8 +159,8 @@ fn take_version_3(input: &mut ByteReader<'_>) -> Result<SendLedger, MalformedDat
     Ok(ledger.into_ledger())
 }
 
-/// Encodes the pending sends, the kinds that finished sends share, the length and bytes of the finished sends, and the
-/// cool-downs.
+/// Encodes the pending sends, the *kinds* (sets of attributes, such as journey, step and channel) that finished sends
+/// share, the length and bytes of the finished sends, and the cool-downs.
 fn put_version_2(ledger: &SendLedger, ended: &EndedSends, out: &mut Vec<u8>) {
     let pending = ledger.pending();
     (pending.len() as u64).put(out);
@@ -304,27 +304,27 @@ impl Layout for SparseBox<MessageEngagement> {
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for OutboundMessage {
-    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        use super::tests::made_up::MadeUp;
+impl super::tests::generator::Generate for OutboundMessage {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        use super::tests::generator::Generate;
         Self {
-            id: MadeUp::make_up(choices),
-            enrolment: MadeUp::make_up(choices),
-            visit: MadeUp::make_up(choices),
-            kind: Arc::new(SendAttributes::make_up(choices)),
-            decided_at: MadeUp::make_up(choices),
-            defer_base: MadeUp::make_up(choices),
-            state: MadeUp::make_up(choices),
-            engagement: MadeUp::make_up(choices),
-            went_to: MadeUp::make_up(choices),
+            id: Generate::generate(choices),
+            enrolment: Generate::generate(choices),
+            visit: Generate::generate(choices),
+            kind: Arc::new(SendAttributes::generate(choices)),
+            decided_at: Generate::generate(choices),
+            defer_base: Generate::generate(choices),
+            state: Generate::generate(choices),
+            engagement: Generate::generate(choices),
+            went_to: Generate::generate(choices),
         }
     }
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for SparseBox<MessageEngagement> {
-    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        BaseReports::make_up(choices).into()
+impl super::tests::generator::Generate for SparseBox<MessageEngagement> {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        BaseReports::generate(choices).into()
     }
 }
 

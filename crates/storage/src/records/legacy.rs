@@ -109,7 +109,7 @@ pub(super) fn read_section<T>(
 
 /// Reads a customer without the inputs that pages cover. Those lie in the middle of the range, so it is read from both
 /// ends.
-pub(super) fn load_at_rest(records: &dyn Records, id: &CustomerId) -> Result<Option<Customer>, ReadRowError> {
+pub(super) fn load_lazily(records: &dyn Records, id: &CustomerId) -> Result<Option<Customer>, ReadRowError> {
     if !exists(records, id)? {
         return Ok(None);
     }

@@ -1,4 +1,4 @@
-//! The secret that signs the links in messages, in the system group.
+//! The secret that signs the links in messages, in the system group (the Raft group for cluster-wide state).
 //!
 //! Key: kind 0x4a alone. Value: layout version 1. The secret is created at data format 5. Recipients follow links for
 //! years, so it never changes, and every backup contains it.

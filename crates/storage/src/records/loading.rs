@@ -36,7 +36,7 @@ pub fn load_customer(records: &dyn Records, id: &CustomerId) -> Result<Option<Cu
 /// Loads a customer with the newest events, and only the index entries of older ones. Returns `None` if the customer
 /// does not exist.
 pub fn load_customer_lazily(records: &dyn Records, id: &CustomerId) -> Result<Option<Customer>, ReadRowError> {
-    let Some(base) = records.get(&key::base(id))? else { return legacy::load_at_rest(records, id) };
+    let Some(base) = records.get(&key::base(id))? else { return legacy::load_lazily(records, id) };
     let delta = records.get(&key::delta(id))?;
     let mut loader = CustomerLoader::default();
     let state = loader.add_state(id, &base, delta.as_deref())?;
@@ -51,7 +51,7 @@ pub fn load_customer_lazily(records: &dyn Records, id: &CustomerId) -> Result<Op
             None => break,
         }
     }
-    if state.header.has_seen {
+    if state.header.has_dedup_ids {
         loader.add_range(records, id, KeyRange::between(key::dedup_id(id, 0), key::dedup_id(id, u64::MAX)))?;
     }
     Ok(Some(loader.finish(id.clone())))
@@ -217,10 +217,9 @@ impl CustomerLoader {
     }
 
     pub(super) fn finish(self, id: CustomerId) -> Customer {
-        let Self { sections, mut on_disk, events, dedup_ids: seen, rules, state_rows } = self;
+        let Self { sections, mut on_disk, events, dedup_ids: dedup_entries, rules, state_rows } = self;
         on_disk.remove_before(sections.head.first_input);
-        let mut customer =
-            Customer::restore(id, StoredCustomer { sections, on_disk, events, dedup_entries: seen, rules });
+        let mut customer = Customer::restore(id, StoredCustomer { sections, on_disk, events, dedup_entries, rules });
         customer.state_rows = state_rows;
         customer
     }

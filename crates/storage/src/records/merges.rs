@@ -1,12 +1,12 @@
 //! The stored requests and their steps, the messages between shards and the settings for merging customers.
 //!
 //! In a merge, the *primary* customer claims a *secondary*. The secondary is *sealed* against changes, is read in
-//! *pieces* that the primary absorbs, and remains as an alias. A *request* is stored work on another customer, which
-//! the shard's leader retries until it is done.
+//! *pieces* (each a [`MergeBatch`]) that the primary absorbs, and remains as an alias. A *request* is stored work on
+//! another customer, which the shard's leader retries until it is done.
 //!
 //! Key of a request: kind 0x25, the customer, 0x00, the other customer, 0x00, a tag and the claim's number. Key of the
-//! settings: kind 0x5a alone, in the system group. Values: layout version 1. Version 2 of the settings has the same
-//! fields, and means that merging was never off.
+//! settings: kind 0x5a alone, in the system group (the Raft group for cluster-wide state). Values: layout version 1.
+//! Version 2 of the settings has the same fields, and means that merging was never off.
 
 use std::sync::Arc;
 
@@ -52,9 +52,9 @@ pub enum MergeCall {
     Confirm,
     /// Erases the id, because the primary was erased.
     Forget {
-        /// The primary's tombstone.
+        /// The record of the primary's erasure.
         tombstone: Arc<Tombstone>,
-        /// If set, the id is not erased if it is an alias of a different customer than this one.
+        /// If set, the expected primary. An id that was merged into any other customer is not erased.
         unless_not_of: Option<CustomerId>,
     },
     /// Reads the opt-outs of an id, which need not exist.
@@ -229,10 +229,10 @@ pub fn read_piece(
         let input: baton_customer::HistoryRow =
             decode_row(history::VERSION, &row.value).map_err(|cause| ReadRowError::row("input", &row.key, cause))?;
         cursor.before = input.number.0;
-        bytes = bytes + row.value.len();
+        bytes += row.value.len();
         match input.input {
             HistoryInput::Event { event, traits, .. } | HistoryInput::Absorbed { event, traits } => {
-                events.push((event, traits))
+                events.push((event, traits));
             }
             HistoryInput::Emitted { event } => events.push((event, baton_model::value::Fields::new())),
             _ => {}

@@ -2,7 +2,7 @@
 //! did not become events.
 //!
 //! Keys: kind 0x3b for progress or 0x3c for skipped records, then the source, 0x00, the topic, 0x00 and the partition
-//! (u32, big endian). Values: layout version 1.
+//! (u32, big endian). Values: layout version 1, or 2 for progress with a mark.
 
 use baton_model::source::{
     PartitionId, PartitionProgress, PartitionWatermark, RecordLoss, RecordStamp, ReplayPin, SkippedItem,

@@ -1,5 +1,5 @@
-//! The phone numbers that replied STOP or START under data format 7, in the system group. From format 8 on, they are
-//! moved to the suppression list.
+//! The phone numbers that replied STOP or START under data format 7, in the system group (the Raft group for
+//! cluster-wide state). From format 8 on, they are moved to the suppression list.
 //!
 //! Key: kind 0x4d, the channel type, 0x00 and the number. Value: layout version 1.
 

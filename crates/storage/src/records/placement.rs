@@ -1,5 +1,5 @@
-//! The state of replica placement, in the system group: replica moves (*operations*), restrictions on nodes, and the
-//! balancer's settings.
+//! The state of replica placement, in the system group (the Raft group for cluster-wide state): replica moves
+//! (*operations*), restrictions on nodes, and the balancer's settings.
 //!
 //! Keys, big endian: kind 0x44 alone for the cluster-wide state; kind 0x45 and the operation (u64); kind 0x46 and the
 //! node (u64); kind 0x47 alone for the balancer. A node without a 0x46 row is unrestricted. Values: layout version 1.

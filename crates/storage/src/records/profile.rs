@@ -29,7 +29,7 @@ pub(crate) const VERSION: u8 = 2;
 /// The layout of a profile with unsigned values or restated addresses.
 const VERSION_UNSIGNED: u8 = 3;
 
-/// The layout of a profile with authorities or former addresses.
+/// The layout of a profile with authorities, former addresses or a guest.
 const VERSION_PERSONAL: u8 = 4;
 
 /// Encodes the section in a layout that the data format `format` allows.

@@ -1,4 +1,4 @@
-//! Proposed changes to documents, in the system group.
+//! Proposed changes to documents, in the system group (the Raft group for cluster-wide state).
 //!
 //! Key: kind 0x5d for a proposal or 0x5e for its details, then its number (u64, big endian). Value: layout version 1,
 //! then an encoded `baton.v1.Proposal` or `baton.v1.ProposalDetails`. Details are separate, so that listing proposals

@@ -1,7 +1,9 @@
-//! Shards that were rebuilt from a surviving replica, and the copies of tombstones that a rebuild applies again.
+//! Shards that were rebuilt from a surviving replica, and copies of tombstones (the records of erased customers). The
+//! survivor may lack recent erasures, so a rebuild repeats them from the copies.
 //!
-//! Keys, big endian: kind 0x64 and the shard (u32), in the system group. Kind 0x65, the slot (u16) and the hash (u128),
-//! in the group of the suppression list. A copy is kept for as long as its tombstone. Values, layout version 1.
+//! Keys, big endian: kind 0x64 and the shard (u32), in the system group (the Raft group for cluster-wide state). Kind
+//! 0x65, the slot (u16) and the hash (u128), in the group of the suppression list. A copy is kept for as long as its
+//! tombstone. Values, layout version 1.
 
 use super::ReadRowError;
 use super::cluster::{read_all, read_range, write};
@@ -22,7 +24,7 @@ pub struct RebuildRecord {
     pub shard: ShardId,
     /// The replica whose data is kept.
     pub survivor: ReplicaLocation,
-    /// The survivor's new replica id. All lower ids are fenced.
+    /// The survivor's new replica id. Replicas with lower ids are fenced: they may no longer take part in the shard.
     pub replica: ReplicaId,
     /// The state of the shard's catch-up on missed events. `backup_at` is the time up to which the survivor's data was
     /// complete.

@@ -1,7 +1,7 @@
 //! Tracks each erasure until a scrub has removed the customer's bytes from all disks.
 //!
 //! Key: kind 0x24, the state, the time of the erasure and its id. The value, layout version 1, depends on the state. An
-//! erasure that is repeated waits again, and may then have rows in several states. The earliest state counts.
+//! erasure that is repeated waits again, and may then have rows in several states. The least advanced state counts.
 
 use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::ids::Slot;

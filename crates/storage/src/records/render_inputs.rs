@@ -1,7 +1,8 @@
-//! The values from which the template of a message (send) was rendered. No decision reads these rows.
+//! The values from which the template of a message (send) was rendered. The customer's decisions do not depend on these
+//! rows.
 //!
-//! Key: kind 0x12, the customer, 0x00 and the send (u128, big endian). Value: layout version 1. Each permit for a
-//! delivery attempt replaces the row, and the customer's retention removes it.
+//! Key: kind 0x12, the customer, 0x00 and the send (u128, big endian). Value: layout version 1. The row is replaced
+//! whenever a delivery attempt is permitted, and the customer's retention removes it.
 
 use baton_customer::{HttpCall, RenderInputs};
 use baton_model::ids::SendId;
@@ -46,9 +47,9 @@ impl Layout for Language {
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for Language {
-    fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        Self::new(if bool::make_up(choices) { "de" } else { "zh-Hant-TW" }).unwrap()
+impl super::tests::generator::Generate for Language {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        Self::new(if bool::generate(choices) { "de" } else { "zh-Hant-TW" }).unwrap()
     }
 }
 

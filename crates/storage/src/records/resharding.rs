@@ -228,7 +228,7 @@ mod tests {
     use crate::engine::fjall::FjallStore;
     use crate::records::erasures;
     use crate::records::layout::encode_row;
-    use crate::records::tests::made_up::{Choices, MadeUp};
+    use crate::records::tests::generator::{Choices, Generate};
     use crate::records::{attention_write, provider_id_write};
 
     /// Covers the kinds of rows that are missing from the backups in whole-node tests.
@@ -243,17 +243,17 @@ mod tests {
             let send = SendId(number.into());
             let partition = PartitionId { source: "orders".parse().unwrap(), topic: "shop/orders".to_owned(), number };
             let home = Slot::for_customer(WorkspaceId(0), &customer).initial_shard(5);
-            let deferred = [key::customer_prefix(RowKind::Backlog, &customer), vec![0; 8]].concat();
+            let backlog_key = [key::customer_prefix(RowKind::Backlog, &customer), vec![0; 8]].concat();
             let offset =
                 [&key::prefix(RowKind::Progress)[..], b"orders\0shop/orders\0", &number.to_be_bytes()].concat();
             let id = ErasureId { slot: Slot::for_customer(WorkspaceId(0), &customer), hash: number.into() };
-            let tombstone = Tombstone { id, ..Tombstone::make_up(&mut Choices::new(&[])) };
+            let tombstone = Tombstone { id, ..Tombstone::generate(&mut Choices::new(&[])) };
             for (shard, write) in [
                 (home, erasures::tombstone_write(&tombstone)),
                 (home, crate::records::receipts::waiting_write(&tombstone)),
                 (home, erasures::pending_write(&customer, &tombstone)),
                 (home, RowWrite { key: key::outbox(send), value: Some(encode_row(1, &customer)) }),
-                (home, RowWrite { key: deferred.into(), value: Some(Bytes::new()) }),
+                (home, RowWrite { key: backlog_key.into(), value: Some(Bytes::new()) }),
                 (home, attention_write(&customer, true)),
                 (home, provider_id_write("sms", &number.to_string(), Timestamp::UNIX_EPOCH, &(customer, send))),
                 (partition.initial_shard(5), RowWrite { key: offset.into(), value: Some(Bytes::new()) }),

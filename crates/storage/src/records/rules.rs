@@ -2,8 +2,8 @@
 //! rules need not read the history.
 //!
 //! Section 16 has the tracks, and the number of the newest event that they include. If later events do not change the
-//! tracks, only that number is written, as section 17. Only customers whose history has reached its first checkpoint
-//! have these sections. Layout version 1, from data format 8.
+//! tracks, only that number is written, as section 17. They are written only every few events, so a customer with a
+//! very short history has neither. Layout version 1, from data format 8.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -73,8 +73,8 @@ pub(crate) fn write_position(rules: &StoredRuleState) -> Bytes {
     encode_row(VERSION, &rules.through)
 }
 
-/// Applies section 17 to `rules`. The position does not apply to unsaved tracks, which a leader has passed from memory
-/// to the standby cache.
+/// Applies section 17 to `rules`. The stored number describes the stored tracks, so it is ignored for unsaved ones,
+/// which a leader has passed from memory to its standby cache.
 pub(crate) fn read_position(bytes: &[u8], rules: &mut StoredRuleState) -> Result<(), MalformedDataError> {
     let through: InputNumber = decode_row(VERSION, bytes)?;
     if !rules.is_unsaved {
@@ -94,11 +94,11 @@ fn put_track(track: &EventTrack, out: &mut Vec<u8>) {
 }
 
 fn take_track(input: &mut ByteReader<'_>) -> Result<EventTrack, MalformedDataError> {
-    let (floor, has_refused) = Layout::take(input)?;
+    let (floor, has_rejected) = Layout::take(input)?;
     let mut previous = (0, 0);
     let matches = (0..input.count()?).map(|_| take_match(input, &mut previous)).collect::<Result<VecDeque<_>, _>>()?;
-    let refused = if has_refused { Some(take_match(input, &mut previous)?) } else { None };
-    Ok(EventTrack::new(floor, matches, refused))
+    let rejected = if has_rejected { Some(take_match(input, &mut previous)?) } else { None };
+    Ok(EventTrack::new(floor, matches, rejected))
 }
 
 /// Encodes a match. Its time and number are stored as differences from `previous`, which is then updated.

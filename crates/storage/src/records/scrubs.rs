@@ -1,7 +1,7 @@
 //! The schedule and progress of scrubs, which remove the bytes of erased customers from all disks, and what nodes
 //! report about them.
 //!
-//! Key: kind 0x59 alone, in the system group. Value, layout version 1.
+//! Key: kind 0x59 alone, in the system group (the Raft group for cluster-wide state). Value, layout version 1.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The console sessions that were logged out before they expired, in the system group.
+//! The console sessions that were logged out before they expired, in the system group (the Raft group for cluster-wide
+//! state).
 //!
 //! Key: kind 0x67 alone. Value, layout version 1.
 

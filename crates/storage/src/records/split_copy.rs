@@ -65,6 +65,7 @@ pub struct SplitCopier {
     pub scan_bytes: usize,
 }
 
+/// The new value of each changed key. `None` deletes the row.
 type Writes = BTreeMap<Bytes, Option<Bytes>>;
 
 impl CopyProgress {
@@ -97,8 +98,8 @@ impl SplitCopier {
         child: ReplicaSnapshot<'_>,
     ) -> Result<Option<GroupEntry>, ReadRowError> {
         let stored = CopyProgress::read(child.rows)?;
-        // After the seal, one of these conditions is true on every replica of the parent, so none can write to a child
-        // that is in use.
+        // After the seal, each replica of the parent has either applied the seal, or has nothing newer than the child.
+        // So none can write to a child that is in use.
         let is_up_to_date =
             |stored: &CopyProgress| stored.index > parent.index || (stored.gate == parent.gate && stored.is_scanned());
         if parent.gate.is_sealed() || stored.as_ref().is_some_and(is_up_to_date) {

@@ -1,4 +1,5 @@
-//! Shard splits and the slot table, which maps the hash slots of customers to shards. Both are in the system group.
+//! Shard splits and the slot table, which maps the hash slots of customers to shards. Both are in the system group (the
+//! Raft group for cluster-wide state).
 //!
 //! Keys: kind 0x6c and the operation (u64, big endian) for a split; kind 0x6d alone for the table, from the first split
 //! on. Values: layout version 1.
@@ -72,6 +73,7 @@ pub fn slot_table(records: &dyn Records) -> Result<SlotTable, ReadRowError> {
     let Some(starts) = read_singleton(records, RowKind::SlotTable, "slot table")? else {
         return Ok(SlotTable::initial(cluster(records)?.map_or(1, |cluster| cluster.shard_count)));
     };
+    // The value decoded, but may not be a valid table. That case has no error of its own, so the key is reported.
     Ok(SlotTable::from_starts(starts)
         .ok_or_else(|| MalformedKeyError::new("slot table", &key::prefix(RowKind::SlotTable)))?)
 }

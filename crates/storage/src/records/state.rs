@@ -35,7 +35,7 @@ pub(super) struct StateHeader {
     /// The event index covers the customer's history below this input number.
     pub(super) checkpoint: u64,
     /// Whether the customer may have rows with the message ids of removed events, for deduplication.
-    pub(super) has_seen: bool,
+    pub(super) has_dedup_ids: bool,
     /// The base has a sensitive value, so the next change must replace it.
     is_sensitive: bool,
     /// The CRC-32 of the base's sections. LZ4 would not notice a wrong dictionary.
@@ -44,7 +44,7 @@ pub(super) struct StateHeader {
     delta_bytes: u64,
 }
 
-layout_struct!(StateHeader { checkpoint, has_seen, is_sensitive, base_checksum, delta_bytes });
+layout_struct!(StateHeader { checkpoint, has_dedup_ids, is_sensitive, base_checksum, delta_bytes });
 
 /// The bytes of a row by section number.
 type SectionSlices<'a> = [Option<&'a [u8]>; SECTION_COUNT];

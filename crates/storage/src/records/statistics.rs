@@ -153,10 +153,11 @@ pub fn expired_page_deletions(records: &dyn Records, calendar: &StatsCalendar) -
     Ok(deletions)
 }
 
-/// Returns the writes that remove example customers who no longer exist from totals and journal entries, and whether
-/// the writes are complete. Like a fold, they are valid only if no fold is applied first.
+/// Returns the writes that remove the ids of erased customers from totals and journal entries (a counter keeps its last
+/// customer as an example), and whether the writes are complete. Like a fold, they are valid only if no fold is applied
+/// first.
 pub fn remove_erased_examples(records: &dyn Records) -> Result<(Vec<RowWrite>, bool), ReadRowError> {
-    let forget = |counts: &mut CounterMap| -> Result<(), ReadRowError> {
+    let clear_erased = |counts: &mut CounterMap| -> Result<(), ReadRowError> {
         for amount in counts.values_mut() {
             if let Some(customer) = amount.last_customer.take() {
                 amount.last_customer = has_customer(records, &customer)?.then_some(customer);
@@ -175,11 +176,11 @@ pub fn remove_erased_examples(records: &dyn Records) -> Result<(Vec<RowWrite>, b
         let Row { key, value } = found?;
         let rewritten = if keys::is_entry(&key) {
             let mut entry = StatsJournalEntry(read(&key, &value)?);
-            entry.0.values_mut().try_for_each(forget)?;
+            entry.0.values_mut().try_for_each(clear_erased)?;
             encode_row(VERSION, &entry.0)
         } else {
             let mut counts = read(&key, &value)?;
-            forget(&mut counts)?;
+            clear_erased(&mut counts)?;
             encode_row(VERSION, &counts)
         };
         if rewritten != value {
@@ -210,7 +211,7 @@ fn sum_journal(
     {
         sum.merge(StatsJournalEntry(read(&row.key, &row.value)?));
         last = keys::read_entry(&row.key)?;
-        bytes = bytes + row.value.len();
+        bytes += row.value.len();
     }
     Ok((sum, last))
 }

@@ -1,10 +1,10 @@
 //! The suppression list, which holds the addresses that must not get messages, and the owners of push tokens. This file
 //! defines its rows, the changes that nodes send to the leader of its Raft group, and that group's record in the system
-//! group.
+//! group (the Raft group for cluster-wide state).
 //!
-//! Keys: kinds 0x50 to 0x53, with 16-byte keyed hashes in place of addresses and tokens. Values: layout version 1. The
-//! row of an address is never removed, because an older opt-out may arrive late. The row of a token is removed when its
-//! provider reports it as invalid, or when it is old and its owner no longer has it.
+//! Keys: kinds 0x50 to 0x53, with 16-byte keyed hashes in place of addresses and tokens. Values: layout version 1, or
+//! up to 3 for an address. The row of an address is never removed, because an older opt-out may arrive late. The row of
+//! a token is removed when its provider reports it as invalid, or when it is old and its owner no longer has it.
 
 pub mod feed;
 mod record;
@@ -38,7 +38,7 @@ pub struct ListKey(pub u128);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListGroup {
     /// The initial voters. Each node uses the same replica id as in the system group.
-    pub founders: Vec<NodeRecord>,
+    pub initial_voters: Vec<NodeRecord>,
     /// The replica that starts the first election.
     pub first: ReplicaId,
     /// Whether the system group still has opt-outs from data format 7 that are not yet copied to the list.
@@ -106,7 +106,7 @@ pub enum SuppressionEffect {
 }
 
 layout_newtypes!(ListKey);
-layout_struct!(ListGroup { founders, first, lacks_opt_outs });
+layout_struct!(ListGroup { initial_voters, first, lacks_opt_outs });
 layout_struct!(TokenOwner { customer, at });
 layout_enum!(SuppressionChange { 1 => State { key, national, statement }, 2 => Claim(key, owner), 3 => Row { key, value }, 4 => Release(key, owner), 5 => Conceal(key),
     6 => Import { key, national, statement, import }, 7 => UndoImport(key, import) });

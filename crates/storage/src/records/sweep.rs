@@ -31,7 +31,8 @@ const PAGE_ROWS: usize = 1_000;
 pub enum SweepPass {
     /// Marks the complete erasures as covered by this scrub. This pass runs first.
     Cover(ScrubId),
-    /// Deletes the rows of one kind that name an erased customer, or all of them if it is unknown whose they are.
+    /// Deletes the rows of one kind that name an erased customer. If rows of that kind cannot be attributed to a
+    /// customer, deletes all of them.
     Rows(RowKind),
     /// Issues the receipts of the scrub, with the time at which the bytes were gone.
     Confirm(ScrubId, Timestamp),
@@ -88,6 +89,7 @@ impl SweepPass {
 
 /// Returns whether the recipient of `send` was erased after it, even if their id is in use again.
 fn is_erased(records: &dyn Records, customer: &CustomerId, send: SendId) -> Result<bool, ReadRowError> {
+    // The history of a customer who returned after an erasure starts with `Returned`, as input number 1.
     let first = inputs(records, customer, 2, 1)?.pop();
     if !first.is_some_and(|row| matches!(row.input, HistoryInput::Returned(_))) {
         return Ok(!has_customer(records, customer)?);

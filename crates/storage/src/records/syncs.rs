@@ -33,9 +33,10 @@ pub struct SyncedListRecord {
     /// A version of the documents that contains the sync. Under an earlier version, the list would appear to be
     /// abandoned.
     pub version: DefinitionsVersion,
-    /// That sync's `repeat_after`.
+    /// That sync's `repeat_after` setting, in seconds.
     pub repeat_after_seconds: u64,
-    /// The start of the first pass that left changes undelivered; `None` if the latest pass left none.
+    /// The start of the first pass (run of the sync) that left changes undelivered; `None` if the latest pass left
+    /// none.
     pub behind_since: Option<Timestamp>,
 }
 

@@ -1,6 +1,6 @@
 //! Tests that the keys and values of rows are read back as they were written, and that malformed ones are rejected.
 
-pub(super) mod made_up;
+pub(super) mod generator;
 
 mod keys;
 mod malformed;

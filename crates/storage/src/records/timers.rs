@@ -97,6 +97,7 @@ pub fn timers(records: &dyn Records) -> impl Iterator<Item = Result<ArmedTimer, 
 }
 
 /// Returns whether a timer is in the index.
-pub fn has_timer(records: &dyn Records, (due, customer, timer): &ArmedTimer) -> Result<bool, ReadRowError> {
+pub fn has_timer(records: &dyn Records, armed: &ArmedTimer) -> Result<bool, ReadRowError> {
+    let (due, customer, timer) = armed;
     Ok(records.get(&key::timer(*due, customer, *timer))?.is_some())
 }

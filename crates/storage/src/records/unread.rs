@@ -55,47 +55,52 @@ pub fn customers_after<'a>(
 }
 
 /// Passes the entries after `position` to `visit`, inputs first, and returns the new position. `visit` also gets the
-/// entry's stored size in bytes, and returns whether it accepts another input or record.
+/// entry's stored size in bytes, and returns whether it accepts another input or record. `erasure` is the id under
+/// which an erasure of the customer would be recorded.
 pub fn read(
     records: &dyn Records,
-    (id, erasure): (&CustomerId, ErasureId),
+    id: &CustomerId,
+    erasure: ErasureId,
     mut position: HistoryPosition,
     mut visit: impl FnMut(UnreadEntry<'_>, usize) -> bool,
 ) -> Result<HistoryPosition, ReadRowError> {
     let exists = has_customer(records, id)?;
-    // The stored head section is recent enough: every decision that removes rows or adds records writes it.
+    // The stored head section, which has the numbers of the oldest retained rows, is recent enough: every decision that
+    // removes rows or adds records writes it.
     let head: CustomerHead =
         read_section(records, id, head::SECTION, |section| decode_row(head::VERSION, section))?.unwrap_or_default();
     let erased_ms = || erasures::tombstone(records, erasure).map(|it| it.map_or(0, |it| it.erased_at.as_millisecond()));
-    let is_same = || -> Result<_, ReadRowError> {
+    let is_same_history = || -> Result<_, ReadRowError> {
         Ok(match get::<HistoryRow>(records, &key::input(id, position.input), history::VERSION)? {
             Some(last) => last.at.as_millisecond() == position.input_time_ms,
             None => position.input < head.first_input.0 && erased_ms()? <= position.input_time_ms,
         })
     };
-    if position.input > 0 && !(exists && is_same()?) {
+    if position.input > 0 && !(exists && is_same_history()?) {
         visit(UnreadEntry::Erased(std::mem::take(&mut position)), 0);
     }
     if !exists {
         return Ok(position);
     }
-    let unread = |last_read: u64, first_kept: u64| last_read.saturating_add(1).min(first_kept)..first_kept;
-    let inputs = unread(position.input, head.first_input.0);
-    let decisions = unread(position.record, head.first_record);
+    let removed_unread = |last_read: u64, first_kept: u64| last_read.saturating_add(1).min(first_kept)..first_kept;
+    let inputs = removed_unread(position.input, head.first_input.0);
+    let decisions = removed_unread(position.record, head.first_record);
     if !inputs.is_empty() {
         // If no input is left, an earlier erasure must not be reported with every read.
         position.input_time_ms = position.input_time_ms.max(erased_ms()?);
     }
     position.input += length(&inputs);
     position.record += length(&decisions);
-    let gap = (count_without_cleanups(records, id, &inputs)?, length(&decisions));
-    if gap != (0, 0) {
-        visit(UnreadEntry::Gap { inputs: gap.0, records: gap.1 }, 0);
+    let missed_inputs = count_without_cleanups(records, id, &inputs)?;
+    let missed_records = length(&decisions);
+    if missed_inputs > 0 || missed_records > 0 {
+        visit(UnreadEntry::Gap { inputs: missed_inputs, records: missed_records }, 0);
     }
     for row in records.range(KeyRange::between(key::input(id, position.input + 1), key::input(id, u64::MAX))) {
         let row = row?;
         let input: HistoryRow = parse(&row.key, &row.value, history::VERSION)?;
-        (position.input, position.input_time_ms) = (input.number.0, input.at.as_millisecond());
+        position.input = input.number.0;
+        position.input_time_ms = input.at.as_millisecond();
         if !visit(UnreadEntry::Input(&input), row.value.len()) {
             return Ok(position);
         }

@@ -85,7 +85,7 @@ impl PartReader<'_> {
         let is_since =
             |tombstone: Tombstone| before.input > 0 && tombstone.erased_at.as_millisecond() >= before.input_time_ms;
         let HistoryPosition { input, input_time_ms, record } = if !self.query.only_erasures {
-            unread::read(self.records, (id, erasure), before, take)?
+            unread::read(self.records, id, erasure, before, take)?
         } else if erasures::tombstone(self.records, erasure)?.is_some_and(is_since) {
             take(UnreadEntry::Erased(before), 0);
             HistoryPosition::default()

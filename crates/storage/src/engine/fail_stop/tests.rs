@@ -48,7 +48,7 @@ fn failed_sync_makes_the_store_read_only() {
         rows.write(&[row("before")]).unwrap();
         assert!(matches!(rows.write(&[row("")]), Err(RecordError::KeyLength { .. })));
         store.persist().unwrap();
-        assert_eq!(*failed.borrow(), None, "{engine:?}: a refused batch is no failure of the disk");
+        assert_eq!(*failed.borrow(), None, "{engine:?}: an invalid key must not stop the store");
 
         fails.store(true, Ordering::Relaxed);
         store.persist().unwrap_err();

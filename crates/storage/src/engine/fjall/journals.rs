@@ -75,6 +75,6 @@ mod tests {
         let journal = fs::read(newest(directory.path()).unwrap().unwrap()).unwrap();
         assert!(journal.windows(value.len()).any(|bytes| bytes == value));
         fs::write(directory.path().join("10.jnl"), "").unwrap();
-        assert!(newest(directory.path()).unwrap().unwrap().ends_with("10.jnl"), "by number, not by name");
+        assert!(newest(directory.path()).unwrap().unwrap().ends_with("10.jnl"), "journals must sort numerically");
     }
 }

@@ -33,11 +33,7 @@ async fn a_group_pins_segments_until_it_is_purged() {
     drop(log);
 
     let log = open(&disk);
-    assert_eq!(
-        log.row(3, MetadataRow::Vote),
-        Some(Bytes::from_static(b"idle")),
-        "its segment is gone, its vote is not"
-    );
+    assert_eq!(log.row(3, MetadataRow::Vote), Some(Bytes::from_static(b"idle")), "the vote must outlive its segment");
     assert_eq!(log.span(1).purged, Some(purged(0)));
     assert_eq!(read_strings(&log, 2).await, [(20, text)]);
 }
@@ -55,7 +51,7 @@ async fn removed_segment_files_are_reused() {
         }
     }
     let names = disk.names().unwrap();
-    assert!(names.len() <= 6, "segments, spares and the note are few: {names:?}");
+    assert!(names.len() <= 6, "too many files remain: {names:?}");
     assert!(names.iter().any(|name| name.starts_with("spare-")), "{names:?}");
     drop(log);
     let log = open(&disk);
@@ -141,11 +137,11 @@ fn reserve_file_is_deleted_when_space_is_low_and_recreated_later() {
     assert_eq!(
         check(sufficient - 1),
         DiskSpace::Low { free_bytes: sufficient - 1, missing_bytes: 1 },
-        "the reserve is no room for new work"
+        "deleting the reserve must not end the low state"
     );
     assert_eq!(check(sufficient), DiskSpace::Enough { free_bytes: 100 });
     assert!(reserve.exists());
-    assert!(matches!(guard.check().unwrap(), DiskSpace::Enough { free_bytes: 101.. }), "the machine's own disk");
+    assert!(matches!(guard.check().unwrap(), DiskSpace::Enough { free_bytes: 101.. }), "the real disk must have space");
 }
 
 #[tokio::test]

@@ -62,7 +62,7 @@ async fn a_flipped_bit_in_any_batch_before_the_last_is_refused() {
     for (index, name) in names.iter().enumerate() {
         let mut frames = frame_bounds(&disk, name);
         if index + 1 == names.len() {
-            assert!(frames.len() > 2, "the last segment shows the case too");
+            assert!(frames.len() > 2, "the last segment needs a batch between its table and its last batch");
             frames.pop();
         }
         for (start, end) in frames {

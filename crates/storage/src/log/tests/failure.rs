@@ -29,13 +29,13 @@ async fn a_failed_sync_stops_the_log() {
     assert!(failed.wait_for(Option::is_some).await.is_ok());
     assert!(durable.wait_for_index(1).await.is_err());
     let operations = disk.operations();
-    let done: WriteCallback = Box::new(|_| panic!("the append was refused, not begun"));
+    let done: WriteCallback = Box::new(|_| panic!("a refused append must not run its callback"));
     assert!(matches!(log.append(1, 2, vec![Bytes::new()], done).await, Err(AppendError::Failed(_))));
     assert!(log.put_row(2, MetadataRow::Vote, Bytes::new()).await.is_err());
     assert!(log.truncate(1, 0).await.is_err());
     assert!(log.checkpoint().await.is_err());
     assert!(log.entries(1, 0..9, usize::MAX).await.is_err());
-    assert!(log.durable(5).wait_for_index(0).await.is_err(), "also a group that is new");
+    assert!(log.durable(5).wait_for_index(0).await.is_err(), "a new group must see the failure too");
     assert_eq!(disk.operations(), operations);
 }
 

@@ -1,7 +1,5 @@
 //! Golden bytes of format version 1 of the Raft log's files. Never change them: a new format needs a new version.
 
-use std::fmt::Write as _;
-
 use bytes::Bytes;
 
 use super::super::power_loss::PowerLossDisk;
@@ -11,7 +9,7 @@ use super::{append, open, read_strings, segment_names};
 /// A first segment with every kind of record except the one for a group's range of entries. `SYNC_MARKER` is the file
 /// in which its checkpoint recorded the durable position.
 const SEGMENT: &str = include_str!("format/segment_1.hex");
-const SYNC_MARKER: &str = include_str!("format/note_1.hex");
+const SYNC_MARKER: &str = include_str!("format/sync_marker_1.hex");
 
 /// A second segment. Its opening table summarises the earlier state of each group, including its range of entries.
 const LATER_SEGMENT: &str = include_str!("format/later_segment_1.hex");
@@ -88,17 +86,11 @@ async fn the_table_of_a_later_segment_is_written_and_read() {
     assert_eq!(log.span(1).purged, Some(PurgePoint { through: 2, mark: Bytes::from_static(b"mark") }));
 }
 
+/// Formats bytes like the golden files, with 32 on each line.
 fn to_hex(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for (at, byte) in bytes.iter().enumerate() {
-        let separator = if at > 0 && at % 32 == 0 { "\n" } else { "" };
-        write!(text, "{separator}{byte:02x}").unwrap();
-    }
-    text
+    bytes.chunks(32).map(hex::encode).collect::<Vec<_>>().join("\n")
 }
 
-fn from_hex(hex: &str) -> Vec<u8> {
-    let digits: Vec<u8> = hex.bytes().filter(u8::is_ascii_hexdigit).collect();
-    let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
-    digits.chunks(2).map(byte).collect()
+fn from_hex(lines: &str) -> Vec<u8> {
+    hex::decode(lines.split_whitespace().collect::<String>()).unwrap()
 }

@@ -22,7 +22,7 @@ async fn index_gap_is_refused_and_nothing_is_written() {
     log.purge(2, PurgePoint { through: 9, mark: Bytes::from_static(b"mark") }).await.unwrap();
     let operations = disk.operations();
     for (group, found, expected) in [(1, 8, 7), (1, 6, 7), (1, 0, 7), (2, 9, 10), (2, 11, 10), (2, 0, 10)] {
-        let done: WriteCallback = Box::new(|_| panic!("a hole was queued"));
+        let done: WriteCallback = Box::new(|_| panic!("an append with an index gap was queued"));
         let refused = log.append(group, found, vec![Bytes::from_static(b"x")], done).await;
         assert!(
             matches!(&refused, Err(AppendError::Gap(gap)) if *gap == IndexGapError { group, expected, found }),
@@ -82,7 +82,7 @@ async fn an_append_waits_when_the_queue_is_full() {
     }
     let mut fifth = Box::pin(log.append(2, 0, vec![Bytes::from_static(b"small")], done()));
     assert!(poll_fn(|context| Poll::Ready(fifth.as_mut().poll(context).is_pending())).await);
-    assert_eq!(log.span(2).end, 0, "what waits is not visible");
+    assert_eq!(log.span(2).end, 0, "a blocked append must not be readable");
     disk.resume_syncs();
     fifth.await.unwrap();
     assert_eq!(log.span(2).end, 1);

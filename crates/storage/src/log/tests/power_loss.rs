@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 
-use super::super::power_loss::{PowerLossDisk, SeededRng};
+use super::super::power_loss::PowerLossDisk;
 use super::super::{MetadataRow, RaftLog};
 use super::model::{LogModel, Op};
 use super::open;
@@ -19,14 +19,14 @@ const CRASHES_PER_SEED: u64 = 4;
 #[tokio::test]
 async fn no_acknowledged_operation_is_lost() {
     for seed in 0..SEEDS {
-        let mut rng = SeededRng(seed);
+        let mut rng = fastrand::Rng::with_seed(seed);
         let mut disk = PowerLossDisk::default();
         let mut model = LogModel::default();
         for round in 0..CRASHES_PER_SEED {
             let ops = random_ops(&mut rng);
-            disk.cut_power_after(rng.below(120));
-            let context = format!("seed {seed}, life {round}, operations {ops:?}");
-            (disk, model) = crash_and_verify(&disk, model, &ops, rng.below(u64::MAX), &context).await;
+            disk.cut_power_after(rng.u64(..120));
+            let context = format!("seed {seed}, crash {round}, operations {ops:?}");
+            (disk, model) = crash_and_verify(&disk, model, &ops, rng.u64(..), &context).await;
         }
         open(&disk);
     }
@@ -91,7 +91,8 @@ async fn opening_makes_unsynced_data_of_a_killed_process_durable() {
 
 #[tokio::test]
 async fn a_torn_batch_is_never_completed_by_a_later_one() {
-    // Both batches put the same payload bytes at the same offsets. Only the headers before them differ.
+    // Both batches put the same payload bytes at the same offsets. Only the headers before them differ. If both are
+    // torn, the surviving sectors of the second could fill the gaps of the first, and a lost vote would reappear.
     let vote = Bytes::from(vec![b'x'; 1200]);
     let entry = Bytes::from(vec![b'x'; 1300]);
     for seed in 0..400 {
@@ -157,8 +158,8 @@ async fn run_ops(disk: &PowerLossDisk, model: LogModel, ops: &[Op]) -> (Vec<LogM
     let Ok(log) = RaftLog::open(super::SMALL_CONFIG, std::sync::Arc::new(disk.clone())) else {
         return (vec![model], 0);
     };
-    let played = model.run(&log, ops).await;
-    (played.history, played.acknowledged)
+    let outcome = model.run(&log, ops).await;
+    (outcome.history, outcome.acknowledged)
 }
 
 async fn count_disk_operations(ops: &[Op]) -> u64 {
@@ -167,16 +168,16 @@ async fn count_disk_operations(ops: &[Op]) -> u64 {
     disk.operations()
 }
 
-fn random_ops(rng: &mut SeededRng) -> Vec<Op> {
+fn random_ops(rng: &mut fastrand::Rng) -> Vec<Op> {
     let mut ops = Vec::new();
     for _ in 0..60 {
-        let group = u32::try_from(rng.below(3)).unwrap();
-        ops.push(match rng.below(12) {
-            0..=5 => Op::Append { group, count: 1 + rng.below(4) },
-            6 => Op::Truncate { group, count: rng.below(4) },
-            7 => Op::Purge { group, ahead: rng.below(6) },
+        let group = rng.u32(..3);
+        ops.push(match rng.u64(..12) {
+            0..=5 => Op::Append { group, count: rng.u64(1..=4) },
+            6 => Op::Truncate { group, count: rng.u64(..4) },
+            7 => Op::Purge { group, ahead: rng.u64(..6) },
             8 | 9 => Op::Vote { group },
-            10 if rng.below(3) == 0 => Op::Drop { group },
+            10 if rng.u64(..3) == 0 => Op::Drop { group },
             _ => Op::Checkpoint,
         });
     }

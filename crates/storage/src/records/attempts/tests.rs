@@ -12,7 +12,7 @@ use baton_shard_protocol::entry::RowWrite;
 use super::*;
 use crate::engine::fjall::FjallStore;
 use crate::records::layout::encode_row;
-use crate::records::tests::made_up::{Choices, MadeUp};
+use crate::records::tests::generator::{Choices, Generate};
 
 const SEND: SendId = SendId(1);
 const OTHER_SEND: SendId = SendId(2);
@@ -21,15 +21,15 @@ const OTHER_SEND: SendId = SendId(2);
 fn attempts_are_ordered_and_repeats_without_a_provider_call_are_collapsed() {
     let reason = |text: &str| Reason::new(ReasonCode::Provider, text);
     let outcome = |send, outcome| HistoryInput::Outcome { send, outcome };
-    let attempted = |send, outcome, answer: &str| {
-        let reply = ProviderReply { provider: "relay".to_owned(), response: answer.to_owned(), extra_parts: 0 };
+    let attempted = |send, outcome, response: &str| {
+        let reply = ProviderReply { provider: "relay".to_owned(), response: response.to_owned(), extra_parts: 0 };
         HistoryInput::Attempted { send, outcome, asked: reply, only_noted: false }
     };
     let busy = || outcome(SEND, AttemptOutcome::NotAttempted(reason("busy")));
     let failed = || attempted(SEND, AttemptOutcome::Failed(reason("451 later")), "");
     let inputs = [
         attempted(SEND, AttemptOutcome::Accepted, "older than the message"),
-        outcome(SEND, AttemptOutcome::Failed(reason("by a release before"))),
+        outcome(SEND, AttemptOutcome::Failed(reason("from an older release"))),
         HistoryInput::Permit { send: SEND, epoch: Epoch(1) },
         busy(),
         attempted(OTHER_SEND, AttemptOutcome::Accepted, "250 of another"),
@@ -50,14 +50,13 @@ fn attempts_are_ordered_and_repeats_without_a_provider_call_are_collapsed() {
     rows.write(&(0..).zip(inputs).map(write).collect::<Vec<_>>()).unwrap();
 
     let send =
-        |id| OutboundMessage { id, decided_at: from_millis(1), ..OutboundMessage::make_up(&mut Choices::new(&[])) };
+        |id| OutboundMessage { id, decided_at: from_millis(1), ..OutboundMessage::generate(&mut Choices::new(&[])) };
     let by_send = attempts(rows.as_ref(), &customer, &[send(SEND), send(SendId(3))]).unwrap();
-    let lines =
-        by_send[&SEND].iter().map(|AttemptSummary { at, provider, outcome, response: answer, count: times }| {
-            format!("{} {provider} {outcome} {answer} {times}", at.as_millisecond())
-        });
+    let lines = by_send[&SEND].iter().map(|AttemptSummary { at, provider, outcome, response, count }| {
+        format!("{} {provider} {outcome} {response} {count}", at.as_millisecond())
+    });
     let expected = [
-        "1  retry by a release before 1",
+        "1  retry from an older release 1",
         "5  not_asked busy 2",
         "6 relay retry 451 later 1",
         "7 relay retry 451 later 1",

@@ -61,9 +61,9 @@ impl Layout for Range<Slot> {
 }
 
 #[cfg(test)]
-impl crate::records::tests::made_up::MadeUp for Range<Slot> {
-    fn make_up(choices: &mut crate::records::tests::made_up::Choices<'_>) -> Self {
-        Slot::make_up(choices)..Slot(Slot::COUNT)
+impl crate::records::tests::generator::Generate for Range<Slot> {
+    fn generate(choices: &mut crate::records::tests::generator::Choices<'_>) -> Self {
+        Slot::generate(choices)..Slot(Slot::COUNT)
     }
 }
 

@@ -104,7 +104,7 @@ pub fn erased_at(records: &dyn Records, id: &CustomerId) -> Result<Option<FeedPo
 /// Redacts the next batches in `positions`, for the erasures before `positions.end`. Returns the writes and the
 /// position at which to continue.
 ///
-/// This shard would not learn of the erasure of a customer outside its `slots`, or of an erasure while the feed was
+/// This shard does not learn of the erasure of a customer outside its `slots`, or of an erasure while the feed was
 /// off. Entries that could be affected by those are redacted too. No reader uses them.
 pub fn redact(
     records: &dyn Records,

@@ -24,10 +24,10 @@ macro_rules! layout_struct {
         }
 
         #[cfg(test)]
-        impl $crate::records::tests::made_up::MadeUp for $name {
-            fn make_up(choices: &mut $crate::records::tests::made_up::Choices<'_>) -> Self {
+        impl $crate::records::tests::generator::Generate for $name {
+            fn generate(choices: &mut $crate::records::tests::generator::Choices<'_>) -> Self {
                 Self {
-                    $($field: $crate::records::tests::made_up::MadeUp::make_up(choices),)*
+                    $($field: $crate::records::tests::generator::Generate::generate(choices),)*
                     $($($omitted: Default::default(),)*)?
                 }
             }
@@ -65,15 +65,15 @@ macro_rules! layout_enum {
         }
 
         #[cfg(test)]
-        impl $crate::records::tests::made_up::MadeUp for $name {
-            fn make_up(choices: &mut $crate::records::tests::made_up::Choices<'_>) -> Self {
+        impl $crate::records::tests::generator::Generate for $name {
+            fn generate(choices: &mut $crate::records::tests::generator::Choices<'_>) -> Self {
                 match choices.one_of(&[$($tag),*]) {
                     $($tag => {
-                        $($(let $field = $crate::records::tests::made_up::MadeUp::make_up(choices);)*)?
-                        $($(let $item = $crate::records::tests::made_up::MadeUp::make_up(choices);)*)?
+                        $($(let $field = $crate::records::tests::generator::Generate::generate(choices);)*)?
+                        $($(let $item = $crate::records::tests::generator::Generate::generate(choices);)*)?
                         Self::$variant $({ $($field),* })? $(( $($item),* ))?
                     })*
-                    _ => unreachable!("a tag of the list was chosen"),
+                    _ => unreachable!("`one_of` returns one of the listed tags"),
                 }
             }
         }
@@ -96,9 +96,9 @@ macro_rules! layout_newtypes {
         }
 
         #[cfg(test)]
-        impl $crate::records::tests::made_up::MadeUp for $name {
-            fn make_up(choices: &mut $crate::records::tests::made_up::Choices<'_>) -> Self {
-                Self($crate::records::tests::made_up::MadeUp::make_up(choices))
+        impl $crate::records::tests::generator::Generate for $name {
+            fn generate(choices: &mut $crate::records::tests::generator::Choices<'_>) -> Self {
+                Self($crate::records::tests::generator::Generate::generate(choices))
             }
         })*
     };

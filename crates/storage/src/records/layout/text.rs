@@ -44,8 +44,8 @@ macro_rules! text_ids {
         }
 
         #[cfg(test)]
-        impl crate::records::tests::made_up::MadeUp for $name {
-            fn make_up(choices: &mut crate::records::tests::made_up::Choices<'_>) -> Self {
+        impl crate::records::tests::generator::Generate for $name {
+            fn generate(choices: &mut crate::records::tests::generator::Choices<'_>) -> Self {
                 Self::new(&choices.name()).unwrap()
             }
         })*

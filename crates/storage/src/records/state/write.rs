@@ -22,11 +22,11 @@ const SMALL_BASE_BYTES: usize = 512;
 /// A section is compressed against its version in the base only if that version has at least this size.
 const DICTIONARY_BYTES_MIN: usize = 128;
 
-/// A change to these sections replaces the base, which may hold personal data that was just removed. Each retention
-/// pass changes the marks section.
+/// A change to these sections replaces the base, which may hold personal data that was just removed. `MARKS` is listed
+/// because it changes whenever retention removes old data.
 const BASE_ONLY: [SectionSet; 3] = [SectionSet::MARKS, SectionSet::IDENTITY, SectionSet::FAILURES];
 
-const WAS_CHECKED: &str = "the rows were written here, or checked when they were loaded";
+const ROWS_ARE_VALID: &str = "the rows were written here, or checked when they were loaded";
 
 /// The new bytes of the sections that have changed, by number.
 type ChangedSections = [Option<Bytes>; SECTION_COUNT];
@@ -44,11 +44,11 @@ pub(in crate::records) fn write(
     let mut sections = decision.sections.with(SectionSet::HEAD);
     let (old, base_bytes) = match &customer.state_rows {
         StateRows::Base { base, delta } => {
-            (EncodedState::parse(base, delta.as_deref()).expect(WAS_CHECKED), base.len())
+            (EncodedState::parse(base, delta.as_deref()).expect(ROWS_ARE_VALID), base.len())
         }
         StateRows::None | StateRows::Legacy => (EncodedState::default(), 0),
     };
-    let mut header = StateHeader { has_seen: customer.dedup_entries().next().is_some(), ..old.header };
+    let mut header = StateHeader { has_dedup_ids: customer.dedup_entries().next().is_some(), ..old.header };
     if customer.state_rows == StateRows::Legacy {
         writes.extend(legacy::removal(customer, decision));
         sections = sections.with(legacy::stored_sections(customer));
@@ -99,7 +99,7 @@ fn base_row(old: &EncodedState<'_>, header: StateHeader, changes: &ChangedSectio
     let mut parts = RowSections::default();
     let mut checksum = crc32fast::Hasher::new();
     for ((number, part), changed) in (0..).zip(&mut parts).zip(changes) {
-        *part = changed.as_deref().map(Cow::Borrowed).or_else(|| old.section(number).expect(WAS_CHECKED));
+        *part = changed.as_deref().map(Cow::Borrowed).or_else(|| old.section(number).expect(ROWS_ARE_VALID));
         checksum.update(part.as_deref().unwrap_or_default());
     }
     let is_sensitive = customer.has_sensitive_values();
@@ -108,6 +108,7 @@ fn base_row(old: &EncodedState<'_>, header: StateHeader, changes: &ChangedSectio
 
 fn compress(section: &[u8], base: &[u8]) -> Vec<u8> {
     if base.len() < DICTIONARY_BYTES_MIN {
+        // A length of 0 marks the section as uncompressed.
         return [&[0], section].concat();
     }
     let block = lz4_flex::block::compress_with_dict(section, base);

@@ -69,10 +69,10 @@ impl Layout for CounterKey {
 }
 
 #[cfg(test)]
-impl crate::records::tests::made_up::MadeUp for CounterKey {
-    fn make_up(choices: &mut crate::records::tests::made_up::Choices<'_>) -> Self {
+impl crate::records::tests::generator::Generate for CounterKey {
+    fn generate(choices: &mut crate::records::tests::generator::Choices<'_>) -> Self {
         let ((segment, channel), ((variant, weighting), (step, measure))) =
-            crate::records::tests::made_up::MadeUp::make_up(choices);
+            crate::records::tests::generator::Generate::generate(choices);
         Self { variant, step, measure, segment, channel, weighting }
     }
 }

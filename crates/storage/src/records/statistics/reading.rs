@@ -67,7 +67,7 @@ impl<'r> StatsReader<'r> {
         let mut by_page = BTreeMap::new();
         if !days.is_empty() {
             self.for_each_page(keys::within(StatsDepth::Steps, scope, days), |page, counts| {
-                drop(by_page.insert(page, counts))
+                by_page.insert(page, counts);
             })?;
         }
         for ((subject, at), increment) in self.journal.0.iter().filter(|((subject, _), _)| subject.scope == *scope) {

@@ -1,7 +1,7 @@
 //! Recounts a shard's gauges (statistics of current states, such as waiting enrolments) from its customers.
 //!
-//! Both are read from one snapshot, and every batch changes both together. Their difference therefore stays constant,
-//! and the correction can be added later, whatever was decided in the meantime.
+//! The gauges and the customers are read from one snapshot, and every batch changes both together. Their difference
+//! therefore stays constant, and the correction can be added later, whatever was decided in the meantime.
 
 use baton_customer::Customer;
 use baton_model::text_id::CustomerId;
@@ -41,11 +41,11 @@ pub fn gauge_correction(
     mut actual: StatsJournalEntry,
 ) -> Result<Option<StatsJournalEntry>, ReadRowError> {
     for (subject, counts) in StatsReader::new(records)?.totals(StatsDepth::Steps, SubjectFilter::All)? {
-        for (figure, counted) in counts.into_iter().filter(|(figure, _)| figure.measure.is_gauge()) {
+        for (key, counted) in counts.into_iter().filter(|(key, _)| key.measure.is_gauge()) {
             actual.add(CounterDelta {
                 subject: subject.clone(),
                 at: None,
-                key: figure,
+                key,
                 amount: CounterValue::from_count(-counted.count),
             });
         }

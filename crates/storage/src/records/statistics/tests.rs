@@ -38,13 +38,8 @@ impl Fixture {
             (Some(at), Some("a"), CounterKind::Arrived),
             (None, Some("a"), CounterKind::Waiting),
         ] {
-            let figure = CounterKey { step: step.map(|step| step.parse().unwrap()), ..CounterKey::new(measure) };
-            entry.add(CounterDelta {
-                subject: subject.clone(),
-                at,
-                key: figure,
-                amount: CounterValue::from_count(count),
-            });
+            let key = CounterKey { step: step.map(|step| step.parse().unwrap()), ..CounterKey::new(measure) };
+            entry.add(CounterDelta { subject: subject.clone(), at, key, amount: CounterValue::from_count(count) });
         }
         self.rows.write(&[journal_write(journal_bounds(&*self.rows).unwrap().written + 1, &entry)]).unwrap();
     }

@@ -21,7 +21,7 @@ pub enum SuppressionFeedEntry {
         key: ListKey,
         /// The time of the change, in customer time (the clock of rules and timers).
         at: Timestamp,
-        /// Its new entries, without their readable parts.
+        /// Its new entries, without the text that could identify the recipient.
         entries: Vec<SuppressionEntry>,
     },
     /// Another phone number was listed whose national digits have this hash.

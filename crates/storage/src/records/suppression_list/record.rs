@@ -91,30 +91,30 @@ impl Layout for SuppressionEntry {
 }
 
 #[cfg(test)]
-impl crate::records::tests::made_up::MadeUp for SuppressionEntry {
-    fn make_up(choices: &mut crate::records::tests::made_up::Choices<'_>) -> Self {
-        use crate::records::tests::made_up::MadeUp;
+impl crate::records::tests::generator::Generate for SuppressionEntry {
+    fn generate(choices: &mut crate::records::tests::generator::Choices<'_>) -> Self {
+        use crate::records::tests::generator::Generate;
         Self {
-            cause: MadeUp::make_up(choices),
-            scope: MadeUp::make_up(choices),
-            is_active: MadeUp::make_up(choices),
-            at: MadeUp::make_up(choices),
-            id: MadeUp::make_up(choices),
-            by: MadeUp::make_up(choices),
-            detail: MadeUp::make_up(choices),
+            cause: Generate::generate(choices),
+            scope: Generate::generate(choices),
+            is_active: Generate::generate(choices),
+            at: Generate::generate(choices),
+            id: Generate::generate(choices),
+            by: Generate::generate(choices),
+            detail: Generate::generate(choices),
             active_since: None,
         }
     }
 }
 
 #[cfg(test)]
-impl crate::records::tests::made_up::MadeUp for SuppressionRecord {
-    fn make_up(choices: &mut crate::records::tests::made_up::Choices<'_>) -> Self {
-        use crate::records::tests::made_up::MadeUp;
+impl crate::records::tests::generator::Generate for SuppressionRecord {
+    fn generate(choices: &mut crate::records::tests::generator::Choices<'_>) -> Self {
+        use crate::records::tests::generator::Generate;
         Self {
-            address: MadeUp::make_up(choices),
-            entries: MadeUp::make_up(choices),
-            seen: MadeUp::make_up(choices),
+            address: Generate::generate(choices),
+            entries: Generate::generate(choices),
+            seen: Generate::generate(choices),
             imports: Vec::new(),
         }
     }

@@ -1,6 +1,6 @@
 //! Tests a shard's sweep, its part in a scrub (the removal of erased customers from disk), on a real store. The sweep
-//! must delete only rows that name a missing customer. `Confirm` must issue a receipt only for erasures that the same
-//! scrub's `Cover` pass has marked.
+//! must delete only rows that name a missing customer. `Confirm` must issue a receipt (the proof that the bytes are
+//! gone) only for erasures that the same scrub's `Cover` pass has marked.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use baton_ports::record_store::{Keyspace, KeyspaceName, RecordStore};
 use super::*;
 use crate::engine::fjall::FjallStore;
 use crate::records::erasures::tombstone_write;
-use crate::records::tests::made_up::{Choices, MadeUp};
+use crate::records::tests::generator::{Choices, Generate};
 use crate::records::{AdoptionProgress, adoption_write, head, profile, provider_id_write, stored_address_write};
 
 fn open_shard(directory: &tempfile::TempDir) -> Arc<dyn Keyspace> {
@@ -38,7 +38,7 @@ fn run_pass(pass: SweepPass, rows: &dyn Keyspace) {
 /// Returns the record of an erased customer whose id and erasure time are derived from `number`.
 fn tombstone(number: i64) -> Tombstone {
     let id = ErasureId { slot: Slot(7), hash: number.unsigned_abs().into() };
-    Tombstone { id, erased_at: from_millis(number), ..Tombstone::make_up(&mut Choices::new(&[])) }
+    Tombstone { id, erased_at: from_millis(number), ..Tombstone::generate(&mut Choices::new(&[])) }
 }
 
 #[test]

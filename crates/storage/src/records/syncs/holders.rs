@@ -65,11 +65,11 @@ pub fn writes(target: &ExternalList, id: ErasureId, old: &KeyHolder, new: &KeyHo
     };
     let added = new_tags.iter().filter(|tag| !old.tags.contains(tag)).map(|tag| tag_write(tag, true));
     let removed = old.tags.iter().filter(|tag| !new_tags.contains(tag)).map(|tag| tag_write(tag, false));
-    let own = RowWrite {
+    let holder_write = RowWrite {
         key: key_of(RowKind::KeyHolder, target, &id_bytes(id)),
         value: new.map(|new| encode_row(VERSION, new)),
     };
-    added.chain([own]).chain(removed).collect()
+    added.chain([holder_write]).chain(removed).collect()
 }
 
 fn id_bytes(ErasureId { slot, hash }: ErasureId) -> Vec<u8> {

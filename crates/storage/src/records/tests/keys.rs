@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::made_up::{Choices, MadeUp};
+use super::generator::{Choices, Generate};
 use crate::records::erasures;
 use crate::records::key::{self, CustomerPart, RowKind};
 
@@ -54,7 +54,7 @@ fn keys_sort_by_kind_first() {
     assert_ascending(&[
         key::input(&ana, u64::MAX),
         key::decision(&ana, 0),
-        erasures::tombstone_write(&Tombstone::make_up(&mut Choices::new(&[]))).key,
+        erasures::tombstone_write(&Tombstone::generate(&mut Choices::new(&[]))).key,
         key::timer(Timestamp::UNIX_EPOCH, &ana, TimerKey::PauseEnd),
         key::outbox(SendId(0)),
         erasures::pending_key(&ana),
@@ -64,8 +64,8 @@ fn keys_sort_by_kind_first() {
 }
 
 /// Returns a strategy that generates a `T` from random bytes.
-fn generated<T: MadeUp + std::fmt::Debug>() -> impl Strategy<Value = T> {
-    vec(any::<u8>(), 0..60).prop_map(|bytes| T::make_up(&mut Choices::new(&bytes)))
+fn generated<T: Generate + std::fmt::Debug>() -> impl Strategy<Value = T> {
+    vec(any::<u8>(), 0..60).prop_map(|bytes| T::generate(&mut Choices::new(&bytes)))
 }
 
 /// Returns whether a key parses.

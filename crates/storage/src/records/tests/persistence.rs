@@ -31,7 +31,7 @@ use jiff::{SignedDuration, Timestamp};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::made_up::Choices;
+use super::generator::Choices;
 use crate::engine::fjall::FjallStore;
 use crate::records::{
     CustomerRows, TimerCursor, customer_row, decision_records, decision_writes, inputs, key, load_customer,
@@ -80,7 +80,7 @@ impl Fixture {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
-        let rows = store.open(&KeyspaceName::new("life").unwrap()).unwrap();
+        let rows = store.open(&KeyspaceName::new("customers").unwrap()).unwrap();
         let customer = Customer::new(CustomerId::new("ana").unwrap());
         let at = from_millis(1_704_700_000_000);
         let evicting = customer.clone();
@@ -197,7 +197,10 @@ impl Fixture {
         assert_eq!(rows.into_iter().map(|(due, _, timer)| (due, timer)).collect::<Vec<_>>(), armed);
         for (send, customer) in outbox(self.rows.as_ref(), usize::MAX).unwrap() {
             assert_eq!(&customer, self.customer.id());
-            assert!(sections.ledger.get(send).is_some_and(|send| !send.is_final()), "{send} is over");
+            assert!(
+                sections.ledger.get(send).is_some_and(|send| !send.is_final()),
+                "{send} is finished, but still in the outbox"
+            );
         }
     }
 
@@ -307,8 +310,8 @@ fn reloaded_customer_sends_a_message() {
     assert!(outbox(fixture.rows.as_ref(), usize::MAX).unwrap().iter().all(|(remaining, _)| *remaining != send));
 }
 
-/// Only the history row is written. The counters in the head section are derived from it when the next command reloads
-/// the customer.
+/// Only the history row is written. The counters in the customer's state are derived from it when the next command
+/// reloads the customer.
 #[test]
 fn an_event_that_changes_nothing_else_is_one_row() {
     let mut fixture = Fixture::new();
@@ -424,7 +427,7 @@ fn message_ids_of_removed_events_are_stored_until_they_expire() {
         (0..12).filter(|at| number(*at)).count()
     };
     let kept = ids(&fixture);
-    assert!(kept > 2, "{kept} events have left");
+    assert!(kept > 2, "only {kept} ids of removed events are stored");
     fixture.standby = CustomerRows::from_customer(&fixture.customer);
     assert_eq!(fixture.apply_and_check(all[0].clone()).response, CommandResponse::Ingest(IngestVerdict::Duplicate));
     fixture.advance_hours(24 * 30);
@@ -478,6 +481,6 @@ fn self_nesting_trait_stops_at_the_depth_limit() {
         fixture.apply_and_check(again);
     }
     let wrapped = &fixture.customer.sections().profile.traits.get("wrapped").unwrap();
-    assert!(wrapped.is_deeper_than(Value::NESTING_MAX - 1), "it was wrapped up to the bound");
-    assert!(!wrapped.is_deeper_than(Value::NESTING_MAX), "and not beyond");
+    assert!(wrapped.is_deeper_than(Value::NESTING_MAX - 1), "the trait must reach the depth limit");
+    assert!(!wrapped.is_deeper_than(Value::NESTING_MAX), "the trait must not exceed the depth limit");
 }

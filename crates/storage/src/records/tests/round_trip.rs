@@ -19,7 +19,7 @@ use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::made_up::{Choices, MadeUp};
+use super::generator::{Choices, Generate};
 use crate::records::cluster::{ClusterRecord, NodeRecord, ShardRecord};
 use crate::records::documents::PublishedDocument;
 use crate::records::event_pages::EventPage;
@@ -78,7 +78,7 @@ proptest! {
     /// decoding it fully.
     #[test]
     fn input_summary_agrees_with_full_decoding(choices in vec(any::<u8>(), 0..400), flip in 1u8..=255) {
-        let value = HistoryRow::make_up(&mut Choices::new(&choices));
+        let value = HistoryRow::generate(&mut Choices::new(&choices));
         let bytes = encode_row(VERSION, &value).to_vec();
         assert_summary_matches(&bytes);
         for at in 0..bytes.len() {
@@ -95,31 +95,31 @@ fn assert_summary_matches(bytes: &[u8]) {
     let (read, summary) = match (read, summarise_input(bytes)) {
         (Ok(read), Ok(summary)) => (read, summary),
         (Err(read), Err(summary)) => return assert_eq!(read, summary),
-        (read, summary) => panic!("{read:?}, but looked over: {}", summary.is_ok()),
+        (read, summary) => panic!("decoding gave {read:?}, but summarising succeeded: {}", summary.is_ok()),
     };
     let InputSummary { number, at, version, event: event_summary } = summary;
     assert_eq!((number, at, version), (read.number, read.at, read.version));
-    let (event, counts) = match read.input {
+    let (event, is_visible_to_rules) = match read.input {
         HistoryInput::Event { event, .. } | HistoryInput::Emitted { event } | HistoryInput::Absorbed { event, .. } => {
             (event, true)
         }
         HistoryInput::SetAside { event: Some(event), .. } => (event, false),
-        _ => return assert!(event_summary.is_none(), "it is no event"),
+        _ => return assert!(event_summary.is_none(), "an input without an event has an event summary"),
     };
     let event_summary = event_summary.unwrap();
-    let EventContent::Row(row) = event_summary.event else { panic!("it is not a row") };
+    let EventContent::Row(row) = event_summary.event else { panic!("expected an encoded event") };
     assert_eq!((row.decode)(&row.bytes), *event);
     assert_eq!(
         (event_summary.number, event_summary.received_at, event_summary.is_visible_to_rules),
-        (event.number, event.received_at, counts)
+        (event.number, event.received_at, is_visible_to_rules)
     );
     assert_eq!(event_summary.message_id_hash, EventEntry::hash(event.message_id.as_str()));
     assert_eq!(event_summary.fields_weight, event.properties.weight() + event.context.weight());
 }
 
 #[track_caller]
-fn check<T: Layout + MadeUp + PartialEq + std::fmt::Debug>(choices: &[u8], flip: u8) {
-    let value = T::make_up(&mut Choices::new(choices));
+fn check<T: Layout + Generate + PartialEq + std::fmt::Debug>(choices: &[u8], flip: u8) {
+    let value = T::generate(&mut Choices::new(choices));
     let bytes = encode_row(VERSION, &value);
     assert_eq!(decode_row::<T>(VERSION, &bytes).as_ref(), Ok(&value));
     check_wrong_lengths::<T>(&bytes);
@@ -135,7 +135,7 @@ fn check_wrong_lengths<T: Layout>(bytes: &Bytes) {
     }
     let mut longer = bytes.to_vec();
     longer.push(0);
-    assert!(decode_row::<T>(VERSION, &longer).is_err(), "a byte too many");
+    assert!(decode_row::<T>(VERSION, &longer).is_err(), "a trailing byte was accepted");
 }
 
 /// Asserts that a row with a corrupted byte is either rejected, or decodes as a value that itself survives a round

@@ -63,7 +63,10 @@ fn scrub_removes_deleted_rows_from_journals_tiers_and_leveled_keyspaces() {
     }
     store.drop_keyspace(&KeyspaceName::new("dropped").unwrap()).unwrap();
     store.persist().unwrap();
-    assert!(files_with_markers(directory.path()).len() > 3, "the journal and several SSTables");
+    assert!(
+        files_with_markers(directory.path()).len() > 3,
+        "the markers must be in the journal and in several SSTables"
+    );
 
     store.scrub(&|_| true).unwrap();
     assert_eq!(files_with_markers(directory.path()), Vec::<PathBuf>::new());

@@ -12,7 +12,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::engine::fjall::FjallStore;
 
-/// A keyspace that flushes every write to its own SSTable.
+/// A keyspace that flushes every write to its own SSTable. `candidate` is the handle for compacting it.
 struct TestKeyspace {
     keyspace: Arc<dyn Keyspace>,
     candidate: Candidate,
@@ -74,8 +74,10 @@ fn number_of_sorted_runs_stays_bounded() {
         rows.write(&[row(0, Some(table)), row(1, Some(table)), row(255, Some(table))]);
         rows.compact();
         let runs = rows.runs_per_level();
-        let waiting = YOUNG_TIERS.iter().chain(&OLD_TIERS).all(|tier| runs[usize::from(tier.level)] < tier.fan_in);
-        assert!(waiting && (runs[1], runs[3], runs[5]) == (0, 0, 0), "{runs:?} after {table} SSTables");
+        // Tiers use the even levels, and merge their runs once they have `fan_in`. Odd levels are only temporary.
+        let is_below_fan_in =
+            YOUNG_TIERS.iter().chain(&OLD_TIERS).all(|tier| runs[usize::from(tier.level)] < tier.fan_in);
+        assert!(is_below_fan_in && (runs[1], runs[3], runs[5]) == (0, 0, 0), "{runs:?} after {table} SSTables");
     }
     assert!(rows.runs_per_level()[6] > 0, "all tiers are in use");
     assert!(rows.all().values().all(|value| value == "299"));
@@ -132,7 +134,7 @@ fn a_writer_does_not_wait_until_the_files_of_compacted_sstables_are_deleted() {
     checked_rx.recv().unwrap();
     drop(snapshot);
     tree.tree.get_version_history_lock().maintenance(tree.path(), u64::MAX).unwrap();
-    assert_eq!(deleted(), 0, "under the lock that writers need");
+    assert_eq!(deleted(), 0, "files must not be deleted under the lock that writers need");
     drop(reclaimer);
     thread.join().unwrap();
     assert!(deleted() >= YOUNG_TIERS[0].fan_in);
@@ -179,7 +181,7 @@ proptest! {
         let mut store = FjallStore::open(directory.path(), 1 << 20)?;
         let mut written = TestKeyspace::open(&store);
         let mut expected = BTreeMap::new();
-        for (table, (rows, then)) in tables.into_iter().enumerate() {
+        for (table, (rows, action)) in tables.into_iter().enumerate() {
             let rows: Vec<_> = rows.into_iter().map(|(key, put)| row(key, put.then_some(table))).collect();
             written.write(&rows);
             for RowWrite { key, value } in rows {
@@ -188,7 +190,7 @@ proptest! {
                     None => expected.remove(&key),
                 };
             }
-            match then {
+            match action {
                 0 | 1 => drop(written.candidate.step(&YOUNG_TIERS, u64::MAX)?),
                 2 | 3 => drop(written.candidate.step(&OLD_TIERS, u64::MAX)?),
                 4 => written.compact(),

@@ -11,7 +11,7 @@ fn dropped_snapshots_are_pruned() {
     for _ in 0..100 {
         drop(versioned.snapshot());
     }
-    assert!(versioned.block_writers().len() <= 2, "the one that is held, and the last one");
+    assert!(versioned.block_writers().len() <= 2, "only the open and the latest snapshot may be tracked");
     let row = RowWrite { key: Bytes::from_static(b"a"), value: Some(Bytes::from_static(b"1")) };
     versioned.write(&[row]).unwrap();
     assert_eq!(versioned.block_writers().len(), 1);

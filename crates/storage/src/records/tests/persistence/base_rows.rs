@@ -1,6 +1,6 @@
 //! Tests the two rows of a customer's state, the *base* and the *delta* of changes since: their read and write cost,
-//! the removal of sensitive values, and the conversion from data format 8. `Fixture` applies commands to one customer
-//! and stores the rows.
+//! the removal of sensitive values, and the conversion from data format 8, which has one row for each section of the
+//! state. `Fixture` applies commands to one customer and stores the rows.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -63,7 +63,10 @@ fn a_load_takes_few_point_reads_and_the_index_expires_with_its_events() {
         fixture.view_pages(1);
         let reads = PointReadCounter(Arc::clone(&fixture.rows), AtomicUsize::new(0));
         load_customer_lazily(&reads, fixture.customer.id()).unwrap().unwrap();
-        assert!(reads.1.into_inner() <= 2 + 2 + 8, "the state, two pages, and the inputs since the checkpoint");
+        assert!(
+            reads.1.into_inner() <= 2 + 2 + 8,
+            "expected at most 2 state rows, 2 index pages and 8 unindexed events"
+        );
     }
     assert!(fixture.stored_parts().starts_with(&[CustomerPart::IndexPage(0), CustomerPart::IndexPage(1)]));
     fixture.advance_hours(24 * 420);

@@ -1,5 +1,6 @@
 //! Tests that readers do not see a customer who is being erased, and that only the tombstone (the record of the
-//! erasure) and its receipt remain afterwards. `Fixture` applies commands to the customer `ana` and stores the rows.
+//! erasure) and its receipt (which tracks the removal from disk) remain afterwards. `Fixture` applies commands to the
+//! customer `ana` and stores the rows.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +9,7 @@ use baton_model::erasure::Tombstone;
 use baton_ports::record_store::{KeyRange, Records};
 
 use super::*;
-use crate::records::tests::made_up::MadeUp;
+use crate::records::tests::generator::Generate;
 use crate::records::{
     BacklogEvent, CustomerScan, ScanDetail, backlog_event_write, erasures, has_customer, stored_address_write,
 };
@@ -17,11 +18,11 @@ use crate::records::{
 const ROWS_PER_BATCH: usize = 20;
 
 fn tombstone() -> Tombstone {
-    Tombstone { expiry: None, ..Tombstone::make_up(&mut Choices::new(&[])) }
+    Tombstone { expiry: None, ..Tombstone::generate(&mut Choices::new(&[])) }
 }
 
-/// Returns a customer with a history, an enrolment and a backlog event. Their erasure is decided, but the remaining
-/// rows are not yet deleted.
+/// Returns a customer with a history, an enrolment in a journey and a backlog event (stored, but not yet applied).
+/// Their erasure is decided, but the remaining rows are not yet deleted.
 fn partly_erased() -> Fixture {
     let mut fixture = Fixture::new();
     fixture.make_reachable();
@@ -35,7 +36,7 @@ fn partly_erased() -> Fixture {
     let email = "new@example.org";
     let CustomerCommand::Ingest(event) = fixture.event(EventKind::Identify, "identify", &[("email", email.into())])
     else {
-        panic!("it is an event");
+        panic!("expected an ingest command");
     };
     let writes = [
         backlog_event_write(&id, 0, Some(&BacklogEvent { received_at: fixture.at, event: *event })),

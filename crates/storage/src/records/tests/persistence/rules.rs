@@ -1,5 +1,6 @@
 //! Tests the stored state of a customer's rules, in which a *track* caches the events that match a rule. It must avoid
-//! reads of the history, be written only at *checkpoints* (every eighth input), and expire with its events.
+//! reads of the history, be written only at *checkpoints* (every eighth event or other history row), and expire with
+//! its events.
 //!
 //! `Fixture` applies each command to an in-memory customer and to reloaded copies, and asserts that they agree.
 
@@ -26,7 +27,7 @@ impl Fixture {
         self.library.insert(Arc::new(baton_journey::publish(&documents, version, "400d".parse().unwrap()).unwrap()));
     }
 
-    fn track(&mut self, name: &str, total: i64) -> CustomerCommand {
+    fn event_with_total(&mut self, name: &str, total: i64) -> CustomerCommand {
         self.event(EventKind::Track, name, &[("total", total.into())])
     }
 
@@ -41,15 +42,16 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(16) })]
     #[test]
     fn stored_rule_state_gives_the_same_decisions(bytes in vec(any::<u8>(), 600)) {
-        let (mut fixture, mut choices) = (Fixture::new(), Choices::new(&bytes));
+        let mut fixture = Fixture::new();
+        let mut choices = Choices::new(&bytes);
         fixture.publish(bytes[0]);
         for byte in &bytes[..140] {
             let total = choices.one_of(&[1, 2, 3, 4]);
             let command = match choices.one_of(&[0, 1, 1, 1, 2, 2, 2, 3, 3, 4]) {
                 0 => fixture.event(EventKind::Identify, "identify", &[("total", total.into())]),
-                1 => fixture.track("Paid", total),
-                2 => fixture.track("Viewed", total),
-                3 => fixture.track("Other", total),
+                1 => fixture.event_with_total("Paid", total),
+                2 => fixture.event_with_total("Viewed", total),
+                3 => fixture.event_with_total("Other", total),
                 _ => {
                     fixture.publish(*byte);
                     CustomerCommand::Adopt
@@ -69,7 +71,7 @@ fn reloaded_customer_decides_without_reading_older_events() {
     let mut fixture = Fixture::new();
     fixture.publish(u8::MAX);
     for number in 0..150 {
-        let command = fixture.track(["Paid", "Viewed", "Other"][number % 3], 3);
+        let command = fixture.event_with_total(["Paid", "Viewed", "Other"][number % 3], 3);
         if let Some(mut loaded) = load_customer_lazily(fixture.rows.as_ref(), fixture.customer.id()).unwrap() {
             let library = &fixture.library;
             let settings = &fixture.settings;
@@ -92,15 +94,15 @@ fn changed_tracks_are_written_at_checkpoints_and_expire_with_their_events() {
     let mut writes = |name: &str| {
         let mut counts = [0, 0];
         for _ in 0..64 {
-            let command = fixture.track(name, 0);
+            let command = fixture.event_with_total(name, 0);
             let sections = fixture.apply_and_check(command).sections;
             counts[0] += usize::from(sections.contains(SectionSet::RULES));
             counts[1] += usize::from(sections.contains(SectionSet::RULES_POSITION));
         }
         counts
     };
-    // Each pair counts the writes of the tracks and of their position alone. While the track is large, only every
-    // fourth checkpoint is taken.
+    // Each pair counts how often the tracks were written, and how often only the number of the last event that they
+    // cover. While the track is large, only every fourth checkpoint is taken.
     assert_eq!([writes("Paid"), writes("Other"), writes("Other")], [[7, 0], [1, 4], [0, 8]]);
     assert_eq!(fixture.stored_matches(), Some(64));
     fixture.advance_hours(24 * 420);
@@ -118,7 +120,7 @@ fn nothing_is_stored_for_nodes_of_earlier_formats() {
             assert_eq!(fixture.stored_matches(), None);
             fixture.settings.format = DataFormat::RULE_STATE;
         }
-        let command = fixture.track("Paid", 0);
+        let command = fixture.event_with_total("Paid", 0);
         fixture.apply_and_check(command);
     }
     assert_eq!(fixture.stored_matches(), Some(63));
