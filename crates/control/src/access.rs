@@ -116,7 +116,8 @@ impl NodeGatekeeper {
         self.usage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Checks that the API key which issued a key to a customer's in-app inbox would still be admitted.
+    /// Checks that the API key with this hash would still be admitted. Used for keys to a customer's in-app inbox,
+    /// which depend on the API key that issued them.
     pub fn admit_issuer(&self, secret: KeyHash) -> Result<Principal, AccessError> {
         self.decide(&self.attempt(AccessRequirement::AnyKey, CallerTransport::Tls, Some(secret)))
     }
@@ -140,9 +141,14 @@ impl NodeGatekeeper {
         })
     }
 
-    fn attempt(&self, need: AccessRequirement, transport: CallerTransport, key: Option<KeyHash>) -> AccessRequest {
+    fn attempt(
+        &self,
+        requirement: AccessRequirement,
+        transport: CallerTransport,
+        key: Option<KeyHash>,
+    ) -> AccessRequest {
         AccessRequest {
-            requirement: need,
+            requirement,
             transport,
             key,
             now: self.clock.wall_now(),
@@ -157,14 +163,14 @@ impl NodeGatekeeper {
 }
 
 impl Gatekeeper for NodeGatekeeper {
-    fn admit(&self, visit: &IncomingCall) -> Result<Principal, AccessError> {
-        if let Some(person) = &visit.person {
-            return person.admit(visit.method.requirement, visit.transport, self.is_secured());
+    fn admit(&self, call: &IncomingCall) -> Result<Principal, AccessError> {
+        if let Some(person) = &call.person {
+            return person.admit(call.method.requirement, call.transport, self.is_secured());
         }
-        let attempt = self.attempt(visit.method.requirement, visit.transport, visit.key.as_deref().map(hash));
+        let attempt = self.attempt(call.method.requirement, call.transport, call.key.as_deref().map(hash));
         let admitted = self.decide(&attempt);
-        match (&admitted, visit.from) {
-            (Ok(principal), _) => self.usage().record_call(visit, principal, attempt.now),
+        match (&admitted, call.from) {
+            (Ok(principal), _) => self.usage().record_call(call, principal, attempt.now),
             (Err(AccessError::UnknownKey), Some(caller)) => {
                 tracing::warn!(%caller, "rejected a call with an unknown API key");
                 if self.usage().record_failure(caller, Instant::now()) {
@@ -179,8 +185,8 @@ impl Gatekeeper for NodeGatekeeper {
     fn check_rate_limit(&self, principal: &Principal) -> Result<(), AccessError> {
         let Principal::Key(key) = principal else { return Ok(()) };
         let Some(rate) = key.rate else { return Ok(()) };
-        let paced = self.usage().check_rate(&key.name, rate, Instant::now());
-        paced.map_err(|after| AccessError::Rate { key: key.name.clone(), rate, after })
+        let allowed = self.usage().check_rate(&key.name, rate, Instant::now());
+        allowed.map_err(|after| AccessError::Rate { key: key.name.clone(), rate, after })
     }
 
     fn count_refusal(&self, reason: &'static str) {
@@ -254,7 +260,7 @@ pub fn generate_signing_secret() -> SigningSecret {
 
 fn random_secret(prefix: &str) -> String {
     let mut bits = [0; 32];
-    SystemRandom::new().fill(&mut bits).expect("the system has random numbers once it runs");
+    SystemRandom::new().fill(&mut bits).expect("the operating system should provide random bytes");
     format!("{prefix}{}", BASE64_URL_SAFE_NO_PAD.encode(bits))
 }
 

@@ -130,7 +130,7 @@ impl NodeBudgets {
             let draw = BudgetDraw { limit, cost, messages, returned, ..self.request(&charge.account) };
             match self.draw(draw).await.map_err(BudgetError::Unavailable)? {
                 BudgetGrant { amount: 0, others_hold: true } if Instant::now() < deadline => {
-                    sleep(DRAW_RETRY_DELAY).await
+                    sleep(DRAW_RETRY_DELAY).await;
                 }
                 BudgetGrant { amount: 0, .. } => return Err(BudgetError::Exhausted),
                 BudgetGrant { amount, .. } => {
@@ -170,8 +170,10 @@ impl Budgets for NodeBudgets {
             let portion = self.portion(&charge.account);
             let mut portion = portion.lock().await;
             if portion.left < charge.cost {
-                let is_like = |refused: &BudgetCharge| refused.budget == charge.budget && refused.cost <= charge.cost;
-                if let Some((_, error)) = portion.last_failure.as_ref().filter(|(refused, _)| is_like(refused)) {
+                let would_fail_again =
+                    |refused: &BudgetCharge| refused.budget == charge.budget && refused.cost <= charge.cost;
+                if let Some((_, error)) = portion.last_failure.as_ref().filter(|(refused, _)| would_fail_again(refused))
+                {
                     return Err(error.clone());
                 }
                 let refilled = self.refill(&mut portion, charge).await;

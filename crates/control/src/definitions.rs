@@ -1,8 +1,8 @@
 //! Publishes and loads documents (journeys, segments, templates and so on).
 //!
-//! Documents are stored in the system group (the Raft group for cluster-wide state) and compiled on each node. A
-//! publish is one atomic batch that creates the next version. Only the newest version is compiled at start. Older ones
-//! are compiled on demand, and unloaded when they are idle.
+//! Documents are stored in the system group (the Raft group for cluster-wide state) and compiled on each node into
+//! *definitions*. A publish is one atomic batch that creates the next version. Only the newest version is compiled at
+//! start. Older ones are compiled on demand, and unloaded when they are idle.
 
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
@@ -145,8 +145,8 @@ impl DefinitionStore {
 
     /// Registers `settings` to be updated before each load, so that they are never older than the documents.
     ///
-    /// Restored shards start deciding when the documents appear. By then they must know which cluster's send ids they
-    /// continue, and whether they must first catch up on the time since the backup.
+    /// Restored shards start deciding when the documents appear. By then they must know from which cluster's id to
+    /// derive the ids of outgoing messages, and whether they must first catch up on the time since the backup.
     pub fn update_before_loading(&self, settings: &Arc<SettingsUpdater>) {
         self.settings.get_or_init(|| Arc::clone(settings)).update();
     }
@@ -170,17 +170,17 @@ impl DefinitionStore {
     pub async fn load(&self) -> Result<(), LoadDefinitionsError> {
         let _loading = self.loading.lock().await;
         // Read the newest complete version first, because there may be rows of a version that is still being restored.
-        let whole = self.system.group().gate().definitions_version;
+        let complete_version = self.system.group().gate().definitions_version;
         self.system.refresh().await.map_err(|error| LoadDefinitionsError::Rows { reason: error.to_string() })?;
         if let Some(settings) = self.settings.get() {
             settings.update();
         }
-        if whole > self.version() {
+        if complete_version > self.version() {
             let advance = move |library: &DefinitionsLibrary, archive: &Arc<StoredVersions>| {
-                let advanced = library.advanced(Arc::clone(archive) as _, whole)?;
+                let advanced = library.advanced(Arc::clone(archive) as _, complete_version)?;
                 if library.current().version == DefinitionsVersion(0) {
                     for error in TemplateSet::compile(template_sources(advanced.current())).errors() {
-                        tracing::warn!(version = %whole, %error, "a published template has an error");
+                        tracing::warn!(version = %complete_version, %error, "a published template has an error");
                     }
                 }
                 Ok(advanced)
@@ -269,11 +269,11 @@ impl DefinitionStore {
         extra_rows: Vec<RowWrite>,
     ) -> Result<ApplyReport, DefinitionsError> {
         let version = self.version();
-        let checked = self.check(version, request).await?;
-        let [changed, deleted] = self.changes(&checked, request.base_version).await?;
-        let next = checked.next;
-        let mut rows = self.publish_rows(&checked);
-        let exits = |name: &str| name.strip_prefix("Journey/").is_some_and(|id| checked.exited.contains(id));
+        let validated = self.check(version, request).await?;
+        let changes::PublishChanges { changed, deleted } = self.changes(&validated, request.base_version).await?;
+        let next = validated.next;
+        let mut rows = self.publish_rows(&validated);
+        let exits = |name: &str| name.strip_prefix("Journey/").is_some_and(|id| validated.exited.contains(id));
         let changes =
             changed.iter().chain(&deleted).map(|change| audit_change(change, next, exits(&change.name))).collect();
         let deleted = deleted
@@ -284,7 +284,7 @@ impl DefinitionStore {
                 enrolment_count: 0,
             })
             .collect();
-        let ValidatedPublish { unchanged, consequences, .. } = checked;
+        let ValidatedPublish { unchanged, consequences, .. } = validated;
         let report = |version| ApplyReport { version, changed, deleted, unchanged, pending: Vec::new(), consequences };
         let Some(writer) = writer.filter(|_| !request.dry_run) else { return Ok(report(version)) };
         // A recreated catalog must not inherit items that an interrupted deletion left behind.
@@ -398,7 +398,7 @@ impl DefinitionStore {
     ) -> Result<CompiledDocuments, Vec<DocumentDiagnostic>> {
         let published = catch_parser_panic(documents, |documents| publish(documents, version, history))
             .map_err(|fault| vec![fault])?;
-        let mut definitions = published.map_err(|errors| errors.iter().map(fault).collect::<Vec<_>>())?;
+        let mut definitions = published.map_err(|errors| errors.iter().map(to_diagnostic).collect::<Vec<_>>())?;
         let templates = TemplateSet::compile(template_sources(&definitions));
         templates.report_references(&mut definitions.references);
         Ok(CompiledDocuments {
@@ -436,10 +436,10 @@ fn view(
 }
 
 fn invalid(errors: &[DocumentError]) -> DefinitionsError {
-    DefinitionsError::Invalid { faults: errors.iter().map(fault).collect() }
+    DefinitionsError::Invalid { faults: errors.iter().map(to_diagnostic).collect() }
 }
 
-fn fault(error: &DocumentError) -> DocumentDiagnostic {
+fn to_diagnostic(error: &DocumentError) -> DocumentDiagnostic {
     DocumentDiagnostic {
         code: error.code,
         file: error.file.to_string(),

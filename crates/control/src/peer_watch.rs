@@ -152,8 +152,8 @@ impl PeerWatch {
         let peers = self.peers();
         let nodes: BTreeSet<NodeId> =
             peers.iter().filter(|(_, peer)| peer.cannot_connect_here()).map(|(node, _)| *node).collect();
-        let counts = 2 * nodes.len() > peers.len() || peers.values().all(|peer| peer.outage.is_none());
-        if counts { nodes } else { BTreeSet::new() }
+        let has_better_leader = 2 * nodes.len() > peers.len() || peers.values().all(|peer| peer.outage.is_none());
+        if has_better_leader { nodes } else { BTreeSet::new() }
     }
 
     /// Whether most of the other nodes cannot connect to this one. If only a minority cannot, the fault may well be

@@ -29,6 +29,7 @@ pub struct FailingRules {
     by_document: Mutex<BTreeMap<String, DocumentFailures>>,
 }
 
+/// How many decisions a document's rules have failed in under one version, and when that last happened and was logged.
 struct DocumentFailures {
     decisions: u64,
     version: DefinitionsVersion,
@@ -56,7 +57,7 @@ impl FailingRules {
             last: now,
             logged: now,
         });
-        failing.decisions = failing.decisions + 1;
+        failing.decisions += 1;
         failing.last = now;
         self.metrics.rules.set_failing(document, true);
         if failing.decisions == 1 || now.since(failing.logged) >= LOG_INTERVAL {

@@ -1,4 +1,5 @@
-//! Serialises writes to the Raft groups that have no shard actor: the system group and the suppression list.
+//! Serialises writes to the Raft groups that are not shards: the system group (the Raft group for cluster-wide state)
+//! and the suppression list.
 //!
 //! The leader writes one batch at a time, each based on rows that it has applied. It first commits an `Activate` entry,
 //! which starts an *epoch*. From then on, replicas reject batches of earlier epochs.
@@ -48,6 +49,7 @@ impl SoleWriter {
     /// Acquires the writer, if this node leads. On return, all earlier writes are applied on this node.
     pub(crate) async fn lock(&self) -> Result<GroupWriter<'_>, GroupWriteError> {
         let mut last_batch = self.last_batch.lock().await;
+        // The gate has the epoch and sequence number of the last applied batch.
         let gate = self.replica.gate();
         // Another node's activation, or a batch that is not ours, ends the epoch.
         let ours = last_batch.is_some_and(|(epoch, seq)| gate.epoch == epoch && gate.seq == seq);

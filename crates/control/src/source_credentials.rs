@@ -84,9 +84,9 @@ impl SourceCredentials {
     /// Returns a publish warning if a source cannot receive events on this node.
     pub(crate) fn warning(&self, source: &Source) -> Option<String> {
         let is_unserved = matches!(source.origin, SourceOrigin::Webhook(_)) && !self.serves_webhooks;
-        let lacks = self
+        let problem = self
             .configuration_problem(source)
             .or_else(|| is_unserved.then(|| "`public.listen` is not configured".to_owned()))?;
-        Some(format!("source `{}` cannot receive events on this node: {lacks}", source.id))
+        Some(format!("source `{}` cannot receive events on this node: {problem}", source.id))
     }
 }

@@ -5,8 +5,8 @@
 //! writes through the group's leader ([`writing`]). Every node reads its own copy right before each delivery attempt
 //! ([`screening`]), and keeps confirming that the copy is current ([`freshness`]).
 //!
-//! Below data format 8 the group does not exist, and the system group stores the phone numbers that replied STOP
-//! ([`migration`]).
+//! Below data format 8 the group does not exist, and the system group (the Raft group for cluster-wide state) stores
+//! the phone numbers that replied STOP ([`migration`]).
 
 pub mod audit;
 mod erasure;
@@ -227,18 +227,17 @@ impl SuppressionList {
         clock: Arc<dyn Clock>,
         default_country: Option<String>,
     ) -> Arc<Self> {
-        let (group, freshness, leader_lacks_quorum, writes, notices, lookups) = Default::default();
         Arc::new(Self {
             system,
             peers,
             clock,
             default_country,
-            group,
-            freshness,
-            leader_lacks_quorum,
-            writes,
-            notices,
-            lookups,
+            group: watch::Sender::default(),
+            freshness: watch::Sender::default(),
+            leader_lacks_quorum: Default::default(),
+            writes: TaskQueue::default(),
+            notices: TaskQueue::default(),
+            lookups: TaskQueue::default(),
         })
     }
 

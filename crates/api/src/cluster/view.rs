@@ -52,9 +52,9 @@ impl ClusterService {
         // A node that is not in the topology yet has no zone or capacity.
         let (zone, capacity) = nodes.remove(&here).map(|node| (node.zone, node.capacity)).unwrap_or_default();
         nodes.insert(here, pb::Node { zone, capacity, ..self.this_node() });
-        for (node, record) in &topology.duties {
+        for (node, record) in &topology.restrictions {
             if let Some(view) = nodes.get_mut(node) {
-                view.duty = audit::describe_duty(record);
+                view.duty = audit::describe_restriction(record);
             }
         }
         // Include shards without a replica here, because no other node may report a shard that has no leader.

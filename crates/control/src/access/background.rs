@@ -30,13 +30,13 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 impl NodeGatekeeper {
     /// Tracks how current this node's copy of the API keys is.
     pub async fn watch_freshness(self: Arc<Self>, system: Arc<SystemGroup>) {
-        let mut read_at = None;
+        let mut loaded_index = None;
         loop {
             let as_of = system.group().fresh_as_of().await;
             // The keys are only as fresh as the replica once the topology has been reloaded from its rows.
             let applied = *system.group().applied().borrow();
-            if applied == read_at || system.refresh().await.is_ok() {
-                read_at = applied;
+            if applied == loaded_index || system.refresh().await.is_ok() {
+                loaded_index = applied;
                 self.fresh_as_of.send_modify(|known| *known = as_of.max(*known));
             }
             sleep(POLL_INTERVAL).await;
@@ -63,6 +63,7 @@ impl NodeGatekeeper {
         }
         self.is_secured.store(true, Ordering::Relaxed);
         self.metrics.access.secured.set(1);
+        // `closed` is the identity file's name for secured.
         while !identity.closed {
             let mut secured = identity.clone();
             let directory = directory.clone();
@@ -70,7 +71,7 @@ impl NodeGatekeeper {
             match spawn_blocking(move || secured.write(&directory)).await {
                 Ok(Ok(())) => identity.closed = true,
                 Ok(Err(error)) => {
-                    tracing::error!(target: LOG_TARGET, %error, "failed to record on disk that the cluster is secured")
+                    tracing::error!(target: LOG_TARGET, %error, "failed to record on disk that the cluster is secured");
                 }
                 Err(_) => return,
             }

@@ -61,17 +61,17 @@ impl CallerUsage {
             .collect()
     }
 
-    pub(super) fn record_call(&mut self, visit: &IncomingCall, principal: &Principal, now: Timestamp) {
+    pub(super) fn record_call(&mut self, call: &IncomingCall, principal: &Principal, now: Timestamp) {
         let has_key = if let Principal::Key(key) = principal {
             self.last_used.insert(key.name.clone(), now);
             true
         } else {
             false
         };
-        let allowed_if_secured = visit.method.requirement == AccessRequirement::Nothing
-            || (has_key && visit.transport == CallerTransport::Tls);
-        let Some(from) = visit.from.filter(|_| !allowed_if_secured) else { return };
-        self.unsecured_callers.insert((from, visit.method.path, has_key), now);
+        let allowed_if_secured = call.method.requirement == AccessRequirement::Nothing
+            || (has_key && call.transport == CallerTransport::Tls);
+        let Some(from) = call.from.filter(|_| !allowed_if_secured) else { return };
+        self.unsecured_callers.insert((from, call.method.path, has_key), now);
         if self.unsecured_callers.len() > UNSECURED_CALLERS_MAX
             && let Some((&oldest, _)) = self.unsecured_callers.iter().min_by_key(|(_, last)| **last)
         {
@@ -82,11 +82,11 @@ impl CallerUsage {
     /// Counts one request against a limit of `rate` per second. The error is the time until the limit would allow it.
     pub(super) fn check_rate(&mut self, key: &KeyName, rate: u32, now: Instant) -> Result<(), Duration> {
         let spent = self.spent_until.entry(key.clone()).or_insert(now);
-        let then = now.max(*spent) + Duration::from_secs(1) / rate.max(1);
-        if then > now + BURST {
-            return Err(then - (now + BURST));
+        let next_spent = now.max(*spent) + Duration::from_secs(1) / rate.max(1);
+        if next_spent > now + BURST {
+            return Err(next_spent - (now + BURST));
         }
-        *spent = then;
+        *spent = next_spent;
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use super::test_offset::TestOffset;
 
 /// Returns the system time, in whole milliseconds.
-#[expect(clippy::disallowed_methods, reason = "this is the clock that everybody else is told to ask")]
+#[expect(clippy::disallowed_methods, reason = "all other code reads the system time through this function")]
 pub(crate) fn wall() -> Timestamp {
     Timestamp::try_from(SystemTime::now()).map_or(from_millis(0), to_millis)
 }

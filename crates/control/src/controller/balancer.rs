@@ -22,21 +22,21 @@ const AUDIT_ACTOR: &str = "balancer";
 
 /// Rebalances the cluster and replaces lost nodes whenever this node leads the system group.
 pub async fn balance(system: Arc<SystemGroup>) {
-    let mut watched: Option<(u64, BalancerState)> = None;
+    let mut state_by_term: Option<(u64, BalancerState)> = None;
     loop {
         sleep(POLL_INTERVAL).await;
         let topology = system.topology();
         let Some((term, led_for)) =
             system.leader_term().filter(|_| topology.balancer.paused_at(system.now()).is_none())
         else {
-            watched = None;
+            state_by_term = None;
             continue;
         };
         system.replace_nodes().await;
         // Observations from an earlier Raft term are discarded.
-        let before = watched.take().filter(|(known, _)| *known == term);
-        let (_, watch) = watched.insert(before.unwrap_or((term, BalancerState::default())));
-        let Some(lost) = evaluate(&system, &topology, led_for, watch) else { continue };
+        let before = state_by_term.take().filter(|(known, _)| *known == term);
+        let (_, state) = state_by_term.insert(before.unwrap_or((term, BalancerState::default())));
+        let Some(lost) = evaluate(&system, &topology, led_for, state) else { continue };
         match system
             .administer(AuditedCall::new(audit_action(&lost), &AuditActor::component(AUDIT_ACTOR)), |update| {
                 update.balance(&lost, AUDIT_ACTOR)
@@ -54,14 +54,14 @@ fn evaluate(
     system: &SystemGroup,
     topology: &Topology,
     led_for: Duration,
-    watch: &mut BalancerState,
+    state: &mut BalancerState,
 ) -> Option<BTreeSet<NodeId>> {
     let silence = system.silence(topology);
     let layout = topology.observed_layout(system.observed(topology));
     let moving = topology.operations.values().any(|operation| operation.state.may_change_membership())
         || topology.splits.values().any(|split| !split.state.is_finished());
     let patience = Duration::from_millis(topology.balancer.patience_ms.into());
-    watch.evaluate(
+    state.evaluate(
         led_for,
         patience,
         ClusterView { layout: &layout, version: topology.placement_version(), silence, has_running_moves: moving },

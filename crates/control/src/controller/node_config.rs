@@ -32,7 +32,8 @@ pub async fn run(system: Arc<SystemGroup>, peers: PeerChannels, own: AdvertisedC
             if node.node == system.node() {
                 return Some((node.node, own.clone()));
             }
-            // A node that does not respond is treated as unchanged.
+            // The response to a clock request also carries the configuration. A node that does not respond is treated
+            // as unchanged.
             Some((
                 node.node,
                 read_clock(&peers, node.node, &node.peer_address, RESPONSE_TIMEOUT).await.ok()?.configured?,
@@ -50,7 +51,7 @@ pub async fn run(system: Arc<SystemGroup>, peers: PeerChannels, own: AdvertisedC
             match system.administer(call, |update| update.configure_node(node, configured)).await {
                 Ok(()) => tracing::info!(target: LOG_TARGET, %node, "recorded a change to a node's configuration"),
                 Err(error) => {
-                    tracing::debug!(target: LOG_TARGET, %error, "failed to record a node's configuration; will retry")
+                    tracing::debug!(target: LOG_TARGET, %error, "failed to record a node's configuration; will retry");
                 }
             }
         }

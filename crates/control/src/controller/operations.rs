@@ -66,8 +66,8 @@ pub struct OperationWaits {
 
 #[derive(Default)]
 struct OperationWait {
-    /// Empty if the operation is not waiting.
-    reason: String,
+    /// `None` if the operation is not waiting.
+    reason: Option<String>,
     samples: Option<TransferSamples>,
 }
 
@@ -100,10 +100,11 @@ impl OperationWaits {
     pub fn get(&self, operation: OperationId) -> (String, Option<TransferStatus>) {
         let waits = self.lock();
         let wait = waits.get(&operation);
-        wait.map(|wait| (wait.reason.clone(), wait.samples.map(|data| data.transfer()))).unwrap_or_default()
+        wait.map(|wait| (wait.reason.clone().unwrap_or_default(), wait.samples.map(|data| data.transfer())))
+            .unwrap_or_default()
     }
 
-    pub(super) fn set(&self, operation: OperationId, reason: String, progress: Option<SnapshotProgress>) {
+    pub(super) fn set(&self, operation: OperationId, reason: Option<String>, progress: Option<SnapshotProgress>) {
         let mut waits = self.lock();
         let wait = waits.entry(operation).or_default();
         wait.reason = reason;
@@ -151,7 +152,7 @@ impl PlacementController {
             MoveState::Deleting => self.finish_deletion(operation, topology).await,
             _ => self.advance(operation, topology, &mut progress).await,
         };
-        self.waits.set(operation.id, result.err().unwrap_or_default(), progress);
+        self.waits.set(operation.id, result.err(), progress);
     }
 
     /// Takes an operation's next step, and sets `progress` to that of its data transfer. The error says what the
@@ -171,9 +172,9 @@ impl PlacementController {
         match next_action(operation, &view, no_successor) {
             MoveAction::Request(state, step) => {
                 // The disk may have filled up while the move was waiting for its turn.
-                if let MembershipStep::AddLearner(seat) = &step
+                if let MembershipStep::AddLearner(location) = &step
                     && let Err(error @ MoveTargetError::NoSpace(..)) =
-                        self.system.observed(topology).may_receive(seat.node, shard)
+                        self.system.observed(topology).may_receive(location.node, shard)
                 {
                     return Err(error.to_string());
                 }
@@ -213,8 +214,10 @@ impl PlacementController {
     async fn finish_deletion(&self, operation: &MoveOperation, topology: &Topology) -> Result<(), String> {
         let from = operation.from.and_then(|from| Some((from, topology.nodes.get(&from.node)?)));
         if let Some((from, node)) = from {
-            let is_decommissioning =
-                topology.duties.get(&from.node).is_some_and(|record| record.duty == NodeRestriction::Decommissioning);
+            let is_decommissioning = topology
+                .restrictions
+                .get(&from.node)
+                .is_some_and(|record| record.duty == NodeRestriction::Decommissioning);
             if !is_decommissioning || !self.system.silent_nodes(topology).contains(&from.node) {
                 let response = self.request_step(node, operation.shard, MembershipStep::Inspect, STATUS_TIMEOUT).await;
                 let response = response.map_err(|reason| {
@@ -254,15 +257,15 @@ impl PlacementController {
         node: &NodeRecord,
         shard: ShardId,
         step: MembershipStep,
-        max: Duration,
+        time_limit: Duration,
     ) -> Result<ShardReplicaReport, String> {
         if node.node != self.system.node() {
-            return request_step(&self.peers, &node.peer_address, shard, step, max)
+            return request_step(&self.peers, &node.peer_address, shard, step, time_limit)
                 .await
                 .map_err(|error| error.to_string());
         }
-        let response = tokio::time::timeout(max, self.local.execute_step(shard, step)).await;
-        response.map_err(|_| format!("no response within {max:?}"))?.map_err(|error| error.to_string())
+        let response = tokio::time::timeout(time_limit, self.local.execute_step(shard, step)).await;
+        response.map_err(|_| format!("no response within {time_limit:?}"))?.map_err(|error| error.to_string())
     }
 
     async fn write(&self, change: impl FnOnce(&mut TopologyUpdate) -> bool + Send) -> Result<bool, String> {

@@ -1,9 +1,10 @@
 //! Schedules *scrubs*, which remove the data of erased customers from the files of every node.
 //!
-//! A scrub starts when an erasure is halfway to its deadline. It has three stages: shards delete references to the
-//! customers (sweeping), nodes rewrite their files (rewriting), and shards issue erasure receipts (confirming). Nodes
-//! read the stage from the topology and do the work (`baton_worker::scrub`). The leader of the system group polls them
-//! and advances the stage.
+//! A scrub starts when an erasure is halfway to its deadline. It has three stages: shards delete the index rows that
+//! still name the customers (sweeping), nodes rewrite their files (rewriting), and shards store a receipt for each
+//! erasure, as proof that the data is gone (confirming). Nodes read the stage from the topology and do the work
+//! (`baton_worker::scrub`). The leader of the system group (the Raft group for cluster-wide state) polls them and
+//! advances the stage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -94,7 +95,8 @@ pub async fn schedule(
 /// Returns the failure zone whose turn it is to rewrite files. Zones go in order of name, so that two replicas of each
 /// shard stay fast.
 ///
-/// `None` means that all may: a scrub starts halfway to its deadline, and takes turns for at most half of the rest.
+/// `None` means that all zones may rewrite at once: a scrub starts halfway to its deadline, and takes turns for at most
+/// half of the rest.
 fn zone_in_turn(topology: &Topology, is_blocked: impl Fn(NodeId) -> bool, now: Timestamp) -> Option<&str> {
     let turns_max = SignedDuration::from_hours(6 * i64::from(topology.scrubs.erase_days));
     let scrub = topology.scrubs.running().filter(|scrub| now.duration_since(scrub.started_at) < turns_max)?;
@@ -116,7 +118,7 @@ async fn record(system: &SystemGroup, reports: &Reports, now: Timestamp) -> Resu
     let stage = |scrubs: &ScrubSchedule| scrubs.last.as_ref().map(|scrub| scrub.stage);
     match stage(&scrubs).filter(|now| Some(*now) != stage(&topology.scrubs)) {
         Some(ScrubStage::Sweeping) => {
-            tracing::info!("started a scrub to remove the data of erased customers from disk")
+            tracing::info!("started a scrub to remove the data of erased customers from disk");
         }
         Some(ScrubStage::Finished(_)) => tracing::info!("all nodes have finished the scrub"),
         _ => {}
@@ -128,8 +130,9 @@ async fn record(system: &SystemGroup, reports: &Reports, now: Timestamp) -> Resu
 fn advance(topology: &Topology, reports: &Reports, now: Timestamp, wall_now: Timestamp) -> ScrubSchedule {
     let mut scrubs = topology.scrubs.clone();
     let shards = shard_reports(topology, reports);
-    let oldest =
-        |of: fn(&ShardScrubReport) -> Option<Timestamp>| shards.values().flatten().filter_map(|it| of(it)).min();
+    let oldest = |field: fn(&ShardScrubReport) -> Option<Timestamp>| {
+        shards.values().flatten().filter_map(|report| field(report)).min()
+    };
     let waiting = oldest(|shard| shard.waiting);
     let covered = oldest(|shard| shard.covered);
     let unreported = scrubs.oldest_erasure.filter(|_| shards.values().any(Option::is_none));
@@ -138,10 +141,10 @@ fn advance(topology: &Topology, reports: &Reports, now: Timestamp, wall_now: Tim
     let starts = if let Some(mut scrub) = topology.scrubs.running().cloned() {
         advance_stage(&mut scrub, topology, reports, now);
         // One blocked node must not keep the others from removing newer erasures.
-        let works = |(node, report): (&NodeId, &NodeScrubReport)| {
+        let is_rewriting = |(node, report): (&NodeId, &NodeScrubReport)| {
             report.obstacle.is_none() && !topology.has_rewritten(*node, &scrub)
         };
-        let is_blocked = scrub.stage == ScrubStage::Rewriting && !reports.iter().any(works);
+        let is_blocked = scrub.stage == ScrubStage::Rewriting && !reports.iter().any(is_rewriting);
         scrubs.last = Some(scrub);
         is_blocked && is_due(waiting)
     } else {
@@ -195,8 +198,8 @@ fn advance_stage(scrub: &mut ScrubRun, topology: &Topology, reports: &Reports, n
 
 /// Each shard, with the report of its leader if there is one.
 fn shard_reports<'r>(topology: &Topology, reports: &'r Reports) -> BTreeMap<ShardId, Option<&'r ShardScrubReport>> {
-    let of = |shard: &ShardId| reports.values().find_map(|node| node.shards.get(shard));
-    topology.shards.keys().map(|shard| (*shard, of(shard))).collect()
+    let report_for = |shard: &ShardId| reports.values().find_map(|node| node.shards.get(shard));
+    topology.shards.keys().map(|shard| (*shard, report_for(shard))).collect()
 }
 
 #[cfg(test)]

@@ -37,12 +37,12 @@ impl PlacementController {
             if !open.is_empty() {
                 let observed = self.system.observed(&topology);
                 join_all(topology.running_splits().map(async |split| {
-                    let waits_for = self.advance_split(split).await.err().unwrap_or_default();
+                    let waits_for = self.advance_split(split).await.err();
                     self.waits.set(split.id, waits_for, Some(progress(split, &observed)));
                 }))
                 .await;
                 for split in open.iter().filter(|split| split.state == SplitState::Pending) {
-                    self.waits.set(split.id, self.begin_split(split, &observed).await.err().unwrap_or_default(), None);
+                    self.waits.set(split.id, self.begin_split(split, &observed).await.err(), None);
                 }
             }
             let is_sealing = self.system.topology().running_splits().any(|split| split.state == SplitState::Sealing);

@@ -43,6 +43,7 @@ pub async fn run(system: Arc<SystemGroup>, peers: PeerChannels, own: DataFormat)
         let polled: BTreeSet<NodeId> = topology.nodes.keys().copied().collect();
         let raise = |update: &mut TopologyUpdate| {
             update.raise_format(common, &polled)?;
+            // Older formats have no key for signing links in messages, so the upgrade creates it.
             update.ensure_link_key(link_key::generate());
             Ok(())
         };
@@ -86,6 +87,7 @@ async fn common_format(
     own: DataFormat,
 ) -> Option<DataFormat> {
     let others = topology.nodes.values().filter(|node| node.node != system.node());
+    // The response to a clock request also carries the newest format that the node supports.
     let polled = others
         .map(async |node| Some(read_clock(peers, node.node, &node.peer_address, RESPONSE_TIMEOUT).await.ok()?.format));
     let formats: Option<Vec<DataFormat>> = join_all(polled).await.into_iter().collect();

@@ -12,17 +12,24 @@ use super::DefinitionStore;
 use super::requests::{DocumentChange, DocumentView};
 use super::validation::ValidatedPublish;
 
+/// The documents that a publish affects.
+pub(super) struct PublishChanges {
+    /// The documents that are new or edited.
+    pub(super) changed: Vec<DocumentChange>,
+    pub(super) deleted: Vec<DocumentChange>,
+}
+
 impl DefinitionStore {
-    /// Returns `[changed, deleted]` documents, each with its published form. Fails if one of them was published or
-    /// deleted after `base_version`, the version that the author edited.
+    /// Returns the changed and the deleted documents, each with its published form. Fails if one of them was published
+    /// or deleted after `base_version`, the version that the author edited.
     pub(super) async fn changes(
         &self,
-        checked: &ValidatedPublish,
+        validated: &ValidatedPublish,
         base_version: Option<DefinitionsVersion>,
-    ) -> Result<[Vec<DocumentChange>; 2], DefinitionsError> {
+    ) -> Result<PublishChanges, DefinitionsError> {
         if let Some(base_version) = base_version {
-            let changed = checked.changed.iter().map(|document| (document.kind, document.id.clone()));
-            for (kind, id) in changed.collect::<Vec<_>>().iter().chain(&checked.deleted) {
+            let changed = validated.changed.iter().map(|document| (document.kind, document.id.clone()));
+            for (kind, id) in changed.collect::<Vec<_>>().iter().chain(&validated.deleted) {
                 let version = match self.view(kind.name().to_owned(), id.clone(), None).await {
                     Ok(DocumentView { version, .. }) | Err(DefinitionsError::Deleted { version, .. }) => version,
                     Err(DefinitionsError::NotFound { .. }) => continue,
@@ -40,7 +47,7 @@ impl DefinitionStore {
         let published = self.views().await?;
         let change = |kind: DocumentKind, id: &str, text: &str| {
             let before = published.iter().find(|view| view.kind == kind.name() && view.id == id).cloned();
-            let users = checked
+            let users = validated
                 .compiled
                 .users
                 .direct(&(kind, id.to_owned()))
@@ -48,20 +55,21 @@ impl DefinitionStore {
                 .collect();
             DocumentChange { name: format!("{kind}/{id}"), text: text.to_owned(), before, users }
         };
-        let changed = checked.changed.iter().map(|document| change(document.kind, &document.id, &document.source.text));
-        let deleted = checked.deleted.iter().map(|(kind, id)| change(*kind, id, ""));
-        Ok([changed.collect(), deleted.collect()])
+        let changed =
+            validated.changed.iter().map(|document| change(document.kind, &document.id, &document.source.text));
+        let deleted = validated.deleted.iter().map(|(kind, id)| change(*kind, id, ""));
+        Ok(PublishChanges { changed: changed.collect(), deleted: deleted.collect() })
     }
 
     /// Builds the rows of a publish. Unchanged documents get none.
-    pub(super) fn publish_rows(&self, checked: &ValidatedPublish) -> Vec<RowWrite> {
+    pub(super) fn publish_rows(&self, validated: &ValidatedPublish) -> Vec<RowWrite> {
         let published_at = self.clock.now();
         let nothing = SourceText::new("", "");
         let row = |kind: &str, id: &str, source: &SourceText| {
             document_write(&PublishedDocument {
                 kind: kind.to_owned(),
                 id: id.to_owned(),
-                version: checked.next,
+                version: validated.next,
                 published_at,
                 schema: SCHEMA_VERSION,
                 file: source.name.to_string(),
@@ -69,10 +77,10 @@ impl DefinitionStore {
                 text: source.text.to_string(),
             })
         };
-        let changed = checked.changed.iter().map(|Document { kind, id, source, .. }| row(kind.name(), id, source));
-        let deleted = checked.deleted.iter().map(|(kind, id)| row(kind.name(), id, &nothing));
-        let exited = checked.exited.iter().map(|id| row(JOURNEY_EXIT, id, &nothing));
-        let states = checked.states.iter().map(|(kind, id, text)| row(kind, id, &SourceText::new("", text)));
+        let changed = validated.changed.iter().map(|Document { kind, id, source, .. }| row(kind.name(), id, source));
+        let deleted = validated.deleted.iter().map(|(kind, id)| row(kind.name(), id, &nothing));
+        let exited = validated.exited.iter().map(|id| row(JOURNEY_EXIT, id, &nothing));
+        let states = validated.states.iter().map(|(kind, id, text)| row(kind, id, &SourceText::new("", text)));
         changed.chain(deleted).chain(exited).chain(states).collect()
     }
 }

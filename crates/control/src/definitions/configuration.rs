@@ -5,7 +5,7 @@ use baton_journey::text::path::DocumentPath;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_ports::errors::DocumentDiagnostic;
 
-use super::{CompiledDocuments, DefinitionStore, fault};
+use super::{CompiledDocuments, DefinitionStore, to_diagnostic};
 
 impl DefinitionStore {
     pub(super) fn configuration_warnings(
@@ -18,7 +18,7 @@ impl DefinitionStore {
         let mut warn = |kind: DocumentKind, id: &str, message: String| {
             let document = all_documents.iter().find(|document| document.kind == kind && document.id == id);
             warnings.extend(document.map(|document| {
-                fault(&document.diagnostic(DiagnosticCode::NotConfigured, &DocumentPath::root(), message))
+                to_diagnostic(&document.diagnostic(DiagnosticCode::NotConfigured, &DocumentPath::root(), message))
             }));
         };
         if !self.has_links {

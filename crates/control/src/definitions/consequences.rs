@@ -23,7 +23,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::requests::{OutdatedSteps, PublishConsequences};
-use super::{CompiledDocuments, fault, template_source};
+use super::{CompiledDocuments, template_source, to_diagnostic};
 
 /// The documents before and after a publish.
 pub(super) struct PublishDiff<'a> {
@@ -83,7 +83,7 @@ impl PublishDiff<'_> {
         PublishConsequences {
             warnings: warnings
                 .iter()
-                .map(fault)
+                .map(to_diagnostic)
                 .chain(rebuilds.map(|text| DocumentDiagnostic::without_location(DiagnosticCode::UnfittedScore, text)))
                 .collect(),
             messages: changed
@@ -171,7 +171,7 @@ pub(super) fn mistake_warnings(
             );
         }
     }
-    warnings.iter().map(fault).collect()
+    warnings.iter().map(to_diagnostic).collect()
 }
 
 fn with_users<'d>(documents: impl Iterator<Item = &'d Document>, users: &DocumentDependents) -> BTreeSet<DocumentKey> {
@@ -226,7 +226,7 @@ fn outdated_steps(
     (!steps.is_empty()).then(|| OutdatedSteps {
         journey: new.id.clone(),
         steps,
-        warning: fault(&document.diagnostic(DiagnosticCode::OldText, &DocumentPath::root(), advice)),
+        warning: to_diagnostic(&document.diagnostic(DiagnosticCode::OldText, &DocumentPath::root(), advice)),
     })
 }
 

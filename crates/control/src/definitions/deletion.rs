@@ -29,7 +29,8 @@ impl DefinitionStore {
     pub(super) async fn documents_to_delete(
         &self,
         request: &ApplyRequest,
-        (base, changes): (&[Document], &[Document]),
+        base: &[Document],
+        changes: &[Document],
         before: &Definitions,
     ) -> Result<Vec<DocumentKey>, DefinitionsError> {
         let names = |documents: &[Document]| -> BTreeSet<DocumentKey> {
@@ -64,6 +65,7 @@ impl DefinitionStore {
             if existing.contains(&name) || (request.exit && is_finishing) {
                 deleted.insert(name);
             } else {
+                // Repeating a deletion succeeds. Only a document that never existed is an error.
                 let row = self.system.read(move |records| revision_at(records, name.0.name(), &name.1, version));
                 row.await.map_err(|error| unavailable(&error))?.ok_or_else(not_found)?;
             }
@@ -71,8 +73,9 @@ impl DefinitionStore {
         Ok(deleted.into_iter().collect())
     }
 
-    /// Refuses to delete documents, named `Kind/id`, that the `running` versions of journeys use. An enrolment keeps
-    /// its own journey and templates, but reads everything else from the newest version.
+    /// Refuses to delete documents, named `Kind/id`, that the `running` versions of journeys use. An enrolment (a
+    /// customer's run through a journey) keeps its own journey and templates, but reads everything else from the newest
+    /// version.
     pub async fn check_unused(
         &self,
         deleted: Vec<String>,

@@ -78,6 +78,7 @@ impl DefinitionStore {
         let _guard = self.lock_tables().await;
         // Holding the writer ensures that this node has all fits, and that no proposal is approved meanwhile.
         let mut writer = self.writer().await?;
+        // Collects all text that can name a digest, so that proposals can be searched without parsing them.
         let mut needed = String::new();
         for open in self.proposals().await?.into_iter().filter(|it| it.state == OPEN && is_fit(it)) {
             let changes = self.proposal(open.number).await?.details.unwrap_or_default().changes;

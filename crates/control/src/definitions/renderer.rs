@@ -18,6 +18,7 @@ use baton_templates::TemplateSet;
 
 use super::template_sources::template_source;
 
+/// One template's compiled form in each version of the documents.
 type TemplateVersions = BTreeMap<DefinitionsVersion, Arc<TemplateSet>>;
 
 /// The compiled templates of the versions that are in memory.

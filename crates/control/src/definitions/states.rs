@@ -1,5 +1,5 @@
-//! State that accompanies documents: whether a broadcast is cancelled or resumed, whether a segment awaits a rebuild,
-//! and how the entries of an event source are numbered.
+//! State that accompanies documents: whether a broadcast (a one-off send) is cancelled or resumed, whether a segment
+//! waits for a model to be trained, and how the entries of an event source are numbered.
 //!
 //! A publish derives the states from the previous version and stores their changes beside the documents, so that both
 //! are versioned, replicated and backed up together.

@@ -19,14 +19,14 @@ pub(super) fn template_faults(
     let distinct =
         errors.iter().enumerate().filter(|(index, error)| error.line > 0 || !errors[..*index].contains(error));
     let new = distinct.map(|(_, error)| error).filter(|error| is_changed(error) || !known.contains(error));
-    new.map(|error| fault(all_documents, error)).collect()
+    new.map(|error| to_diagnostic(all_documents, error)).collect()
 }
 
 fn is_template(document: &Document, error: &TemplateCompileError) -> bool {
     document.kind == DocumentKind::Template && document.id == error.template.as_str()
 }
 
-fn fault(documents: &[Document], error: &TemplateCompileError) -> DocumentDiagnostic {
+fn to_diagnostic(documents: &[Document], error: &TemplateCompileError) -> DocumentDiagnostic {
     let document = documents.iter().find(|document| is_template(document, error));
     let position = document.map(|document| document.position_in_file(&error.part, error.line, error.column));
     let (at, message) = match position {

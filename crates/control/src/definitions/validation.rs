@@ -1,7 +1,8 @@
 //! Validates a set of documents for publishing. Publishes, dry runs and previews all use these checks, so a preview
 //! never shows something that a publish would reject.
 //!
-//! A *fit* is a document that Baton writes itself, with the learned parameters of a model.
+//! The compiled documents are called *definitions*. A *fit* is a document that Baton writes itself, with the learned
+//! parameters of a model.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,7 +35,7 @@ use super::requests::{ApplyRequest, PublishConsequences};
 use super::states::{self, StateRow};
 use super::template_faults::template_faults;
 use super::template_sources::template_sources;
-use super::{CompiledDocuments, DefinitionStore, fault, invalid, unavailable};
+use super::{CompiledDocuments, DefinitionStore, invalid, to_diagnostic, unavailable};
 
 /// A publish request that has passed validation.
 pub(super) struct ValidatedPublish {
@@ -73,7 +74,7 @@ impl DefinitionStore {
         let mut changes =
             run_blocking_locked(&guard, move || parse_all(&sources)).await?.map_err(|errors| invalid(&errors))?;
         let ignored = if request.is_fit { Vec::new() } else { take_fits(&mut changes) };
-        let mut deleted = self.documents_to_delete(request, (&base, &changes), before).await?;
+        let mut deleted = self.documents_to_delete(request, &base, &changes, before).await?;
         let kept = keep_guardrail_stops(&mut deleted, before).map_err(|errors| invalid(&errors))?;
         changes.extend(kept.iter().cloned());
         let (changed, unchanged) = changed_documents(&base, &changes);
@@ -113,14 +114,17 @@ impl DefinitionStore {
         warnings.extend(ignored);
         warnings.extend(mistake_warnings(&examined, &all_documents, &compiled, before));
         warnings.extend(
-            examined.iter().flat_map(|document| long_message_windows(document, set, history)).map(|it| fault(&it)),
+            examined
+                .iter()
+                .flat_map(|document| long_message_windows(document, set, history))
+                .map(|it| to_diagnostic(&it)),
         );
         warnings.extend(
             request
                 .received_names
                 .iter()
                 .flat_map(|arrived| unseen_names(&submitted, set, arrived))
-                .map(|it| fault(&it)),
+                .map(|it| to_diagnostic(&it)),
         );
         let stops =
             kept.iter().map(|fit| format!("Fit/{} loses its weights, but keeps what a guardrail has stopped", fit.id));
@@ -157,7 +161,7 @@ impl DefinitionStore {
 pub fn check_offline(
     files: &[DocumentFile],
 ) -> Result<(Vec<Document>, Vec<DocumentDiagnostic>), Vec<DocumentDiagnostic>> {
-    let faults = |errors: Vec<DocumentError>| errors.iter().map(fault).collect::<Vec<_>>();
+    let faults = |errors: Vec<DocumentError>| errors.iter().map(to_diagnostic).collect::<Vec<_>>();
     let sources: Vec<SourceText> = files.iter().map(|file| SourceText::new(&file.name, &file.text)).collect();
     let mut documents = parse_all(&sources).map_err(faults)?;
     let mut warnings = take_fits(&mut documents);
@@ -167,7 +171,7 @@ pub fn check_offline(
 
 /// Like `check_offline`, for documents that are already parsed. Returns the warnings, or else the errors.
 pub fn check_set(documents: &[Document]) -> Result<Vec<DocumentDiagnostic>, Vec<DocumentDiagnostic>> {
-    let faults = |errors: Vec<DocumentError>| errors.iter().map(fault).collect::<Vec<_>>();
+    let faults = |errors: Vec<DocumentError>| errors.iter().map(to_diagnostic).collect::<Vec<_>>();
     let history = crate::settings::days(DAYS_MAX);
     let compiled = DefinitionStore::compile(documents, DefinitionsVersion(1), history)?;
     let CompiledDocuments { definitions, templates, .. } = &compiled;
@@ -212,8 +216,8 @@ async fn run_blocking_locked<T: Send + 'static>(
     done.map(|(result, _)| result).map_err(|error| unavailable(&error))
 }
 
-/// Keeps a deletion from restarting A/B variants that a guardrail has stopped. Removes the fits that record such stops
-/// from `deleted`, and returns them without their learned weights.
+/// Keeps a deletion from restarting A/B variants that a guardrail (a limit on harmful outcomes) has stopped. Removes
+/// the fits that record such stops from `deleted`, and returns them without their learned weights.
 fn keep_guardrail_stops(
     deleted: &mut Vec<DocumentKey>,
     before: &Definitions,
@@ -238,7 +242,7 @@ fn take_fits(documents: &mut Vec<Document>) -> Vec<DocumentDiagnostic> {
             "Fit/{} is ignored, because Baton writes fits itself: use `baton model restore` to go back to one",
             document.id
         );
-        fault(&document.diagnostic(DiagnosticCode::Ignored, &DocumentPath::root(), message))
+        to_diagnostic(&document.diagnostic(DiagnosticCode::Ignored, &DocumentPath::root(), message))
     };
     documents.extract_if(.., |document| document.kind == DocumentKind::Fit).map(warning).collect()
 }

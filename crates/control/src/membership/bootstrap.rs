@@ -12,7 +12,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_net::{NodeCertificates, PeerTls};
 use baton_rpc::peer::channels::{PeerChannels, PeerIdentity};
-use baton_rpc::peer::join::{ANY_CLUSTER, JoinError, JoinRequest, JoinResponse, JoinToken, join as ask_to_join};
+use baton_rpc::peer::join::{ANY_CLUSTER, JoinError, JoinRequest, JoinResponse, JoinToken};
 use baton_rpc::server::bootstrap::{BootstrapRequest, BootstrapResponse};
 use futures::future::join_all;
 use tokio::net::TcpListener;
@@ -112,7 +112,7 @@ impl<'c> JoinSettings<'c> {
             return Err(refused("cluster.seeds is empty: add the peer address of a node, such as `node-1:7401`"));
         }
         for seed in &config.seeds {
-            host_and_port(seed).map_err(|wrong| refused(&format!("an entry of cluster.seeds {wrong}")))?;
+            host_and_port(seed).map_err(|problem| refused(&format!("an entry of cluster.seeds {problem}")))?;
         }
         let token = config.join_token.as_ref();
         let missing =
@@ -203,7 +203,7 @@ async fn join_through_seeds(
     let mut round = 0;
     loop {
         for seed in &config.seeds {
-            match ask_to_join(peers, seed, request.clone()).await {
+            match baton_rpc::peer::join::join(peers, seed, request.clone()).await {
                 Ok(joined) => {
                     tracing::info!(node = %joined.node, seed, "this node joined the cluster");
                     return Ok(joined);

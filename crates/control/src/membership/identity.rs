@@ -49,11 +49,11 @@ pub enum IdentityError {
     #[error(
         "{} contains `{entry}` but no node.json, so it is not Baton's data directory, or that file was lost: set storage.dir to an empty \
          directory",
-        folder.display()
+        directory.display()
     )]
     Foreign {
         /// The data directory.
-        folder: PathBuf,
+        directory: PathBuf,
         /// The first file or directory in it that a new node does not expect.
         entry: String,
     },
@@ -111,7 +111,7 @@ impl NodeIdentity {
             Ok(bytes) => Self::parse(&path, &bytes).map(Some),
             Err(error) if error.kind() == io::ErrorKind::NotFound => match unexpected_entry(directory) {
                 Ok(None) => Ok(None),
-                Ok(Some(entry)) => Err(IdentityError::Foreign { folder: directory.to_owned(), entry }),
+                Ok(Some(entry)) => Err(IdentityError::Foreign { directory: directory.to_owned(), entry }),
                 Err(source) => Err(IdentityError::Io { path: directory.to_owned(), source }),
             },
             Err(source) => Err(IdentityError::Io { path, source }),
@@ -222,7 +222,7 @@ pub struct StoredJoinToken(pub String);
 
 impl fmt::Debug for StoredJoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("KeptToken(hidden)")
+        f.write_str("StoredJoinToken(hidden)")
     }
 }
 

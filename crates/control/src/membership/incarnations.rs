@@ -1,8 +1,8 @@
 //! Detects a disk that was rolled back: restored from a copy, or cloned from a running node.
 //!
 //! Such a disk has forgotten which entries its replicas acknowledged and how they voted, and Raft relies on both. So
-//! each disk records its *incarnation*: the latest start of its node, and a counter (the *beat*) that grows while the
-//! node runs. Nodes exchange and store each other's incarnations.
+//! each disk records its *incarnation*: the latest start of its node, and a counter (the *beat*, or `tick` in messages
+//! between nodes) that grows while the node runs. Nodes exchange and store each other's incarnations.
 //!
 //! * A starting node queries its peers first. If one has seen a later incarnation than the disk has, the node does not
 //!   start.
@@ -51,11 +51,11 @@ pub enum DiskConflictError {
          or is a copy of a running node's disk. Start this node with an empty data directory so that it joins as a \
          new node, then remove node {node}. See `A node starts from an old disk` in \
          docs/operations/troubleshooting.md",
-        folder.display()
+        directory.display()
     )]
     RolledBack {
         /// The data directory.
-        folder: PathBuf,
+        directory: PathBuf,
         /// The node that owns the directory.
         node: NodeId,
         /// The address of the peer, or its id.
@@ -66,11 +66,11 @@ pub enum DiskConflictError {
         "{} contains data that the cluster has lost: {other} resumed from an older disk while node {node} was down. \
          Keep this directory, and start this node with an empty one so that it joins as a new node, then remove node \
          {node}. See `A node starts from an old disk` in docs/operations/troubleshooting.md",
-        folder.display()
+        directory.display()
     )]
     Diverged {
         /// The data directory.
-        folder: PathBuf,
+        directory: PathBuf,
         /// The node that owns the directory.
         node: NodeId,
         /// The peer that resumed from an older disk.
@@ -127,8 +127,8 @@ pub enum IncarnationError {
 
 impl IncarnationTracker {
     /// Checks this disk against what the peers have seen, and records a new start on it.
-    pub async fn begin(start: IncarnationConfig, peers: &PeerChannels) -> Result<Arc<Self>, IncarnationError> {
-        let IncarnationConfig { directory, node, address, seeds, lease, accept_old_disk, clock, metrics } = start;
+    pub async fn begin(config: IncarnationConfig, peers: &PeerChannels) -> Result<Arc<Self>, IncarnationError> {
+        let IncarnationConfig { directory, node, address, seeds, lease, accept_old_disk, clock, metrics } = config;
         let directory_copy = directory.clone();
         let mut state = blocking(move || IncarnationState::read(&directory_copy)).await?;
         let others = state.others.iter().map(|(other, peer)| (peer.address.clone(), NodeId(*other)));
@@ -144,18 +144,18 @@ impl IncarnationTracker {
             }
         });
         for (address, response) in join_all(requests).await {
-            let RecallResponse { known, is_rolled_back: forgotten, .. } = response.unwrap_or_default();
+            let RecallResponse { known, is_rolled_back, .. } = response.unwrap_or_default();
             let directory = directory.clone();
             let missing = known.filter(|known| !state.own.contains(*known));
-            let wrong = match missing {
-                Some(_) => DiskConflictError::RolledBack { folder: directory, node, witness: address },
-                None if forgotten => DiskConflictError::Diverged { folder: directory, node, other: address },
+            let conflict = match missing {
+                Some(_) => DiskConflictError::RolledBack { directory, node, witness: address },
+                None if is_rolled_back => DiskConflictError::Diverged { directory, node, other: address },
                 None => continue,
             };
             if !accept_old_disk {
-                return Err(wrong.into());
+                return Err(conflict.into());
             }
-            tracing::warn!("storage.accept_old_disk: {wrong}");
+            tracing::warn!("storage.accept_old_disk: {conflict}");
             if let Some(known) = missing {
                 state.own.accept(known);
             }
@@ -166,7 +166,7 @@ impl IncarnationTracker {
         let may_vote_from =
             if accept_old_disk { MachineTime::default() } else { MachineTime(clock.machine_now().0 + lease) };
         let state = Mutex::new(state);
-        let forgotten = Mutex::default();
+
         let failed = watch::Sender::new(None);
         let this = Self {
             directory,
@@ -176,7 +176,7 @@ impl IncarnationTracker {
             state,
             may_vote_from,
             accept_old_disk,
-            lost_starts: forgotten,
+            lost_starts: Mutex::default(),
             failed,
         };
         let first = this.state().clone();
@@ -255,13 +255,16 @@ impl IncarnationTracker {
         });
         let mut any_new = false;
         for (other, response) in join_all(requests).await {
-            let Some(RecallResponse { own, known, is_rolled_back: forgotten }) = response else { continue };
+            let Some(RecallResponse { own, known, is_rolled_back }) = response else { continue };
             if known.is_some_and(|known| !state.own.contains(known)) {
                 self.fail_unless_voted(&other.peer_address);
             }
-            if forgotten && !self.accept_old_disk {
-                let (directory, node, other) = (self.directory.clone(), self.node, format!("node {}", other.node));
-                self.failed.send_replace(Some(DiskConflictError::Diverged { folder: directory, node, other }));
+            if is_rolled_back && !self.accept_old_disk {
+                self.failed.send_replace(Some(DiskConflictError::Diverged {
+                    directory: self.directory.clone(),
+                    node: self.node,
+                    other: format!("node {}", other.node),
+                }));
             } else if let Some(now) = own {
                 any_new |= state.record_peer(other.node, &other.peer_address, now);
             }
@@ -281,7 +284,7 @@ impl IncarnationTracker {
         let directory = self.directory.clone();
         let node = self.node;
         let witness = witness.to_owned();
-        self.failed.send_replace(Some(DiskConflictError::RolledBack { folder: directory, node, witness }));
+        self.failed.send_replace(Some(DiskConflictError::RolledBack { directory, node, witness }));
         true
     }
 

@@ -15,7 +15,7 @@ pub fn generate_token() -> JoinToken {
 
 /// Returns the hash of a token, against which join requests are checked.
 pub fn hash(token: &JoinToken) -> String {
-    Sha256::digest(token.0.as_bytes()).iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
+    hex::encode(Sha256::digest(token.0.as_bytes()))
 }
 
 /// Returns this node's nonce, creating it on first use. It is durable before any request is sent, so a nonce that a

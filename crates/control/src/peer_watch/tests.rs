@@ -31,13 +31,13 @@ fn outage_starts_at_the_first_failed_poll_and_is_logged_after_a_delay() {
     let clock = Arc::new(ManualClock::default());
     let watch = PeerWatch::new(Arc::clone(&clock) as _);
     let ahead = SignedDuration::from_millis(20);
-    assert_eq!(watch.get(NodeId(2)), None, "nobody has asked");
+    assert_eq!(watch.get(NodeId(2)), None, "the peer has not been polled yet");
     watch.record_response(NodeId(2), Some(ahead), false);
     watch.record_response(NodeId(2), None, false);
     assert_eq!(
         watch.get(NodeId(2)),
         Some(PeerHealth { clock_offset: Some(ahead), ..PeerHealth::default() }),
-        "one slow answer says nothing"
+        "a response without a measurement keeps the last offset"
     );
     for (second, is_logged) in [(10, false), (12, false), (13, true), (60, true)] {
         clock.0.store(second, Ordering::Relaxed);
@@ -74,13 +74,13 @@ fn watch_after(rounds: &[&str]) -> Arc<PeerWatch> {
 #[test]
 fn node_is_unreachable_when_peers_keep_reporting_it() {
     for (rounds, expected, why) in [
-        (&["!!", "!!"][..], &[][..], "it may just have started"),
-        (&["!!", "!!", "!!"], &[2, 3], "no node connects"),
-        (&["!!", "++", "!!", "!!"], &[], "they did in between"),
-        (&["!!", "!!", "!!", "++"], &[], "they do again"),
-        (&["!+", "!+", "!+"], &[2], "every node connects to the others"),
-        (&["!-", "!-", "!-"], &[], "the others may be no better"),
-        (&["!!!-", "!!!-", "!!!-"], &[2, 3, 4], "most cannot connect"),
+        (&["!!", "!!"][..], &[][..], "node 1 may only just have started"),
+        (&["!!", "!!", "!!"], &[2, 3], "no peer can connect to node 1"),
+        (&["!!", "++", "!!", "!!"], &[], "a successful connection restarts the delay"),
+        (&["!!", "!!", "!!", "++"], &[], "the peers can connect again"),
+        (&["!+", "!+", "!+"], &[2], "one report counts if all peers respond"),
+        (&["!-", "!-", "!-"], &[], "a minority's report is ignored while a peer is down"),
+        (&["!!!-", "!!!-", "!!!-"], &[2, 3, 4], "a majority's reports count even while a peer is down"),
     ] {
         let nodes: Vec<u64> = watch_after(rounds).unreachable_from().iter().map(|node| node.0).collect();
         assert_eq!(nodes, expected, "{why}");

@@ -40,13 +40,14 @@ impl SuppressionList {
     /// Starts the local replica, if the group has been created and the replica is not running yet.
     pub async fn start(&self, groups: &RaftGroups, records: &Arc<ReplicaStore>) -> Result<(), CreateGroupError> {
         let topology = self.system.topology();
-        let Some(ListGroup { founders, first, .. }) = topology.list_group.as_ref().filter(|_| self.group().is_none())
+        let Some(ListGroup { initial_voters, first, .. }) =
+            topology.list_group.as_ref().filter(|_| self.group().is_none())
         else {
             return Ok(());
         };
         let replica = self.system.group().replica_id();
-        let beginning = if founders.iter().any(|node| node.system_replica == replica) {
-            let members = founders.iter().map(|node| (node.system_replica, raft_member(node))).collect();
+        let start_mode = if initial_voters.iter().any(|node| node.system_replica == replica) {
+            let members = initial_voters.iter().map(|node| (node.system_replica, raft_member(node))).collect();
             ReplicaStartMode::Bootstrap { members, first_candidate: *first }
         } else {
             ReplicaStartMode::Join
@@ -54,7 +55,7 @@ impl SuppressionList {
         let spec = GroupSpec {
             group: LIST_GROUP,
             replica,
-            start_mode: beginning,
+            start_mode,
             eligibility: LeaderEligibility::Always,
             records: Arc::clone(records),
         };

@@ -132,6 +132,7 @@ impl SuppressionList {
         let kind = destination.address.kind;
         let spellings = destination::spellings(&destination.address).into_iter().map(|it| it.as_str().to_owned());
         let digits = spellings.chain(destination.other_digits.clone());
+        // Parsing strips a leading `00`. Add one, so that the number's own zeros are preserved.
         let numbers: Vec<OptOutNumber> =
             digits.filter_map(|digits| OptOutNumber::new(kind, &format!("00{digits}"))).collect();
         let stored = self.system.read(move |records| {
@@ -174,6 +175,7 @@ impl SuppressionList {
         Ok(false)
     }
 
+    /// Copies the numbers to the list. Returns `false` (not finished), because the originals must still be deleted.
     async fn copy_opt_outs(&self, group: ListGroup) -> Result<bool, SuppressionError> {
         let mut after: Option<OptOutNumber> = None;
         loop {
@@ -196,6 +198,7 @@ impl SuppressionList {
         Ok(false)
     }
 
+    /// Deletes the copied numbers from the system group, and returns `true` (finished).
     async fn delete_legacy_opt_outs(&self) -> Result<bool, SuppressionError> {
         sleep(DELETE_DELAY).await;
         loop {

@@ -79,7 +79,8 @@ impl SuppressionList {
         }
         let mut unused = Vec::new();
         for (shard, replica) in led {
-            let (Some(owners), hasher) = (by_shard.remove(&shard), self.hasher()?) else { continue };
+            let hasher = self.hasher()?;
+            let Some(owners) = by_shard.remove(&shard) else { continue };
             let found = read_rows_ahead(replica, move |records| {
                 let mut unused = Vec::new();
                 for (token, owner) in owners {

@@ -60,6 +60,7 @@ impl SuppressionList {
         if let Some(switch) = topology.kill_switches.on.iter().find(blocks) {
             return Err(ScreeningRefusal::Later(format!("the kill switch for {} is on", switch.scope)));
         }
+        // If the channel is not among the published ones, check the address against a placeholder of the same type.
         let unpublished = Channel::placeholder(destination.as_ref().map_or(ChannelKind::Email, |it| it.address.kind));
         let channel = taxonomy.channels.get(&delivery.channel).unwrap_or(&unpublished);
         let mut permission = Ok(());

@@ -1,5 +1,5 @@
-//! Writes to the suppression list. Changes are forwarded to the list's leader, which commits the queued ones as one
-//! batch.
+//! Writes to the suppression list, the Raft group with the addresses that must not get messages. Changes are forwarded
+//! to the list's leader, which commits the queued ones as one batch.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -153,6 +153,8 @@ impl SuppressionList {
         let mut writer = writer.lock().await.map_err(SuppressionError::new)?;
         let now = self.clock.now();
         let format = self.system.format();
+        // The batch also appends to the change feed, which exports and syncs read. The feed expires by wall time, while
+        // the changes carry customer time (`now`), which tests can advance.
         let position = writer.feed_position();
         let wall_now = self.clock.wall_now();
         let applied = self.read(move |records, _| {
@@ -162,7 +164,8 @@ impl SuppressionList {
             Ok((writes, effects))
         });
         let (writes, effects) = applied.await?;
-        // Commit even an empty batch, because only a commit proves that the rows which were read are the newest.
+        // Commit even an empty batch, because only a commit proves that the rows which were read are the newest. Every
+        // batch carries a version of the documents, which this one leaves unchanged.
         writer.write(writes, writer.version()).await.map_err(SuppressionError::new)?;
         Ok(effects)
     }

@@ -60,6 +60,7 @@ impl SystemGroup {
                 other.node
             )));
         }
+        // The clock request serves as a ping: it fails unless `node` itself responds.
         read_clock(&self.local.channels, node, address, PROBE_TIMEOUT).await.map_err(ClusterError::unavailable)?;
         self.store_address(node, address).await
     }
@@ -69,6 +70,7 @@ impl SystemGroup {
         let others = topology.current_nodes().filter(|other| other.node != self.node);
         let announce = |other| system::write(&self.local.channels, other, SystemWrite::Address(address.to_owned()));
         let proofs = join_all(others.map(|other| announce(&other.peer_address))).await;
+        // One peer that reaches the new address is enough.
         proofs.into_iter().reduce(Result::or).unwrap_or(Ok(()))?;
         self.store_address(self.node, address).await.map_err(|error| error.to_string())
     }

@@ -124,7 +124,7 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
         shards,
         placement,
         operations,
-        duties,
+        restrictions,
         balancer,
         kill_switches,
         link_key,
@@ -153,8 +153,9 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
         )
     });
     let node_configs: Vec<_> = node_configs.collect();
-    let nodes =
-        nodes.keys().map(|node| (format!("node {node}"), duties.get(node).map_or("active".to_owned(), describe_duty)));
+    let nodes = nodes
+        .keys()
+        .map(|node| (format!("node {node}"), restrictions.get(node).map_or("active".to_owned(), describe_restriction)));
     let shards = shards.values().map(|record| {
         let replicas = numbers(&mut record.replicas.iter().map(|placed| placed.node));
         let pin = placement.pins.iter().find(|pin| pin.shard == record.shard);
@@ -183,11 +184,11 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
     descriptions.insert("access".to_owned(), if keyring.is_secured { "secured" } else { "unsecured" }.to_owned());
     descriptions.extend(keyring.keys.values().map(|key| {
         let until = key.expires_at.map_or_else(String::new, |end| format!(" until {end}"));
-        let may = key.browser.as_ref().map_or_else(
+        let grants = key.browser.as_ref().map_or_else(
             || Role::join(&key.roles, ", "),
-            |browser| browser.origins.iter().fold("browser".to_owned(), |may, origin| format!("{may}, {origin}")),
+            |browser| browser.origins.iter().fold("browser".to_owned(), |grants, origin| format!("{grants}, {origin}")),
         );
-        (format!("API key {}", key.name), format!("[{may}] from {}{until}", key.issued_at))
+        (format!("API key {}", key.name), format!("[{grants}] from {}{until}", key.issued_at))
     }));
     descriptions.extend(restoration.and_then(|restoration| restoration.catch_up).map(|catch_up| {
         let state = match catch_up.finish.map(|finish| finish.drop_before) {
@@ -252,9 +253,9 @@ fn describe_settings(cluster: &ClusterRecord) -> [(String, String); 7] {
 }
 
 /// Describes a node's maintenance or decommissioning, with its operator and reason.
-pub fn describe_duty(record: &NodeRestrictionRecord) -> String {
-    let NodeRestrictionRecord { duty, by, reason, .. } = record;
-    let what = match duty {
+pub fn describe_restriction(record: &NodeRestrictionRecord) -> String {
+    let NodeRestrictionRecord { duty: restriction, by, reason, .. } = record;
+    let what = match restriction {
         NodeRestriction::Maintenance => "maintenance",
         NodeRestriction::Decommissioning => "decommissioned",
     };

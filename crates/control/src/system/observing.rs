@@ -113,6 +113,7 @@ impl SystemGroup {
 
     /// Requests one node's clock and status, and records the outcome. Returns `None` if the request fails.
     pub async fn poll(&self, node: &NodeRecord) -> Option<PeerReport> {
+        // The response to a clock request also carries the node's status.
         match read_clock(&self.local.channels, node.node, &node.peer_address, RESPONSE_TIMEOUT).await {
             Ok(mut response) => {
                 if response.removed {
@@ -162,7 +163,7 @@ impl Topology {
                 .voters
                 .insert(RaftGroup::Shard(shard.shard), shard.replicas.iter().map(|placed| placed.node).collect());
         }
-        let in_maintenance = self.duties.values().filter(|record| record.duty == NodeRestriction::Maintenance);
+        let in_maintenance = self.restrictions.values().filter(|record| record.duty == NodeRestriction::Maintenance);
         ObservedState { in_maintenance: in_maintenance.map(|record| record.node).collect(), ..observed }
     }
 }

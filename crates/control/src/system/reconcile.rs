@@ -93,8 +93,8 @@ impl SystemGroup {
         if topology.list_group.is_none() {
             // This check stays valid, because under the new format no more opt-outs are written to the system group.
             let lacks_opt_outs = !self.read(|records| opt_outs(records, None, 1)).await?.is_empty();
-            let founders = topology.current_nodes().cloned().collect();
-            let group = ListGroup { founders, first: self.group().replica_id(), lacks_opt_outs };
+            let initial_voters = topology.current_nodes().cloned().collect();
+            let group = ListGroup { initial_voters, first: self.group().replica_id(), lacks_opt_outs };
             writer.write(vec![group_write(&group)], writer.version()).await?;
         }
         Ok(())
@@ -118,13 +118,13 @@ impl SystemGroup {
         let candidates = topology.nodes.values().map(|node| {
             let replica = node.system_replica;
             let is_lost = silence.get(&node.node).is_some_and(|silence| *silence >= patience);
-            let duty = topology.duties.get(&node.node).map(|record| record.duty);
-            let is_decommissioning = duty == Some(NodeRestriction::Decommissioning);
+            let restriction = topology.restrictions.get(&node.node).map(|record| record.duty);
+            let is_decommissioning = restriction == Some(NodeRestriction::Decommissioning);
             let is_unreachable = unreachable.contains(&node.node);
             let role = match voters.contains(&replica) {
                 true if node.node == self.node() => ReplicaRole::Leader,
                 // A node in maintenance is expected back.
-                true if duty == Some(NodeRestriction::Maintenance) => ReplicaRole::Voter,
+                true if restriction == Some(NodeRestriction::Maintenance) => ReplicaRole::Voter,
                 true if is_lost || (is_decommissioning && is_unreachable) => ReplicaRole::LostVoter,
                 true if is_unreachable => ReplicaRole::AbsentVoter,
                 true if is_decommissioning => ReplicaRole::LeavingVoter,

@@ -39,9 +39,9 @@ impl Topology {
     /// The nodes and replicas as they will be when all operations have ended.
     pub fn layout(&self) -> ClusterLayout {
         let nodes = self.nodes.values().map(|node| {
-            let duty = self.duties.get(&node.node).map(|record| record.duty);
-            let takes_replicas = duty != Some(NodeRestriction::Decommissioning);
-            let may_lead = duty.is_none();
+            let restriction = self.restrictions.get(&node.node).map(|record| record.duty);
+            let takes_replicas = restriction != Some(NodeRestriction::Decommissioning);
+            let may_lead = restriction.is_none();
 
             (node.node, NodeSpec { zone: node.zone.clone(), capacity: node.capacity, takes_replicas, may_lead })
         });
@@ -125,7 +125,7 @@ impl Topology {
 
     /// Returns whether a node may lead shards: it is neither in maintenance nor being decommissioned.
     pub fn may_lead(&self, node: NodeId) -> bool {
-        !self.duties.contains_key(&node)
+        !self.restrictions.contains_key(&node)
     }
 }
 

@@ -53,7 +53,7 @@ pub struct Topology {
     /// The replica moves that are in progress or ended recently.
     pub operations: BTreeMap<OperationId, MoveOperation>,
     /// The nodes that are in maintenance or being decommissioned.
-    pub duties: BTreeMap<NodeId, NodeRestrictionRecord>,
+    pub restrictions: BTreeMap<NodeId, NodeRestrictionRecord>,
     /// The settings for automatic replica moves.
     pub balancer: BalancerSettings,
     /// The switches with which operators pause sending.
@@ -144,8 +144,8 @@ impl Topology {
     /// Returns whether a node used to be a member. A newly joined node is not mistaken for a removed one, because a
     /// topology that lacks it has not issued its id either.
     pub fn was_removed(&self, node: NodeId) -> bool {
-        let was_there = self.cluster.as_ref().is_some_and(|cluster| node.0 > 0 && node.0 < cluster.next_node);
-        was_there && !self.nodes.is_empty() && !self.nodes.contains_key(&node)
+        let was_issued = self.cluster.as_ref().is_some_and(|cluster| node.0 > 0 && node.0 < cluster.next_node);
+        was_issued && !self.nodes.is_empty() && !self.nodes.contains_key(&node)
     }
 
     /// Returns the other node that has taken over `node`'s peer address, if any. An address belongs to the node that
@@ -198,7 +198,8 @@ impl SystemGroup {
             let nodes = nodes(records)?.into_iter().map(|node| (node.node, node)).collect();
             let shards = shards(records)?.into_iter().map(|shard| (shard.shard, shard)).collect();
             let operations = operations(records)?.into_iter().map(|operation| (operation.id, operation)).collect();
-            let duties = node_restrictions(records)?.into_iter().map(|duty| (duty.node, duty)).collect();
+            let restrictions =
+                node_restrictions(records)?.into_iter().map(|restriction| (restriction.node, restriction)).collect();
             let cluster = cluster(records)?;
             let placement = placement(records)?;
             let balancer = balancer(records)?;
@@ -210,7 +211,7 @@ impl SystemGroup {
                 shards,
                 placement,
                 operations,
-                duties,
+                restrictions,
                 balancer,
                 kill_switches,
                 link_key,

@@ -1,5 +1,5 @@
-//! Transactions on the topology, the cluster state that the system group replicates. An update is computed from the
-//! stored rows and the latest node statuses, and never calls another node.
+//! Transactions on the topology, the cluster state that the system group (the Raft group for cluster-wide state)
+//! replicates. An update is computed from the stored rows and the latest node statuses, and never calls another node.
 //!
 //! An *operation* adds or moves one replica of a shard. It assigns the new replica to a node when it begins, and
 //! substitutes it for the old one in the shard's record once the Raft membership has changed. Replica ids are never
@@ -204,9 +204,9 @@ impl TopologyUpdate {
         // A repair or a decommission matters more than a split.
         self.abandon_split(shard, SplitState::may_be_cancelled);
         self.refuse_while_splitting(shard)?;
-        let seats = self.topology.planned_replicas(shard);
-        let first = seats.first().copied();
-        let from = from.and_then(|from| seats.into_iter().find(|seat| seat.node == from));
+        let replicas = self.topology.planned_replicas(shard);
+        let first = replicas.first().copied();
+        let from = from.and_then(|from| replicas.into_iter().find(|location| location.node == from));
         let replica = self.new_replica_id()?;
         self.topology.placement.last_operation += 1;
         let operation = MoveOperation {
@@ -246,7 +246,7 @@ impl TopologyUpdate {
                 replicas.iter().filter(|node| may_lead(node)).map(ToString::to_string).collect();
             let instead =
                 if eligible.is_empty() { String::new() } else { format!(", or choose node {}", eligible.join(" or ")) };
-            return Err(refused(match self.topology.duties.get(&node).map(|record| record.duty) {
+            return Err(refused(match self.topology.restrictions.get(&node).map(|record| record.duty) {
                 Some(NodeRestriction::Maintenance) => format!(
                     "node {node} cannot lead in maintenance: run `baton cluster maintenance {node} --off`{instead}"
                 ),
@@ -421,9 +421,9 @@ impl TopologyUpdate {
     }
 
     fn prune_operations(&mut self) {
-        let over = self.topology.operations.values().filter(|operation| operation.state.is_finished());
-        let over: Vec<OperationId> = over.map(|operation| operation.id).collect();
-        for id in over.iter().take(over.len().saturating_sub(ENDED_OPERATIONS_MAX)) {
+        let finished = self.topology.operations.values().filter(|operation| operation.state.is_finished());
+        let finished: Vec<OperationId> = finished.map(|operation| operation.id).collect();
+        for id in finished.iter().take(finished.len().saturating_sub(ENDED_OPERATIONS_MAX)) {
             self.topology.operations.remove(id);
             self.writes.push(operation_deletion(*id));
         }

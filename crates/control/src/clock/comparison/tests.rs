@@ -5,8 +5,8 @@ use super::*;
 /// Asserts the median of these clocks in a cluster of `nodes` nodes. `None` means that there are too few readings.
 fn assert_median(own: i64, peers: &[i64], nodes: usize, median: Option<i64>) {
     let peers: Vec<Timestamp> = peers.iter().map(|peer| from_millis(*peer)).collect();
-    let exchange = ClockComparison::from_readings(Duration::ZERO, from_millis(own), &peers, nodes);
-    let got = exchange.map(|exchange| exchange.median.as_millisecond());
+    let comparison = ClockComparison::from_readings(Duration::ZERO, from_millis(own), &peers, nodes);
+    let got = comparison.map(|comparison| comparison.median.as_millisecond());
     assert_eq!(got, median, "{own} among {peers:?} of {nodes}");
 }
 
@@ -33,6 +33,7 @@ fn comparison_needs_readings_from_a_majority() {
 
 #[test]
 fn reading_assumes_the_middle_of_the_round_trip() {
+    // A reading is the peer's wall time (5,000) minus the local monotonic time. Round trips over 200 ms are discarded.
     let read = |sent_at, received_at| {
         let at = |millis| Duration::from_millis(millis);
         reading(at(sent_at), at(received_at), from_millis(5_000)).map(Timestamp::as_millisecond)

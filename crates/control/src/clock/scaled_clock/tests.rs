@@ -38,8 +38,8 @@ fn check(scale: u32, millis: i64, now: &str, instant: &str, until: Duration) {
     *inner.0.lock().unwrap() = start + elapsed;
     assert_eq!(clock.now().to_string(), now, "{scale} × {millis} ms");
     assert_eq!(clock.until(instant.parse().unwrap()), Some(until), "{scale} × {millis} ms");
-    assert_eq!(clock.machine_now(), inner.machine_now(), "machine time is not touched");
-    assert_eq!(clock.wall_now(), inner.now(), "nor is the wall clock");
+    assert_eq!(clock.machine_now(), inner.machine_now(), "machine time must not be scaled");
+    assert_eq!(clock.wall_now(), inner.now(), "wall time must not be scaled");
 }
 
 #[test]

@@ -1,7 +1,11 @@
 //! Tests when a scrub (the removal of erased customers' data from disk) starts, and what blocks it.
 //!
-//! In a scrub, shards delete references (sweeping), nodes rewrite their files, and shards issue receipts (confirming).
-//! The deadline of an erasure is 168 hours.
+//! A scrub has three stages. Shards delete the index rows that still name erased customers (sweeping). Nodes rewrite
+//! their files without the deleted rows (rewriting). Shards then store a *receipt* for each erasure, which shows
+//! operators that the data is gone (confirming). The deadline is 168 hours after the erasure.
+//!
+//! A shard reports the time of its oldest erasure that no scrub includes yet (`waiting`), and of the oldest that a
+//! scrub includes but that has no receipt (`covered`).
 
 use baton_model::ids::ReplicaId;
 use baton_placement::operation::{MoveOperation, MoveState, OperationId, ReplicaLocation};
@@ -64,14 +68,15 @@ impl Fixture {
         self.topology.scrubs.last.as_ref().unwrap().id
     }
 
-    /// Reports that `node` has rewritten its files, when the newest replica moved to it had the id `newest` (0 for
-    /// none).
+    /// Reports that `node` has rewritten its files. `newest` is the id of the last replica that it had received before
+    /// the rewrite, or 0 for none. A replica that arrives later may bring erased data back.
     fn rewrite(&mut self, node: u64, newest: u64) {
         self.node(node).rewritten = Some((self.scrub_id(), ReplicaId(newest)));
     }
 
     /// Runs the scheduler at hour `to`, and returns the stage of the latest scrub, if there is one.
     fn advance(&mut self, to: i64) -> Option<ScrubStage> {
+        // Customer time (the time of erasure deadlines) and wall time are equal in these tests.
         self.topology.scrubs = advance(&self.topology, &self.reports, hour(to), hour(to));
         self.topology.scrubs.last.as_ref().map(|scrub| scrub.stage)
     }

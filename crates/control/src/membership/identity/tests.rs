@@ -29,7 +29,10 @@ fn directory_with_only_harmless_leftovers_counts_as_empty() {
         assert_eq!(NodeIdentity::read(temp_dir.path()).unwrap().as_ref(), Some(&identity));
         fs::remove_file(temp_dir.path().join(FILE)).unwrap();
         fs::create_dir(temp_dir.path().join("log")).unwrap();
-        assert!(matches!(NodeIdentity::read(temp_dir.path()), Err(IdentityError::Foreign { .. })), "the file was lost");
+        assert!(
+            matches!(NodeIdentity::read(temp_dir.path()), Err(IdentityError::Foreign { .. })),
+            "data without an identity file must be refused"
+        );
     }
 }
 

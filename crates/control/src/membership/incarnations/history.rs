@@ -1,7 +1,7 @@
 //! The history of a node's starts on one disk, used to detect that the disk was restored from a copy.
 //!
-//! An *incarnation* is a point in this history: a start, and a counter (the *beat*) that grows while the node runs. A
-//! copy lacks the incarnations after it was made.
+//! An *incarnation* is a point in this history: a start, and a counter (the *beat*, or `tick` in messages between
+//! nodes) that grows while the node runs. A copy lacks the incarnations after it was made.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -98,7 +98,7 @@ mod tests {
         copy.begin(10);
         copy.begin(11);
         assert!(!copy.contains(original.newest().unwrap()) && !original.contains(copy.newest().unwrap()));
-        assert!(!StartHistory::default().contains(at_copy), "a disk that knows nothing is older");
+        assert!(!StartHistory::default().contains(at_copy), "an empty history contains no incarnation");
         copy.accept(original.newest().unwrap());
         assert!(copy.contains(original.newest().unwrap()));
     }

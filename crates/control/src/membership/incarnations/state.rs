@@ -1,7 +1,7 @@
 //! The file in which a node stores its own and its peers' incarnations, to detect disks that were restored from a copy.
 //!
-//! An *incarnation* consists of the number and random id of a node's start, and a counter (the *beat*) that grows while
-//! the node runs.
+//! An *incarnation* consists of the number and random id of a node's start, and a counter (the *beat*, or `tick` in
+//! messages between nodes) that grows while the node runs.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -88,7 +88,10 @@ mod tests {
         state.own.begin(u64::MAX);
         let reported = Incarnation { start_count: 4, id: 5, tick: 6 };
         assert!(state.record_peer(NodeId(2), "node-2:7401", reported));
-        assert!(!state.record_peer(NodeId(2), "node-2:7401", Incarnation { tick: 7, ..reported }), "it only ran on");
+        assert!(
+            !state.record_peer(NodeId(2), "node-2:7401", Incarnation { tick: 7, ..reported }),
+            "a later beat is not a restart"
+        );
         state.write(directory.path()).unwrap();
         assert_eq!(IncarnationState::read(directory.path()).unwrap(), state);
         assert_eq!(state.last_seen(NodeId(2)), Some(Incarnation { tick: 7, ..reported }));

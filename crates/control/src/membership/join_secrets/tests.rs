@@ -7,7 +7,7 @@ fn nonce_is_reused_unless_partially_written() {
     let directory = tempfile::tempdir().unwrap();
     let first = load_or_create_nonce(directory.path()).unwrap();
     assert!(is_nonce(&first));
-    assert_eq!(load_or_create_nonce(directory.path()).unwrap(), first, "asking again is a repetition");
+    assert_eq!(load_or_create_nonce(directory.path()).unwrap(), first, "a retry must use the same nonce");
     for left_by_a_crash in [&b""[..], &first.as_bytes()[..7], &[0xff; 32]] {
         fs::write(directory.path().join(NONCE_FILE), left_by_a_crash).unwrap();
         let another = load_or_create_nonce(directory.path()).unwrap();

@@ -35,12 +35,12 @@ impl TopologyUpdate {
 /// Generates a random key.
 pub(crate) fn generate() -> LinkKey {
     let mut secret = vec![0; SECRET_BYTES];
-    SystemRandom::new().fill(&mut secret).expect("the system has random numbers once it runs");
+    SystemRandom::new().fill(&mut secret).expect("the operating system should provide random bytes");
     LinkKey { secret }
 }
 
 /// Returns a short hash that identifies a key without revealing it.
 pub(crate) fn fingerprint(key: &LinkKey) -> String {
     let digest = Sha256::digest(&key.secret);
-    digest.iter().take(4).fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
+    hex::encode(&digest[..4])
 }

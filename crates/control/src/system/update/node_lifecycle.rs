@@ -24,12 +24,12 @@ use crate::system::replicas::fewest_zones;
 impl TopologyUpdate {
     /// Puts a node into maintenance, so that it can be stopped for a while. Refuses if stopping it would cost a quorum.
     pub fn begin_maintenance(&mut self, node: NodeId, by: &str, reason: &str) -> Result<(), ClusterError> {
-        if self.duty(node) == Some(NodeRestriction::Decommissioning) {
+        if self.restriction(node) == Some(NodeRestriction::Decommissioning) {
             return Err(refused(format!("node {node} is being decommissioned, so it already leads no shards")));
         }
         let observed = self.topology.complete_observed(self.observed.clone());
         observed.may_stop(node).map_err(|risk| refused(describe_quorum_risk(node, &risk)))?;
-        self.set_duty(node, Some(NodeRestriction::Maintenance), by, reason)
+        self.set_restriction(node, Some(NodeRestriction::Maintenance), by, reason)
     }
 
     /// Lets a node lead again. Does nothing if the node came back with a new disk, because it is then replaced by a new
@@ -38,24 +38,24 @@ impl TopologyUpdate {
         if self.topology.was_removed(node) || self.is_being_replaced(node) {
             return Ok(());
         }
-        if self.duty(node) == Some(NodeRestriction::Decommissioning) {
+        if self.restriction(node) == Some(NodeRestriction::Decommissioning) {
             return Err(refused(format!(
                 "node {node} is being decommissioned, not in maintenance: run `baton cluster recommission {node}` to \
                  return it to service"
             )));
         }
-        self.set_duty(node, None, "", "")
+        self.set_restriction(node, None, "", "")
     }
 
-    pub(super) fn duty(&self, node: NodeId) -> Option<NodeRestriction> {
-        self.topology.duties.get(&node).map(|record| record.duty)
+    pub(super) fn restriction(&self, node: NodeId) -> Option<NodeRestriction> {
+        self.topology.restrictions.get(&node).map(|record| record.duty)
     }
 
     /// Sets a node's restriction, or clears it with `None`.
-    pub(super) fn set_duty(
+    pub(super) fn set_restriction(
         &mut self,
         node: NodeId,
-        duty: Option<NodeRestriction>,
+        restriction: Option<NodeRestriction>,
         by: &str,
         reason: &str,
     ) -> Result<(), ClusterError> {
@@ -64,11 +64,17 @@ impl TopologyUpdate {
         }
         let by = by.to_owned();
         let reason = reason.to_owned();
-        let record = duty.map(|duty| NodeRestrictionRecord { node, duty, by, reason, since: self.at });
+        let record = restriction.map(|restriction| NodeRestrictionRecord {
+            node,
+            duty: restriction,
+            by,
+            reason,
+            since: self.at,
+        });
         self.writes.push(node_restriction_write(node, record.as_ref()));
         match record {
-            Some(record) => self.topology.duties.insert(node, record),
-            None => self.topology.duties.remove(&node),
+            Some(record) => self.topology.restrictions.insert(node, record),
+            None => self.topology.restrictions.remove(&node),
         };
         Ok(())
     }
@@ -124,7 +130,7 @@ impl TopologyUpdate {
             return Ok(Vec::new());
         }
         let zones = fewest_zones(&self.topology.layout());
-        self.set_duty(node, Some(NodeRestriction::Decommissioning), by, reason)?;
+        self.set_restriction(node, Some(NodeRestriction::Decommissioning), by, reason)?;
         self.cancel_where_possible(|operation| operation.to.node == node)?;
         let layout = self.layout();
         let plan = plan(&layout);
@@ -141,15 +147,15 @@ impl TopologyUpdate {
         }
         if !plan.stuck.is_empty() {
             let open = layout.nodes.values().filter(|candidate| candidate.takes_replicas).count();
-            let away: BTreeSet<NodeId> =
-                self.observed.unreachable.iter().copied().filter(|away| *away != node).collect();
-            let (away, first) = match away.len() {
+            let down: BTreeSet<NodeId> =
+                self.observed.unreachable.iter().copied().filter(|other| *other != node).collect();
+            let (down, advice) = match down.len() {
                 0 => (String::new(), "Add a node first"),
-                _ => (format!(" {} down,", nodes_with_verb(&away)), "Bring all nodes back, or add a node first"),
+                _ => (format!(" {} down,", nodes_with_verb(&down)), "Bring all nodes back, or add a node first"),
             };
             return Err(refused(format!(
-                "{} would have nowhere to go: {} would remain,{away} and each shard has up to {REPLICAS} replicas. \
-                 {first}",
+                "{} would have nowhere to go: {} would remain,{down} and each shard has up to {REPLICAS} replicas. \
+                 {advice}",
                 counted(plan.stuck.len(), "replica"),
                 counted(open, "node")
             )));
@@ -173,8 +179,8 @@ impl TopologyUpdate {
         if !self.topology.nodes.contains_key(&node) {
             return Err(refused(format!("node {node} does not exist")));
         }
-        let here = |shard: &&ShardId| self.topology.replica_on(**shard, node).is_some();
-        let replicas = self.topology.shards.keys().filter(here).count();
+        let is_on_node = |shard: &&ShardId| self.topology.replica_on(**shard, node).is_some();
+        let replicas = self.topology.shards.keys().filter(is_on_node).count();
         let leaves = |operation: &&MoveOperation| operation.from.is_some_and(|from| from.node == node);
         let touches = |operation: &&MoveOperation| {
             operation.state.may_change_membership() && (operation.to.node == node || leaves(operation))
@@ -198,19 +204,19 @@ impl TopologyUpdate {
         }
         let voters = self.observed.voters.get(&RaftGroup::System).cloned().unwrap_or_default();
         let rest: BTreeSet<NodeId> = voters.iter().copied().filter(|voter| *voter != node).collect();
-        let away: BTreeSet<NodeId> = rest.intersection(&self.observed.unreachable).copied().collect();
-        if rest.len() < voters.len() && !is_majority(rest.len() - away.len(), &rest) {
+        let down: BTreeSet<NodeId> = rest.intersection(&self.observed.unreachable).copied().collect();
+        if rest.len() < voters.len() && !is_majority(rest.len() - down.len(), &rest) {
             return Err(refused(format!(
                 "the system group would lose quorum without the vote of node {node}, because {} down. Bring back or \
                  remove every node that is down first",
-                nodes_with_verb(&away)
+                nodes_with_verb(&down)
             )));
         }
         // An unreachable node cannot confirm that it has deleted its old replicas, so stop waiting for that.
         for operation in deleting {
             self.set_operation_state(&operation, MoveState::Done);
         }
-        self.set_duty(node, None, "", "")?;
+        self.set_restriction(node, None, "", "")?;
         self.topology.nodes.remove(&node);
         self.writes.push(node_deletion(node));
         Ok(())
@@ -218,25 +224,28 @@ impl TopologyUpdate {
 
     /// Returns a decommissioned node to service, and cancels the moves off it that can still be cancelled.
     pub fn recommission(&mut self, node: NodeId, by: &str) -> Result<(), ClusterError> {
-        if self.duty(node) == Some(NodeRestriction::Maintenance) {
+        if self.restriction(node) == Some(NodeRestriction::Maintenance) {
             return Err(refused(format!(
                 "node {node} is in maintenance and keeps its replicas: run `baton cluster maintenance {node} --off` \
                  to return it to service"
             )));
         }
-        self.set_duty(node, None, by, "")?;
+        self.set_restriction(node, None, by, "")?;
         self.cancel_where_possible(|operation| operation.from.is_some_and(|from| from.node == node)).map(|_| ())
     }
 
     /// Cancels the matching operations that can still be cancelled, and returns them.
     pub(super) fn cancel_where_possible(
         &mut self,
-        which: impl Fn(&MoveOperation) -> bool,
+        is_selected: impl Fn(&MoveOperation) -> bool,
     ) -> Result<Vec<MoveOperation>, ClusterError> {
         let mut cancelled = Vec::new();
-        let should_cancel =
-            |operation: &MoveOperation| !operation.cancelled && operation.state.may_be_cancelled() && which(operation);
-        while let Some(id) = self.topology.operations.values().find(|one| should_cancel(one)).map(|one| one.id) {
+        let should_cancel = |operation: &MoveOperation| {
+            !operation.cancelled && operation.state.may_be_cancelled() && is_selected(operation)
+        };
+        while let Some(id) =
+            self.topology.operations.values().find(|operation| should_cancel(operation)).map(|operation| operation.id)
+        {
             cancelled.push(self.cancel(id)?);
         }
         Ok(cancelled)

@@ -56,9 +56,9 @@ impl TopologyUpdate {
             .replicas
             .iter()
             .map(replica_location)
-            .partition(|seat| self.observed.unreachable.contains(&seat.node));
-        let with_data = |seat: ReplicaLocation| {
-            Some((seat, self.observed.replica(seat.node, RaftGroup::Shard(shard))?.applied_at?))
+            .partition(|location| self.observed.unreachable.contains(&location.node));
+        let with_data = |location: ReplicaLocation| {
+            Some((location, self.observed.replica(location.node, RaftGroup::Shard(shard))?.applied_at?))
         };
         let (survivor, applied_at) = reachable.into_iter().find_map(with_data).ok_or_else(|| {
             refused(format!(
@@ -69,7 +69,7 @@ impl TopologyUpdate {
         // their own time.
         let complete_at =
             self.topology.unreleased_rebuild(shard).map_or(applied_at, |earlier| earlier.catch_up.backup_at);
-        Ok(RebuildPlan { survivor, lost: lost.into_iter().map(|seat| seat.node).collect(), complete_at })
+        Ok(RebuildPlan { survivor, lost: lost.into_iter().map(|location| location.node).collect(), complete_at })
     }
 
     /// Starts the rebuild that `confirmation` names. Idempotent. `now` is customer time, the time of rules and timers.

@@ -57,7 +57,7 @@ impl TopologyUpdate {
     /// Whether a node was decommissioned because another one took its address.
     pub(super) fn is_being_replaced(&self, node: NodeId) -> bool {
         self.topology
-            .duties
+            .restrictions
             .get(&node)
             .is_some_and(|record| record.duty == NodeRestriction::Decommissioning && record.by == AUDIT_ACTOR)
     }
@@ -71,8 +71,8 @@ impl TopologyUpdate {
         if self.is_being_replaced(new) {
             self.recommission(new, AUDIT_ACTOR)?;
         }
-        if self.duty(old) != Some(NodeRestriction::Decommissioning) {
-            self.set_duty(
+        if self.restriction(old) != Some(NodeRestriction::Decommissioning) {
+            self.set_restriction(
                 old,
                 Some(NodeRestriction::Decommissioning),
                 AUDIT_ACTOR,

@@ -49,6 +49,7 @@ impl TopologyUpdate {
             records_days: records_days.unwrap_or(cluster.records_days),
             ..ClusterConfig::default()
         };
+        // Check the other settings first, so that a failure of the second check can only be due to `dedup_days`.
         check(&ClusterConfig { dedup_days: 1, ..settings.clone() }).map_err(|error| invalid(error.to_string()))?;
         check(&settings).map_err(|error| ClusterError::Setting {
             cause: cause::DEDUP_EXCEEDS_HISTORY,

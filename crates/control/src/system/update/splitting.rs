@@ -132,11 +132,11 @@ impl TopologyUpdate {
     }
 
     /// Takes a split to its next state, unless it has changed since the caller saw it.
-    pub(crate) fn advance_split(&mut self, known: &SplitRecord, state: SplitState) -> Result<(), ClusterError> {
-        if self.topology.splits.get(&known.id) != Some(known) {
+    pub(crate) fn advance_split(&mut self, expected: &SplitRecord, state: SplitState) -> Result<(), ClusterError> {
+        if self.topology.splits.get(&expected.id) != Some(expected) {
             return Ok(());
         }
-        let mut split = known.clone();
+        let mut split = expected.clone();
         let parent = self.topology.shards.get(&split.shard).cloned().ok_or_else(|| no_such_shard(split.shard))?;
         if state == SplitState::Copying {
             self.topology.check_split_can_begin(&split, &self.observed).map_err(refused)?;
@@ -226,7 +226,7 @@ impl TopologyUpdate {
             .splits
             .values()
             .rev()
-            .filter(|known| known.state.is_finished())
+            .filter(|stored| stored.state.is_finished())
             .nth(ENDED_OPERATIONS_MAX)
             .map(|old| old.id);
         if let Some(oldest) = oldest.and_then(|id| self.topology.splits.remove(&id)) {

@@ -95,21 +95,21 @@ fn preferred_leadership_moves_with_the_replica() {
     let topology = &update.topology;
     assert_eq!(topology.incoming_replica(SHARD, NodeId(4)), Some(begun.to.replica));
     assert!(topology.is_incoming(SHARD, begun.to));
-    assert_eq!(topology.layout().shards[&SHARD], [4, 2, 3].map(NodeId), "plans count on it");
-    assert!(topology.has_initial_replicas(SHARD), "who has not begun yet founds the group with the others");
+    assert_eq!(topology.layout().shards[&SHARD], [4, 2, 3].map(NodeId), "the planned layout includes the move");
+    assert!(topology.has_initial_replicas(SHARD), "the replicas change only when the move is committed");
 
     assert!(update.set_operation_state(&begun, MoveState::Transferring));
     assert_eq!(replica_nodes(&update), [2, 3, 1], "leadership does not return to node 1");
-    assert!(!update.set_operation_state(&begun, MoveState::Joint), "whoever has not heard of it changes nothing");
+    assert!(!update.set_operation_state(&begun, MoveState::Joint), "an update from a stale copy is ignored");
     let known = update.topology.operations[&begun.id].clone();
     assert!(update.commit_move(&known));
-    assert_eq!(replica_nodes(&update)[0], 4, "it leads as node 1 did");
+    assert_eq!(replica_nodes(&update)[0], 4, "node 4 inherits the leadership of node 1");
     let topology = &update.topology;
     assert!(
         topology.has_left(SHARD, NodeId(1), ReplicaId(11)) && !topology.has_left(SHARD, NodeId(4), begun.to.replica)
     );
     assert!(!topology.has_initial_replicas(SHARD));
-    assert!(!topology.has_left(SHARD, NodeId(1), ReplicaId(1_000)), "these rows are older than that replica");
+    assert!(!topology.has_left(SHARD, NodeId(1), ReplicaId(1_000)), "an id that is not yet issued has not left");
 }
 
 #[test]
@@ -123,10 +123,10 @@ fn a_cancelled_operation_leaves_everything_as_it_was() {
     assert_eq!(replica_nodes(&update)[0], 1);
     let topology = &update.topology;
     let to = begun.to;
-    assert!(topology.has_left(SHARD, to.node, to.replica), "what has come to node 4 goes");
-    assert!(!topology.is_incoming(SHARD, to), "also if somebody asks for it only now");
+    assert!(topology.has_left(SHARD, to.node, to.replica), "the new replica on node 4 is removed");
+    assert!(!topology.is_incoming(SHARD, to), "a cancelled replica is no longer expected");
     let members = [(to.replica, to.node), (ReplicaId(12), NodeId(2)), (ReplicaId(1_000), NodeId(4))];
-    assert_eq!(topology.orphans(SHARD, members), [to.replica], "these rows are older than replica 1000");
+    assert_eq!(topology.orphans(SHARD, members), [to.replica], "id 1000 is not yet issued, so it is not an orphan");
     assert_refused(update.cancel(begun.id), "operation 1 has already ended: cancelled");
 }
 
@@ -135,7 +135,7 @@ fn cancelling_a_move_cancels_dependent_moves() {
     let mut update = cluster();
     let first = update.begin_move(&move_request(1, 4)).unwrap();
     let second = update.begin_move(&move_request(4, 1)).unwrap();
-    assert_eq!(second.from, Some(first.to), "it moves on what has not arrived");
+    assert_eq!(second.from, Some(first.to), "the second move starts from the first one's target");
     update.cancel(first.id).unwrap();
     assert!(update.topology.operations[&second.id].cancelled);
     assert_eq!(update.topology.layout().shards[&SHARD], [1, 2, 3].map(NodeId));
@@ -229,7 +229,7 @@ fn unreachable_node_can_be_removed_without_deleting_its_data() {
     update.observed.unreachable.insert(NodeId(2));
     update.remove_node(NodeId(2)).unwrap();
     assert_eq!(states(&update), [MoveState::Done; 2]);
-    assert!(!update.topology.nodes.contains_key(&NodeId(2)) && update.topology.duties.is_empty());
+    assert!(!update.topology.nodes.contains_key(&NodeId(2)) && update.topology.restrictions.is_empty());
 }
 
 #[test]
@@ -245,14 +245,14 @@ fn audit_entry_records_the_changes_or_the_refusal() {
         after: "on nodes 3 2 1".to_owned(),
     };
     assert_eq!((entry.changes, entry.refused), (vec![change], None));
-    assert_eq!(update.take_rows().len(), 3, "the shard, the version and the entry");
+    assert_eq!(update.take_rows().len(), 3, "the shard, placement and audit rows");
 
     assert_refused(update.administer(call(), |update| update.prefer_leader(SHARD, NodeId(4))), "has no replica");
     let entry = update.audit_entry.clone().unwrap();
     assert_eq!((entry.changes.len(), entry.refused.as_deref()), (0, Some("node 4 has no replica of shard 0")));
     let version = update.topology.placement_version();
     assert_eq!(update.take_rows().len(), 1);
-    assert_eq!(update.topology.placement_version(), version, "no plan is stale for it");
+    assert_eq!(update.topology.placement_version(), version, "a refusal must not invalidate plans");
 }
 
 #[test]
@@ -261,7 +261,7 @@ fn balancer_moves_replicas_off_a_lost_node() {
     let begun = update.balance(&[NodeId(2)].into(), "balancer").unwrap();
     let moved = |operation: &MoveOperation| (operation.from.unwrap().node.0, operation.to.node.0);
     assert_eq!(begun.iter().map(moved).collect::<Vec<_>>(), [(2, 4), (2, 1)]);
-    assert!(update.balance(&[NodeId(2)].into(), "balancer").unwrap().is_empty(), "they are on their way");
+    assert!(update.balance(&[NodeId(2)].into(), "balancer").unwrap().is_empty(), "running moves are not repeated");
 }
 
 #[test]
@@ -275,7 +275,7 @@ fn balancer_cancels_moves_to_a_lost_node() {
     assert_eq!(
         begun.iter().map(|operation| (operation.shard.0, operation.to.node.0)).collect::<Vec<_>>(),
         [(1, 1)],
-        "what was there leaves"
+        "the existing replica moves off node 4"
     );
     assert!(update.abandon_operation(&first, MoveState::Failed));
 }
@@ -288,7 +288,7 @@ fn retried_move_keeps_the_preferred_leadership() {
     let first = update.topology.operations[&first.id].clone();
     let second = update.begin_move(&move_request(1, 4)).unwrap();
     assert!(second.leads && update.abandon_operation(&first, MoveState::Cancelled));
-    assert!(update.topology.operations[&second.id].leads, "node 4 is to lead as node 1 did");
+    assert!(update.topology.operations[&second.id].leads, "node 4 inherits the leadership of node 1");
 }
 
 #[test]
@@ -299,7 +299,7 @@ fn format_is_raised_only_if_all_members_were_polled() {
     assert_eq!(
         decision_settings(&update.topology, &baton_model::capabilities::Capabilities::default(), None).format,
         DataFormat(1),
-        "what is decided is written for all nodes"
+        "decisions keep the format that all nodes can read"
     );
     update.raise_format(DataFormat(2), &polled(4)).unwrap();
     assert_eq!(
@@ -324,7 +324,7 @@ fn plans_keep_a_pinned_leader_until_it_is_unpinned() {
     update.take_rows();
     update.pin(SHARD, None).unwrap();
     assert!(update.topology.layout().pinned.is_empty());
-    assert_eq!(update.take_rows().len(), 2, "the shard, and what is known of all placing");
+    assert_eq!(update.take_rows().len(), 2, "the shard and placement rows");
 }
 
 #[test]
@@ -357,7 +357,7 @@ fn a_plan_is_empty_once_it_is_carried_out() {
     update.observed.unreachable.clear();
     assert_refused(update.apply_plan(while_unreachable, None, "ada"), "create a new plan");
     let version = update.topology.plan_version(&plan(&update.layout()));
-    assert_eq!(update.apply_plan(version, None, "ada").unwrap().len(), 1, "node 4 has nothing");
+    assert_eq!(update.apply_plan(version, None, "ada").unwrap().len(), 1, "one replica moves to the empty node 4");
     assert!(plan(&update.topology.layout()).is_empty());
     update.take_rows();
     assert_refused(update.apply_plan(version, None, "ada"), "create a new plan");
@@ -373,14 +373,14 @@ fn drain_moves_leadership_to_reachable_nodes() {
     let led = |shards: &[u32]| shards.iter().copied().map(ShardId).collect();
     assert_eq!(update.drain(NodeId(1), &led(&[0])), drained(&[(0, 3)], &[]));
     assert_eq!(replica_nodes(&update), [3, 2, 1]);
-    assert_eq!(update.drain(NodeId(1), &led(&[])), drained(&[], &[]), "it leads nothing");
+    assert_eq!(update.drain(NodeId(1), &led(&[])), drained(&[], &[]), "node 1 no longer leads a shard");
     let refused = update.drain(NodeId(9), &led(&[])).unwrap_err();
     assert_eq!(refused.to_string(), "node 9 does not exist");
     // Node 1 leads shard 0 while its preferred leader, node 3, is unreachable.
     update.observed.unreachable = [NodeId(3)].into();
     assert_eq!(update.drain(NodeId(1), &led(&[0])), drained(&[(0, 2)], &[]));
     update.observed.unreachable = [NodeId(3), NodeId(1)].into();
-    assert_eq!(update.drain(NodeId(2), &led(&[0])), drained(&[(1, 4)], &[0]), "nobody else is there for shard 0");
+    assert_eq!(update.drain(NodeId(2), &led(&[0])), drained(&[(1, 4)], &[0]), "shard 0 has no other reachable node");
 }
 
 #[test]
@@ -413,7 +413,7 @@ fn node_that_is_down_or_in_maintenance_cannot_be_chosen_as_leader() {
 fn settings_are_checked_against_ranges_and_documents() {
     let mut update = cluster();
     let change = |history_days| SettingsChange { history_days: Some(history_days), ..SettingsChange::default() };
-    update.set_settings(change(30), |_| panic!("nobody needs to be asked")).unwrap();
+    update.set_settings(change(30), |_| panic!("a longer retention needs no check of the documents")).unwrap();
     let refused = update.set_settings(change(20), |history| Err(format!("a rule needs more than {history}")));
     assert_eq!(refused.unwrap_err().to_string(), "a rule needs more than P20D");
     let refused = update.set_settings(change(0), |_| Ok(())).unwrap_err().to_string();
@@ -437,7 +437,7 @@ fn a_replacement_that_is_replaced_in_turn_passes_on_its_moves() {
         wanted.filter(|operation| operation.shard == SHARD).map(|operation| operation.to.node.0).collect()
     };
     update.replace(NodeId(1), NodeId(4)).unwrap();
-    assert!(update.writes.is_empty(), "a node that answers keeps its replicas");
+    assert!(update.writes.is_empty(), "a reachable node keeps its replicas");
     update.observed.unreachable.insert(NodeId(1));
     update.replace(NodeId(1), NodeId(4)).unwrap();
     assert_eq!(targets(&update), [4]);
@@ -459,10 +459,10 @@ fn a_node_that_returns_swaps_roles_with_its_replacement() {
     update.observed.unreachable = [NodeId(1)].into();
     update.replace(NodeId(1), NodeId(4)).unwrap();
     update.end_maintenance(NodeId(1)).unwrap();
-    assert_eq!(update.duty(NodeId(1)), Some(NodeRestriction::Decommissioning));
+    assert_eq!(update.restriction(NodeId(1)), Some(NodeRestriction::Decommissioning));
     update.observed.unreachable = [NodeId(4)].into();
     update.replace(NodeId(4), NodeId(1)).unwrap();
-    assert_eq!([1, 4].map(|node| update.duty(NodeId(node))), [None, Some(NodeRestriction::Decommissioning)]);
+    assert_eq!([1, 4].map(|node| update.restriction(NodeId(node))), [None, Some(NodeRestriction::Decommissioning)]);
 }
 
 #[test]

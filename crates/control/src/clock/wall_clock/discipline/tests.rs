@@ -4,7 +4,7 @@
 //! All times are in milliseconds. A correct wall clock equals the machine time. The cluster's median is given as of
 //! machine time zero, so it equals the offset of the cluster's clocks.
 
-use ScriptLine::{Exchange as Asked, ExpectTime, Verdict as Found};
+use ScriptLine::{Compare, ExpectTime, ExpectVerdict};
 use baton_model::time::from_millis;
 
 use super::*;
@@ -16,9 +16,9 @@ enum ScriptLine {
     ExpectTime(u64, i64, i64),
     /// Records a comparison of the cluster's clocks: (machine time at its start, machine time at its end, wall time at
     /// its end, median).
-    Exchange(u64, u64, i64, i64),
+    Compare(u64, u64, i64, i64),
     /// Asserts whether the clock agrees with the cluster: (machine time, wall time, expected verdict).
-    Verdict(u64, i64, ClockVerdict),
+    ExpectVerdict(u64, i64, ClockVerdict),
 }
 
 fn run(mut discipline: ClockDiscipline, lines: &[ScriptLine]) {
@@ -29,11 +29,11 @@ fn run(mut discipline: ClockDiscipline, lines: &[ScriptLine]) {
                 let got = discipline.now(at(machine), || from_millis(wall));
                 assert_eq!(got.as_millisecond(), expected, "{line:?}");
             }
-            Asked(began, machine, wall, median) => {
+            Compare(began, machine, wall, median) => {
                 let comparison = ClockComparison { began: at(began), median: from_millis(median) };
                 discipline.record_comparison(comparison, at(machine), from_millis(wall));
             }
-            Found(machine, wall, verdict) => {
+            ExpectVerdict(machine, wall, verdict) => {
                 assert_eq!(discipline.verdict(at(machine), from_millis(wall)), verdict, "{line:?}");
             }
         }
@@ -94,14 +94,14 @@ fn step_of_all_clocks_is_adopted() {
     run_with_peers(
         0,
         &[
-            Found(0, 0, ClockVerdict::NotCompared),
-            Asked(900, 1_000, 1_000, 20),
-            Found(1_000, 1_000, ClockVerdict::Agrees),
+            ExpectVerdict(0, 0, ClockVerdict::NotCompared),
+            Compare(900, 1_000, 1_000, 20),
+            ExpectVerdict(1_000, 1_000, ClockVerdict::Agrees),
             ExpectTime(2_000, 62_000, 2_000),
             // The other nodes' clocks have made the same step.
-            Asked(2_100, 2_200, 62_200, 60_030),
+            Compare(2_100, 2_200, 62_200, 60_030),
             ExpectTime(2_200, 62_200, 62_200),
-            Found(2_200, 62_200, ClockVerdict::Agrees),
+            ExpectVerdict(2_200, 62_200, ClockVerdict::Agrees),
         ],
     );
 }
@@ -111,15 +111,15 @@ fn step_of_only_the_local_clock_is_ignored() {
     run_with_peers(
         0,
         &[
-            Asked(0, 100, 100, 0),
+            Compare(0, 100, 100, 0),
             ExpectTime(2_000, 602_000, 2_000),
-            Asked(2_100, 2_200, 602_200, 0),
+            Compare(2_100, 2_200, 602_200, 0),
             ExpectTime(10_000, 610_000, 10_000),
-            Found(10_000, 610_000, differs(600_000)),
+            ExpectVerdict(10_000, 610_000, differs(600_000)),
             ExpectTime(60_000, 660_000, 60_000),
             // The clock is right again.
             ExpectTime(70_000, 70_000, 70_000),
-            Found(70_000, 70_000, ClockVerdict::Agrees),
+            ExpectVerdict(70_000, 70_000, ClockVerdict::Agrees),
         ],
     );
 }
@@ -129,12 +129,12 @@ fn comparison_begun_before_a_step_does_not_confirm_it() {
     run_with_peers(
         0,
         &[
-            Asked(0, 100, 100, 0),
+            Compare(0, 100, 100, 0),
             // The step is seen during the first comparison, so some of its readings may predate the step.
             ExpectTime(2_000, 62_000, 2_000),
-            Asked(1_900, 2_050, 62_050, 60_000),
+            Compare(1_900, 2_050, 62_050, 60_000),
             ExpectTime(3_000, 63_000, 3_000),
-            Asked(3_100, 3_150, 63_150, 60_000),
+            Compare(3_100, 3_150, 63_150, 60_000),
             ExpectTime(3_200, 63_200, 63_200),
         ],
     );
@@ -146,14 +146,14 @@ fn clock_that_was_never_validated_may_go_back() {
     run_with_peers(
         600_000,
         &[
-            Asked(0, 100, 600_100, 0),
-            Found(100, 600_100, differs(600_000)),
+            Compare(0, 100, 600_100, 0),
+            ExpectVerdict(100, 600_100, differs(600_000)),
             ExpectTime(5_000, 605_000, 605_000),
             ExpectTime(6_000, 6_000, 606_000),
-            Found(6_000, 6_000, differs(600_000)),
-            Asked(6_100, 6_200, 6_200, 0),
+            ExpectVerdict(6_000, 6_000, differs(600_000)),
+            Compare(6_100, 6_200, 6_200, 0),
             ExpectTime(6_200, 6_200, 6_200),
-            Found(6_200, 6_200, ClockVerdict::Agrees),
+            ExpectVerdict(6_200, 6_200, ClockVerdict::Agrees),
         ],
     );
 }
@@ -163,10 +163,10 @@ fn validated_clock_stops_instead_of_going_back() {
     run_with_peers(
         0,
         &[
-            Asked(0, 100, 100, 0),
+            Compare(0, 100, 100, 0),
             ExpectTime(20_000, 10_000, 20_000),
             // All clocks were set back by 10 s.
-            Asked(20_100, 20_200, 10_200, -10_000),
+            Compare(20_100, 20_200, 10_200, -10_000),
             ExpectTime(25_000, 15_000, 20_000),
             ExpectTime(31_000, 21_000, 21_000),
         ],
@@ -180,7 +180,7 @@ fn node_with_peers_adopts_no_step_without_a_comparison() {
         &[
             ExpectTime(1_000, 61_000, 1_000),
             ExpectTime(100_000, 160_000, 100_000),
-            Found(0, 0, ClockVerdict::NotCompared),
+            ExpectVerdict(0, 0, ClockVerdict::NotCompared),
         ],
     );
 }
@@ -190,14 +190,14 @@ fn drift_from_the_median_is_detected() {
     run_with_peers(
         0,
         &[
-            Asked(0, 100, 100, 0),
+            Compare(0, 100, 100, 0),
             ExpectTime(10_000, 10_400, 10_400),
-            Found(10_000, 10_400, ClockVerdict::Agrees),
+            ExpectVerdict(10_000, 10_400, ClockVerdict::Agrees),
             ExpectTime(20_000, 20_800, 20_800),
-            Found(20_000, 20_800, differs(800)),
+            ExpectVerdict(20_000, 20_800, differs(800)),
             // The wall clock is within tolerance again, but customer time slews towards it slowly and still differs.
             ExpectTime(21_000, 21_400, 21_700),
-            Found(21_000, 21_400, differs(700)),
+            ExpectVerdict(21_000, 21_400, differs(700)),
         ],
     );
 }

@@ -35,8 +35,9 @@ impl TopologyUpdate {
         Ok(())
     }
 
-    /// Adopts the lineage (the original cluster's id, from which send ids derive) of a backup whose cluster was itself
-    /// restored. An unfinished catch-up continues too, because the backup contains its stored events.
+    /// Adopts the lineage (the original cluster's id, from which the ids of outgoing messages derive) of a backup whose
+    /// cluster was itself restored. An unfinished catch-up continues too, because the backup contains its stored
+    /// events.
     pub fn inherit_restoration(&mut self, backed_up: RestoreState, version: DefinitionsVersion) {
         if backed_up.unfinished_catch_up().is_some() && self.topology.format() >= Some(DataFormat::ARCHIVES) {
             // A broadcast of this version may not have reached all customers yet.
@@ -45,7 +46,7 @@ impl TopologyUpdate {
         self.put_restoration(RestoreState { catch_up: backed_up.unfinished_catch_up(), ..backed_up });
     }
 
-    /// Records the restore when its last piece arrives, before the backup's kill switches are added.
+    /// Records the restore when the last piece of the backup arrives, before the backup's kill switches are added.
     ///
     /// A catch-up begins for an archive, for a rehearsal, or if an operator has turned on this cluster's global kill
     /// switch, even if that has expired during the restore.
