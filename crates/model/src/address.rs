@@ -14,8 +14,8 @@ const BYTES_MAX: usize = 254;
 /// Returns whether a string is one plain email address at a domain with a dot. Wildcards and quoted names are not.
 pub fn is_email(text: &str) -> bool {
     let Some((mailbox, domain)) = text.split_once('@') else { return false };
-    let is_word = |word: &str, signs: &str| {
-        !word.is_empty() && word.chars().all(|sign| sign.is_alphanumeric() || signs.contains(sign))
+    let is_word = |word: &str, symbols: &str| {
+        !word.is_empty() && word.chars().all(|character| character.is_alphanumeric() || symbols.contains(character))
     };
     text.len() <= BYTES_MAX
         && mailbox != "*"
@@ -103,7 +103,7 @@ impl LookupAddress {
 
 impl fmt::Debug for LookupAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Address").field(&self.kind).field(&Masked(&self.text)).finish()
+        f.debug_tuple("LookupAddress").field(&self.kind).field(&Masked(&self.text)).finish()
     }
 }
 

@@ -7,6 +7,8 @@ use crate::taxonomy::Channel;
 use crate::text_id::ChannelId;
 
 /// The limits of the providers, which are listed by name.
+///
+/// Nodes compare a hash of the `Debug` output, so renaming this type or a field makes releases appear to disagree.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Capabilities {
     /// For how long a provider recognises a repeated attempt by its idempotency key: zero if it takes no key. Providers

@@ -11,8 +11,8 @@ use crate::text_id::{ChannelId, CustomerId, JourneyId, StepId};
 /// The restore of a cluster. Backups include it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RestoreState {
-    /// The first cluster in the chain of backups and restores. Send ids are derived from it, so they survive any number
-    /// of restores.
+    /// The first cluster in the chain of backups and restores. The ids of outbound messages are derived from it, so
+    /// they survive any number of restores.
     pub lineage: ClusterId,
     /// `None` if the cluster was restored without a catch-up phase.
     pub catch_up: Option<CatchUpPhase>,

@@ -37,7 +37,7 @@ pub struct Conversation {
     pub revision: u64,
     /// The agent who has taken the conversation.
     pub owner: Option<Owner>,
-    /// The latest hand-over, until it ends.
+    /// The latest escalation (hand-over to a support team), until it ends.
     pub escalation: Option<Escalation>,
     /// The customer's latest message.
     pub latest: Option<MessageSummary>,

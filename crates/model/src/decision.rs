@@ -1,5 +1,6 @@
 //! Decision records: a customer's log of journey entries, exits, steps, messages and refusals, each with the checks
-//! that led to it. An *enrolment* is one run through a journey, and a *send* is one message on one channel.
+//! that led to it. An *enrolment* is one run through a journey, and a *send* is one message on one channel. *Documents*
+//! are the journeys, policies and other definitions that users publish.
 //!
 //! An event that only updates the profile writes no record. Explanations and the timeline are built from these records,
 //! so they show what was actually decided.
@@ -120,7 +121,7 @@ pub enum DecisionOutcome {
         /// The outcome for the send.
         fate: SendStatusChange,
     },
-    /// A message step created no send, because the customer is not reachable on any channel.
+    /// A message step created no send, for example because the customer is not reachable on any channel.
     NoSend {
         /// The enrolment.
         enrolled: EnrolmentRef,

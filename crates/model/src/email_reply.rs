@@ -104,6 +104,7 @@ fn attribution_length(lines: &[&str]) -> Option<usize> {
         let says_wrote = WROTE.iter().any(|word| text.contains(word));
         let has_time = text.as_bytes().windows(3).any(|three| matches!(three, [b'0'..=b'9', b':', b'0'..=b'9']));
         // If no `>` lines follow, the caller drops all remaining text, so stronger evidence is required.
+        // The word "I" suggests the writer's own sentence, as in "On 12.03. at 9:00 I wrote:".
         let is_certain = if next_is_quoted(following) {
             says_wrote || has_date(lines[0])
         } else {
@@ -115,8 +116,8 @@ fn attribution_length(lines: &[&str]) -> Option<usize> {
     (1..=lines.len().min(2)).find(is_attribution)
 }
 
-/// Returns whether a line begins the headers above a quoted email, or is a rule such as `-----Original Message-----`
-/// above them.
+/// Returns whether a line begins the headers above a quoted email, or is a separator such as
+/// `-----Original Message-----` above them.
 fn begins_quoted_email(line: &str, following: &[&str]) -> bool {
     let is_from = |line: &str| header_name(line).is_some_and(|name| FROM.contains(&name.as_str()));
     if line.trim_start().starts_with("-----") {
@@ -138,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quotations_of_common_mail_programs_are_removed() {
+    fn quotations_of_common_email_clients_are_removed() {
         for quotation in [
             "On Mon, 5 Jan 2026 at 09:00, Shop <shop@example.org> wrote:\n> Buy now",
             "On Mon, Jan 5, 2026 at 9:00 AM Shop <\r\nshop@example.org> wrote:\r\n\r\n> Buy now",

@@ -219,10 +219,10 @@ pub fn put_text(text: &str, out: &mut Vec<u8>) {
 
 /// Replaces `range` of a buffer with `bytes`. A full buffer grows by an eighth, or by as much as needed. The usual
 /// doubling would dominate the memory use of some customers.
-pub fn splice(packed: &mut Vec<u8>, range: Range<usize>, bytes: &[u8]) {
+pub fn splice(buffer: &mut Vec<u8>, range: Range<usize>, bytes: &[u8]) {
     let growth = bytes.len().saturating_sub(range.len());
-    if packed.capacity() - packed.len() < growth {
-        packed.reserve_exact(growth.max(packed.len() / 8));
+    if buffer.capacity() - buffer.len() < growth {
+        buffer.reserve_exact(growth.max(buffer.len() / 8));
     }
-    packed.splice(range, bytes.iter().copied());
+    buffer.splice(range, bytes.iter().copied());
 }

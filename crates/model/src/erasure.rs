@@ -72,8 +72,8 @@ pub struct CustomerRetention {
 /// The state that survives an erasure.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RetainedState {
-    /// The highest number of any of the customer's journey runs. Numbering continues from here, because send ids are
-    /// derived from it, and a provider could discard a message whose id it has seen.
+    /// The highest number of any of the customer's journey runs. Numbering continues from here, because the ids of
+    /// outbound messages are derived from it, and a provider could discard a message whose id it has seen.
     pub runs_floor: Run,
     /// When each consent was denied.
     pub denied: BTreeMap<PurposeId, Timestamp>,

@@ -69,7 +69,8 @@ pub struct Event {
     pub client_timestamp: Option<String>,
     /// The parsed `timestamp`.
     pub timestamp: Option<Timestamp>,
-    /// The client's clock when it sent the event; corrects `timestamp` by the difference to the time of receipt.
+    /// The client's clock when it sent the event. Its difference from the time of receipt corrects `timestamp` for
+    /// clock skew.
     pub sent_at: Option<Timestamp>,
     /// Whether the event only updates the customer's data, without triggering anything.
     pub historical: bool,

@@ -1,6 +1,6 @@
 //! Explanations of rule results: the rule as a tree, with every operand that its evaluation read.
 //!
-//! The same tree is stored with decisions and segment transitions, and shown to users.
+//! The same tree is stored with decisions and changes of segment membership, and shown to users.
 
 use std::fmt;
 

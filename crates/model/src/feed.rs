@@ -1,8 +1,8 @@
 //! Positions in the change feed, from which external consumers read changes to customers.
 //!
 //! Each shard and the suppression list write their own *partition* of the feed. A cursor refers to ranges of slots
-//! (hash buckets of customer ids) instead of shards. The children of a split copy their parent's feed and continue with
-//! higher epochs (periods of leadership), so a position in the parent is also valid in each child.
+//! (hash buckets of customer ids) instead of shards. When a shard is split, its two children copy the parent's feed and
+//! continue with higher epochs (periods of leadership), so a position in the parent is also valid in each child.
 
 use std::ops::Range;
 
@@ -62,7 +62,7 @@ pub struct PartitionCursor {
 /// The position of an entry in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FeedPosition {
-    /// The epoch of its batch.
+    /// The epoch in which the entry's batch of writes was committed.
     pub epoch: Epoch,
     /// The number of that batch.
     pub seq: Seq,
@@ -144,6 +144,6 @@ mod tests {
         cursor.follow_splits(&table);
         assert_eq!(cursor.partitions, expected);
         cursor.follow_splits(&SlotTable::initial(1));
-        assert_eq!(cursor.partitions, expected, "a node that has not heard of the split keeps both");
+        assert_eq!(cursor.partitions, expected, "an outdated slot table does not undo the split");
     }
 }

@@ -1,4 +1,4 @@
-//! The links of a message that lead to a form on the public listener.
+//! The links of a message that lead to a form on the HTTP port that is open to the internet.
 
 /// What the form behind a link records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,7 +2,8 @@
 //! together, and the newer nodes write the older format until no older node is left.
 //!
 //! Each feature constant is the first format that supports the feature. A *send* is one message to one customer, and
-//! the *system group* is the Raft group with the cluster-wide state.
+//! the *system group* is the Raft group with the cluster-wide state. The *outbox* is a shard's delivery queue, and
+//! *documents* are the definitions that users publish.
 
 use std::fmt;
 
@@ -26,7 +27,8 @@ impl DataFormat {
     pub const STATED_TIMES: Self = Self(4);
     /// Sends store the address that they went to, and profiles store blocked addresses.
     pub const SEND_ADDRESSES: Self = Self(4);
-    /// Customer rows store up to when schedules have been processed, and whether rules have seen all changes.
+    /// Customer rows store the time up to which scheduled journeys have been processed, and whether rules have seen all
+    /// changes.
     pub const SERVED_SCHEDULES: Self = Self(4);
     /// The outcomes of attempts include the provider and its response.
     pub const ATTEMPT_RESPONSES: Self = Self(5);
@@ -46,7 +48,7 @@ impl DataFormat {
     pub const KEYS: Self = Self(5);
     /// Topics have texts that customers see.
     pub const TOPIC_TEXTS: Self = Self(5);
-    /// Documents may be sources, and shards have their offsets.
+    /// There are `Source` documents, and shards store the offsets up to which brokers were read.
     pub const SOURCES: Self = Self(6);
     /// Shards have an index of their customers' addresses.
     pub const ADDRESS_INDEX: Self = Self(6);
@@ -76,7 +78,7 @@ impl DataFormat {
     pub const FAILED_RETRIES: Self = Self(8);
     /// Inbox keys name the API key that issued them.
     pub const ISSUED_INBOX_KEYS: Self = Self(8);
-    /// Profiles record which of their values came from unsigned events.
+    /// Profiles record which of their values came from unsigned (unauthenticated) events.
     pub const UNSIGNED_VALUES: Self = Self(8);
     /// A restored cluster can catch up before it acts, and keeps the send ids of its backup.
     pub const CATCH_UP: Self = Self(8);
@@ -98,7 +100,7 @@ impl DataFormat {
     pub const MERGES: Self = Self(8);
     /// A message step can have `devices`.
     pub const DEVICES: Self = Self(8);
-    /// A/B tests observe their goal as hold-outs do, and goals keep their context.
+    /// A/B tests observe their goal as hold-outs (control groups) do, and goals keep their context.
     pub const TRIALS: Self = Self(8);
     /// There are measures, costs and attribution, and statistics by channel, segment and link.
     pub const ANALYTICS: Self = Self(8);
@@ -106,7 +108,7 @@ impl DataFormat {
     pub const BUDGETS: Self = Self(8);
     /// Messages can ask a survey question, and say why they were sent.
     pub const SURVEYS: Self = Self(8);
-    /// There are proposals, and API keys can have the role `proposer`.
+    /// There are proposals (changes to documents that await approval), and API keys can have the role `proposer`.
     pub const PROPOSALS: Self = Self(8);
     /// Baton stores learned model parameters (fits), A/B splits can learn, and policies can have a trial or a segment.
     pub const LEARNING: Self = Self(8);
@@ -123,7 +125,7 @@ impl DataFormat {
     pub const EVENT_NAMES: Self = Self(8);
     /// Drafts are stored.
     pub const DRAFTS: Self = Self(8);
-    /// There are syncs.
+    /// There are syncs, which keep an external list equal to a segment.
     pub const SYNCS: Self = Self(8);
     /// There are voice channels.
     pub const VOICE: Self = Self(8);
@@ -135,7 +137,7 @@ impl DataFormat {
     /// Emails with attachments wait in queues of their own.
     pub const ATTACHMENT_QUEUES: Self = Self(9);
 
-    /// A shard can be rebuilt, and the suppression list has copies of tombstones.
+    /// A shard can be rebuilt, and the suppression list has copies of tombstones (records of erasures).
     pub const REBUILDS: Self = Self(9);
 
     /// A node that has peers can change its peer address.
@@ -156,7 +158,7 @@ impl DataFormat {
     /// Journeys can have sensitive values.
     pub const SENSITIVE_VALUES: Self = Self(9);
 
-    /// A customer's sections are stored as a base row and a delta row, and the records of a decision share a row.
+    /// A customer's state is stored as a base row and a delta row, and the records of a decision share a row.
     pub const BASE_ROWS: Self = Self(9);
     /// The page token of an audience can name several shards.
     pub const PARALLEL_COUNTS: Self = Self(9);

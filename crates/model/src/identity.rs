@@ -79,7 +79,8 @@ impl CustomerId {
     }
 }
 
-/// Returns a copy of an event's context that records `origin`, the since merged id under which the event was sent.
+/// Returns a copy of an event's context that records `origin`: the id under which the event was sent, which has since
+/// been merged into another.
 pub fn with_merged_from(context: &EncodedFields, origin: &CustomerId) -> EncodedFields {
     context.with(MERGED_FROM, Value::from(origin.as_str()))
 }

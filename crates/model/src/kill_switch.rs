@@ -104,14 +104,14 @@ mod tests {
         let mut switches = KillSwitches::default();
         assert!(switches.set(&journey, hold(100), at(0)) && switches.set(&channel, hold(50), at(0)));
         assert!(switches.set(&journey, hold(200), at(10)));
-        assert_eq!(switches.lifted, [], "longer than before: nobody goes on earlier");
+        assert_eq!(switches.lifted, [], "extending a switch does not lift it");
         assert!(switches.set(&journey, hold(150), at(20)));
         assert_eq!(switches.lifted, [LiftedSwitch { at: at(20), until: at(200) }]);
         assert!(switches.set(&journey, None, at(60)));
         assert_eq!(
             (switches.on.len(), switches.lifted.as_slice()),
             (0, &[LiftedSwitch { at: at(20), until: at(200) }, LiftedSwitch { at: at(60), until: at(150) }][..]),
-            "and the other one ended"
+            "the journey's switch was lifted, and the channel's has expired"
         );
         assert!(!switches.set(&journey, None, at(70)));
     }

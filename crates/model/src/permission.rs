@@ -1,5 +1,5 @@
 //! Decides whether a person may be contacted. Channel selection, the last check before a delivery attempt, recipient
-//! pages, previews and syncs all use [`may_contact`].
+//! pages, previews and syncs to external lists all use [`may_contact`].
 //!
 //! It reads two stores. The profile has a person's opt-ins and opt-outs ([statements](PreferenceStatement)), and the
 //! [suppression list](crate::suppression) has those of an address. The profile lists its former addresses, so their
@@ -54,7 +54,7 @@ pub struct CustomerRecipient<'a> {
 ///
 /// # Errors
 ///
-/// The reason of the first statement that forbids it.
+/// Returns the reason of the first check that forbids the message.
 pub fn may_contact(
     contact: &ContactIntent,
     recipient: ContactTarget<'_>,
@@ -103,9 +103,9 @@ impl CustomerRecipient<'_> {
     /// Returns when the person subscribed to a topic, or else to all topics, if that can reverse an entry of the
     /// suppression list. Anyone can type an address into a browser, so a visitor must have confirmed theirs.
     pub fn subscribed_at(self, topic: Option<&TopicId>) -> Option<Timestamp> {
-        let stated = self.profile.opt_in(topic)?;
-        let is_identified = !self.id.is_visitor() || stated.confirmed_on().is_some();
-        (is_identified && stated.authority.proves_recipient_action()).then_some(stated.at)
+        let statement = self.profile.opt_in(topic)?;
+        let is_identified = !self.id.is_visitor() || statement.confirmed_on().is_some();
+        (is_identified && statement.authority.proves_recipient_action()).then_some(statement.at)
     }
 }
 
@@ -115,7 +115,7 @@ type CheckResult = Result<String, String>;
 /// Fails if a bounce or complaint was reported for one of the customer's messages on this channel.
 fn check_bounces(profile: &Profile, channel: &Channel) -> CheckResult {
     match profile.suppressed.get(&channel.id) {
-        Some(stated) => Err(format!("`{}`: {} ({})", channel.id, stated.value, stated.source)),
+        Some(statement) => Err(format!("`{}`: {} ({})", channel.id, statement.value, statement.source)),
         None => Ok(String::new()),
     }
 }
@@ -123,8 +123,10 @@ fn check_bounces(profile: &Profile, channel: &Channel) -> CheckResult {
 /// Fails unless the customer has explicitly granted the purpose.
 fn check_consent(profile: &Profile, purpose: &PurposeId) -> CheckResult {
     match profile.consents.get(purpose) {
-        Some(stated) if stated.value == Consent::Granted => Ok(format!("`{purpose}` granted ({})", stated.source)),
-        Some(stated) => Err(format!("`{purpose}` denied ({})", stated.source)),
+        Some(statement) if statement.value == Consent::Granted => {
+            Ok(format!("`{purpose}` granted ({})", statement.source))
+        }
+        Some(statement) => Err(format!("`{purpose}` denied ({})", statement.source)),
         None => Err(format!("`{purpose}` never granted")),
     }
 }
@@ -142,7 +144,7 @@ fn check_subscription(
         return None;
     }
     let topic = contact.topic.as_ref();
-    let opt_outs = profile.subscriptions.iter().filter(|(_, stated)| stated.value == Subscription::Unsubscribed);
+    let opt_outs = profile.subscriptions.iter().filter(|(_, statement)| statement.value == Subscription::Unsubscribed);
     for (id, opt_out) in opt_outs {
         if let Some(topic) = topic.filter(|topic| taxonomy.topic_on(topic, channel.kind).as_ref() == Some(id)) {
             return Some(Err(format!("`{topic}` unsubscribed on `{}`", channel.id)));
@@ -155,9 +157,9 @@ fn check_subscription(
             return Some(Err(format!("unsubscribed from all topics on `{}`", channel.id)));
         }
     }
-    let stated = profile.subscription(topic).map(|stated| stated.value);
-    let Some(topic) = topic else { return stated.map(|_| Err("unsubscribed from all topics".to_owned())) };
-    Some(match (stated, taxonomy.topics.get(topic).map(|topic| topic.default)) {
+    let statement = profile.subscription(topic).map(|statement| statement.value);
+    let Some(topic) = topic else { return statement.map(|_| Err("unsubscribed from all topics".to_owned())) };
+    Some(match (statement, taxonomy.topics.get(topic).map(|topic| topic.default)) {
         (Some(Subscription::Subscribed), _) => Ok(format!("`{topic}` subscribed")),
         (Some(Subscription::Unsubscribed), _) => Err(format!("`{topic}` unsubscribed")),
         (None, Some(Subscription::Subscribed)) => Ok(format!("`{topic}` subscribed by default")),

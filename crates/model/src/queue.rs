@@ -75,8 +75,8 @@ pub struct DeliveryRoute {
     pub providers: Vec<String>,
     /// The platform of the device, for a push message.
     pub platform: Option<String>,
-    /// A provider has turned this send away before. A paused provider is probed with such a send if there is one, so
-    /// that the pause adds nothing to the history of other customers.
+    /// Whether a provider has temporarily rejected this send before. Such a send is preferred for probing whether a
+    /// paused provider has recovered, so that failed probes are not recorded in other customers' histories.
     pub was_turned_away: bool,
 }
 

@@ -94,7 +94,7 @@ pub struct ParseReasonCodeError {
 
 reason_codes! {
     // Checks of messages, in the order in which they run.
-    /// A kill switch is on for the cluster, the channel or the journey.
+    /// The cluster's kill switch is on, or any pause defers a support agent's reply. The message can expire meanwhile.
     KillSwitch = "kill_switch",
     /// A person paused the customer, the journey or the channel.
     Paused = "paused",
@@ -104,7 +104,7 @@ reason_codes! {
     ChannelRole = "channel_role",
     /// The customer was erased.
     Erased = "erased",
-    /// The channel is on the customer's suppression list.
+    /// The address is suppressed because of a bounce, a complaint or an operator's entry.
     SuppressionList = "suppression_list",
     /// The purpose is not consented to.
     Consent = "consent",
@@ -126,7 +126,7 @@ reason_codes! {
     Budget = "budget",
     /// The customer is being merged with another, whose consent and earlier messages count too.
     Merging = "merging",
-    /// A policy depends on a segment that has no membership until its score is fitted.
+    /// A policy depends on a segment that has no membership until the model of its score is trained.
     Rebuilding = "rebuilding",
     /// Waited longer than `max_defer`.
     MaxDefer = "max_defer",

@@ -1,7 +1,7 @@
 //! Outbound messages and their states. One message to one customer on one channel is also called a *send*.
 //!
-//! * A send is `deferred` while a check refuses it, and `released` into the outbox when all checks pass. It can move
-//!   between the two, or end as `dropped`, `cancelled` or `expired`.
+//! * A send is `deferred` while a check refuses it, and `released` into the outbox (the delivery queue) when all checks
+//!   pass. It can move between the two, or end as `dropped`, `cancelled` or `expired`.
 //! * It is `attempting` once it has a *permit*, which allows one delivery attempt.
 //! * It then becomes `accepted`, `failed`, `unknown`, `guard_false`, `render_error` or `dead`. An operator retries or
 //!   drops a dead send.
@@ -91,8 +91,8 @@ pub enum SendState {
     Released {
         /// When the send was released.
         at: Timestamp,
-        /// The epoch (the shard's period of leadership) of the release. In a later epoch, the send is treated as
-        /// attempting.
+        /// The epoch (the shard's period of leadership) of the release. In a later epoch, a merge of customers assumes
+        /// that the earlier leader may have begun an attempt.
         epoch: Epoch,
     },
     /// An attempt was permitted. The reservation is kept.
@@ -105,15 +105,15 @@ pub enum SendState {
         attempts: u32,
         /// The number of attempts known to have failed. If it equals `attempts`, nothing was delivered.
         refused: u32,
-        /// Set while a ticket, a kill switch, a pause or quiet hours defer further attempts. The send is not in the
-        /// outbox meanwhile.
+        /// Set while a suppression rule, a kill switch, a pause or quiet hours defer further attempts. The send is not
+        /// in the outbox meanwhile.
         hold: Option<AttemptDeferral>,
     },
     /// A provider accepted the send.
     Accepted {
         /// The instant at which caps count it.
         at: Timestamp,
-        /// The enrolment had already ended, or the send was already given up.
+        /// The journey run had already ended, or the send was already given up.
         after_exit: bool,
     },
     /// A provider rejected the send permanently. The reservation is freed.

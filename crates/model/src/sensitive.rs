@@ -1,7 +1,8 @@
 //! Event properties that only the recipient may see, such as a login code.
 //!
 //! They are taken out of an event before it is stored, and placeholders take their place. History, rules, explanations
-//! and exports therefore never have them. Only an enrolment keeps the values, until it ends.
+//! and exports therefore never have them. Only an enrolment (the journey run that the event starts) keeps the values,
+//! until it ends.
 
 use std::fmt;
 

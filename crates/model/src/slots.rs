@@ -6,8 +6,8 @@ use std::ops::Range;
 use crate::ids::{ShardId, Slot, WorkspaceId};
 use crate::text_id::CustomerId;
 
-/// The shards in the order of their slots. A split replaces one by two with new ids, and nothing joins them again, so
-/// the number of shards is also the table's version.
+/// The shards in the order of their slots. A split replaces one shard by two children with new ids, and shards are
+/// never merged, so the number of shards is also the table's version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SlotTable {
     starts: Vec<(Slot, ShardId)>,

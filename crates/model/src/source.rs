@@ -39,7 +39,10 @@ impl SourcePayload {
 
 impl fmt::Debug for SourcePayload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Payload").field("name", &self.name).field("body", &Masked(&self.body)).finish_non_exhaustive()
+        f.debug_struct("SourcePayload")
+            .field("name", &self.name)
+            .field("body", &Masked(&self.body))
+            .finish_non_exhaustive()
     }
 }
 
@@ -86,7 +89,7 @@ impl SkippedItem {
 
 impl fmt::Debug for SkippedItem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Leftover").field("kind", &self.kind).field("offset", &self.offset).finish_non_exhaustive()
+        f.debug_struct("SkippedItem").field("kind", &self.kind).field("offset", &self.offset).finish_non_exhaustive()
     }
 }
 
@@ -124,7 +127,8 @@ pub struct PartitionId {
 }
 
 impl PartitionId {
-    /// Returns the shard that keeps its offset in a new cluster. In a split, the offset goes to the first child.
+    /// Returns the shard that keeps its offset in a new cluster. When that shard is split, the offset goes to the first
+    /// of the two new shards.
     pub fn initial_shard(&self, shard_count: u32) -> ShardId {
         let first = xxh3_64(format!("{}/{}", self.source, self.topic).as_bytes()) >> 32;
         ShardId(u32::try_from((first + u64::from(self.number)) % u64::from(shard_count)).unwrap_or(0))
@@ -144,7 +148,7 @@ pub struct PartitionProgress {
     pub counts: SourceCounts,
     /// The most recent loss of unread records.
     pub loss: Option<RecordLoss>,
-    /// Identifies the topic that the offsets belong to; `None` until a record was seen, and before format 8.
+    /// Identifies the topic that the offsets belong to; `None` until a record was seen, and before data format 8.
     pub mark: Option<PartitionWatermark>,
 }
 
@@ -213,6 +217,6 @@ mod tests {
         };
         let mut samples = vec![item(SkippedItemKind::SetAside, 0)];
         SkippedItem::add_samples(&mut samples, (1..=20).map(|offset| item(SkippedItemKind::Unmatched, offset)));
-        assert_eq!(samples.iter().filter_map(|samples| samples.offset).collect::<Vec<_>>(), [0, 16, 17, 18, 19, 20]);
+        assert_eq!(samples.iter().filter_map(|sample| sample.offset).collect::<Vec<_>>(), [0, 16, 17, 18, 19, 20]);
     }
 }

@@ -256,7 +256,8 @@ impl SuppressionRecord {
             detail: detail.clone(),
         };
         if !is_active && statement.at.is_some() {
-            // A tie goes to the opt-out. For a subscription, the caller has already decided it.
+            // If a lift has the same time as an opt-out, the opt-out wins. Unsubscribes are excepted, because the
+            // caller has already resolved their ties.
             let is_tied = |existing: &SuppressionEntry| {
                 existing.is_active && existing.at == at && existing.cause != SuppressionCause::Unsubscribe
             };
@@ -335,7 +336,7 @@ impl SuppressionRecord {
         {
             Ok(index) => {
                 let existing = &mut self.entries[index];
-                // Providers give times in whole seconds.
+                // Providers give times in whole seconds, so such a time counts as newer than any in the same second.
                 let is_same_second =
                     entry.at.subsec_nanosecond() == 0 && entry.at.as_second() == existing.at.as_second();
                 let is_newer = entry.at >= existing.at || is_same_second;

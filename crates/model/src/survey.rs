@@ -44,7 +44,7 @@ impl SurveyQuestion {
 
 /// Returns the `message_id` of the event that answers the question in this message.
 pub fn answer_id(send: SendId) -> MessageId {
-    format!("{ANSWER_ID_PREFIX}{send}").parse().expect("it is short, and made of letters")
+    format!("{ANSWER_ID_PREFIX}{send}").parse().expect("the prefix and a send id form a valid message id")
 }
 
 /// Returns whether a message id is that of an answer.

@@ -141,7 +141,8 @@ mod tests {
         ) {
             let last = steps.last().unwrap().0;
             let at = |second| Timestamp::from_second(second).unwrap();
-            let (mut record, mut applied) = (None::<MemberRequest>, Vec::new());
+            let mut record = None::<MemberRequest>;
+            let mut applied = Vec::new();
             for (now, (wanted, delay, outcome)) in (0..).zip(steps.into_iter().chain([(last, 0, 0); 20])) {
                 if record.map_or(wanted.is_some(), |it| it.is_due(wanted, at(now))) {
                     let (response, arrives) = match outcome {

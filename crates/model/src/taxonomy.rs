@@ -12,7 +12,9 @@ use crate::profile::{ALL_TOPICS, Profile, Subscription};
 use crate::text_id::{ChannelId, PurposeId, TopicId};
 use crate::value::Value;
 
-/// The topics, purposes and channels of one version of the definitions.
+/// The topics, purposes and channels of one version of the published documents.
+///
+/// The change feed uses the `Debug` output as a fingerprint, so renaming a type or field in it looks like an edit.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Taxonomy {
     /// Subscription topics.
@@ -128,11 +130,12 @@ impl ChannelKind {
 
     /// Returns the id for a subscription to all topics on this type of channel, such as `*/email`.
     pub fn all_topics(self) -> TopicId {
-        TopicId::new(&format!("{ALL_TOPICS}/{}", self.suppression_kind().name())).expect("it is a valid id")
+        TopicId::new(&format!("{ALL_TOPICS}/{}", self.suppression_kind().name()))
+            .expect("the name of a channel type is short and printable")
     }
 
-    /// Returns the type under which the suppression list has its addresses. Calls share the entries of SMS, so that a
-    /// number's opt-outs also apply to a voice channel that is added later.
+    /// Returns the type under which the suppression list has its addresses. Voice calls share the entries of SMS, so
+    /// that a number's opt-outs also apply to a voice channel that is added later.
     #[must_use]
     pub fn suppression_kind(self) -> Self {
         match self {
@@ -160,7 +163,7 @@ impl Channel {
 
     /// Returns a stand-in for any channel of that type. No published channel has its id.
     pub fn placeholder(kind: ChannelKind) -> Self {
-        Self::new(ChannelId::new("*").expect("it is a valid id"), kind)
+        Self::new(ChannelId::new("*").expect("`*` is a valid channel id"), kind)
     }
 
     /// Returns the name of the trait that contains a customer's address on this channel, if any.

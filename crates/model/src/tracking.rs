@@ -57,7 +57,7 @@ impl ReportOrigin {
 
 impl std::fmt::Debug for ReportOrigin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Origin").field("is_machine", &self.is_machine).finish_non_exhaustive()
+        f.debug_struct("ReportOrigin").field("is_machine", &self.is_machine).finish_non_exhaustive()
     }
 }
 

@@ -165,12 +165,12 @@ impl Keyring {
             (_, None) => return Ok(Principal::Anonymous),
             (_, Some(hash)) => hash,
         };
-        let unknown = if request.keyring_age > COMPLETE_KEYRING_AGE_MAX {
+        let unknown_key_error = if request.keyring_age > COMPLETE_KEYRING_AGE_MAX {
             AccessError::StaleKeyring
         } else {
             AccessError::UnknownKey
         };
-        let (key, expires_at) = self.find(hash).ok_or(unknown)?;
+        let (key, expires_at) = self.find(hash).ok_or(unknown_key_error)?;
         if let Some(expires_at) = expires_at.filter(|expires_at| *expires_at <= request.now) {
             return Err(AccessError::Expired(key.name.clone(), expires_at));
         }
@@ -211,13 +211,13 @@ impl SsoUser {
 impl Principal {
     /// Returns whether the caller's roles allow a call. Callers without a key or a login are not limited by roles.
     pub fn is_authorised(&self, requirement: AccessRequirement) -> bool {
-        let own = match self {
+        let granted = match self {
             Self::Anonymous | Self::Socket => return true,
             Self::Key(key) => &key.roles,
             Self::Person(person) => &person.roles,
         };
         requirement.roles().is_empty()
-            || requirement.roles().iter().any(|needed| own.iter().any(|role| role.includes(*needed)))
+            || requirement.roles().iter().any(|needed| granted.iter().any(|role| role.includes(*needed)))
     }
 
     /// Describes the verified credential, which records and the audit log show next to the caller's self-reported name.

@@ -9,7 +9,8 @@ use crate::suppression::SUPPRESSIBLE_KINDS;
 use crate::taxonomy::ChannelKind;
 use crate::text_id::{PurposeId, TopicId};
 
-/// Appended to the source of an anonymous visitor's opt-in. Before data format 9, nothing else stores its basis.
+/// Appended to the source of an anonymous visitor's opt-in. Before data format 9, this suffix is the only record that
+/// its basis is [`StatementBasis::Visitor`].
 const VISITOR_SUFFIX: &str = "(as a visitor)";
 
 /// A preference with its time, source and basis.
@@ -24,7 +25,8 @@ pub enum Preference {
     Subscription(TopicId, Subscription),
 }
 
-/// How a statement was obtained, which determines whether an opt-in can reverse an opt-out.
+/// How a statement was obtained, which determines whether an opt-in can reverse an opt-out. It is stored in the field
+/// `authority`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum StatementBasis {
     /// Made by the recipient, support or a service at the time of its arrival. Such statements apply in arrival order.

@@ -1,4 +1,5 @@
-//! Determines which entries of the suppression list apply to a recipient. An entry is *lifted* when it is deactivated.
+//! Determines which entries of the suppression list (addresses that must not get messages) apply to a recipient. An
+//! entry is *lifted* when it is deactivated.
 //!
 //! Entries of the current address apply with their full scope. Entries that a former address had while it was the
 //! person's stop only optional messages (marketing, and service messages with a topic), until the person subscribes
@@ -25,8 +26,8 @@ pub struct RecipientSuppressions {
 }
 
 impl RecipientSuppressions {
-    /// The placeholder within a customer's decision, which must be replayable and so cannot read the list. A refusal by
-    /// the list reaches the customer later, as a recorded outcome.
+    /// The placeholder within a customer's decision, which must be replayable and so cannot read the list. If the list
+    /// refuses the message, that is recorded later as the outcome of the delivery attempt.
     pub const UNREAD: Self = Self { own: Vec::new(), former: Vec::new(), is_unread: true };
 
     /// Returns whether the address's opt-out from all topics can have been lifted since an instant.

@@ -57,8 +57,8 @@ impl TimestampMap {
 }
 
 impl From<EncodedFields> for TimestampMap {
-    fn from(packed: EncodedFields) -> Self {
-        Self(packed)
+    fn from(encoded: EncodedFields) -> Self {
+        Self(encoded)
     }
 }
 
@@ -66,15 +66,15 @@ impl From<EncodedFields> for TimestampMap {
 fn forget_oldest(times: &mut SmallMap<String, Timestamp>, is_removed: impl Fn(&str) -> bool) {
     let bytes = |name: &str| name.len() + TIMESTAMP_BYTES;
     let all = times.iter().filter(|(name, _)| is_removed(name));
-    let mut left: usize = all.clone().map(|(name, _)| bytes(name)).sum();
-    if left <= REMOVED_BYTES_MAX {
+    let mut remaining_bytes: usize = all.clone().map(|(name, _)| bytes(name)).sum();
+    if remaining_bytes <= REMOVED_BYTES_MAX {
         return;
     }
     let mut oldest: Vec<(Timestamp, String)> = all.map(|(name, at)| (*at, name.clone())).collect();
     oldest.sort_unstable();
     let surplus = oldest.into_iter().take_while(|(_, name)| {
-        let is_surplus = left > REMOVED_BYTES_MAX;
-        left -= bytes(name);
+        let is_surplus = remaining_bytes > REMOVED_BYTES_MAX;
+        remaining_bytes -= bytes(name);
         is_surplus
     });
     let surplus: BTreeSet<String> = surplus.map(|(_, name)| name).collect();

@@ -54,7 +54,8 @@ impl SignedLinks {
                 if length == 0 || [HIDDEN_TOKEN, TEST_TOKEN].contains(&&text[start..start + length]) {
                     continue;
                 }
-                // A quote that is wrapped early has the larger part of the token on its next line.
+                // An email client may wrap a quoted link. If the line breaks near the start of the token, most of the
+                // secret is on the next line, so hide that part too.
                 let next_line = text[start + length..].trim_start_matches(['=', '\r', '\n', '>', ' ']);
                 let rest = text.len() - next_line.len();
                 if length < TOKEN_CHARS_MIN && text[start + length..rest].contains('\n') {

@@ -11,7 +11,7 @@ use crate::text_id::{ChannelId, JourneyId, PurposeId, StepId, TemplateId, TopicI
 pub struct SendAttributes {
     /// The journey.
     pub journey: JourneyId,
-    /// The version of the documents under which the enrolment runs.
+    /// The version of the published journey and templates that created the send.
     pub version: DefinitionsVersion,
     /// The message step.
     pub step: StepId,

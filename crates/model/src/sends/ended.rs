@@ -46,10 +46,10 @@ impl EndedSends {
     pub fn from_parts(kinds: Vec<Arc<SendAttributes>>, bytes: &[u8]) -> Result<Self, MalformedDataError> {
         let mut input = ByteReader::new(bytes);
         let mut len = 0;
-        let mut before = None;
+        let mut previous_id = None;
         while !input.rest().is_empty() {
             let id = SendHeader::take(&mut input)?.decode(&kinds)?.id;
-            if before.replace(id) >= Some(id) {
+            if previous_id.replace(id) >= Some(id) {
                 return Err(MalformedDataError::InvalidText { reason: format!("send {id} is out of order") });
             }
             len += 1;
@@ -140,10 +140,10 @@ impl EndedSends {
         let Some(bytes) = self.encode(send) else { return false };
         let mut start = 0;
         let mut end = 0;
-        for (until, known) in self.headers() {
+        for (end_offset, known) in self.headers() {
             match known.id.cmp(&send.id) {
-                Ordering::Less => (start, end) = (until, until),
-                Ordering::Equal => end = until,
+                Ordering::Less => (start, end) = (end_offset, end_offset),
+                Ordering::Equal => end = end_offset,
                 Ordering::Greater => break,
             }
         }
@@ -185,9 +185,9 @@ impl EndedSends {
 
     /// Keeps only the sends for which `keep` returns true.
     pub(super) fn retain(&mut self, keep: impl FnMut(&OutboundMessage) -> bool) {
-        let left: Vec<OutboundMessage> = self.iter().filter(keep).collect();
-        if left.len() < self.len {
-            *self = Self::from_sorted(&left);
+        let kept: Vec<OutboundMessage> = self.iter().filter(keep).collect();
+        if kept.len() < self.len {
+            *self = Self::from_sorted(&kept);
         }
     }
 

@@ -81,10 +81,10 @@ fn sends_round_trip_in_every_state() {
     assert_eq!(sends.for_enrolment(EnrolmentId(1)).count(), of_enrolment.count());
 
     let (kinds, bytes) = sends.ended().parts();
-    assert_eq!(kinds.len(), 1, "all are of one kind");
+    assert_eq!(kinds.len(), 1, "all sends share their attributes");
     assert_eq!(&EndedSends::from_parts(kinds.to_vec(), bytes).unwrap(), sends.ended());
-    assert!(EndedSends::from_parts(Vec::new(), bytes).is_err(), "the kind is gone");
-    assert!(EndedSends::from_parts(kinds.to_vec(), &[bytes, bytes].concat()).is_err(), "each is there twice");
+    assert!(EndedSends::from_parts(Vec::new(), bytes).is_err(), "the attribute table is missing");
+    assert!(EndedSends::from_parts(kinds.to_vec(), &[bytes, bytes].concat()).is_err(), "duplicate ids are rejected");
 }
 
 #[test]

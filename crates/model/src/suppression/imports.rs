@@ -1,5 +1,5 @@
-//! Imports into the suppression list, and how they are undone. Each export of another product repeats old opt-outs, so
-//! a row without a time counts only once, whichever file contains it.
+//! Imports into the suppression list (addresses that must not get messages), and how they are undone. Each export of
+//! another product repeats old opt-outs, so a row without a time counts only once, whichever file contains it.
 
 use jiff::Timestamp;
 use xxhash_rust::xxh3::xxh3_64;

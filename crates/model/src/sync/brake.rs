@@ -1,5 +1,6 @@
-//! A safety brake for syncs, which keep an external list equal to a segment. If an edit of the documents would remove
-//! more than half of the list, the removals wait for an operator's confirmation.
+//! A safety brake for syncs, which keep an external list equal to a segment. If an edit of the published documents,
+//! such as the segment's rule, would remove more than half of the list, the removals wait for an operator's
+//! confirmation.
 
 /// The stored state of a sync's brake.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -73,12 +74,12 @@ mod tests {
         let mut review = |revision, size, removals, is_incomplete| {
             brake.review(revision, EditEffect { size, removals, is_incomplete })
         };
-        assert_eq!(review(1, 100, 100, false), Open, "customers may leave by themselves");
+        assert_eq!(review(1, 100, 100, false), Open, "removals without an edit are not blocked");
         assert_eq!(review(2, 100, 50, false), Open);
         assert_eq!(review(3, 100, 10, true), Waiting);
-        assert_eq!(review(3, 900, 51, false), Engaged, "the edit has also added members");
-        assert_eq!(review(3, 860, 11, true), Engaged, "opt-outs do not release the others");
-        assert_eq!(review(2, 860, 11, true), Waiting, "the edit was taken back");
+        assert_eq!(review(3, 900, 51, false), Engaged, "additions do not dilute the removals");
+        assert_eq!(review(3, 860, 11, true), Engaged, "fewer removals do not release the brake");
+        assert_eq!(review(2, 860, 11, true), Waiting, "a reverted edit is reviewed too");
         assert_eq!(review(2, 60, 0, false), Open);
     }
 }

@@ -1,7 +1,8 @@
 //! Links customers to their *keys*, such as email addresses, on an external list that a sync keeps equal to a segment.
 //!
-//! The change feed names customers, but a provider knows only keys. This record determines which key to remove for a
-//! customer who has changed or no longer exists, and whether that removal may be delayed.
+//! The change feed (the stream of changes to customers) names customers, but a provider knows only keys. This record
+//! determines which key to remove for a customer who has changed or no longer exists, and whether that removal may be
+//! delayed.
 
 use jiff::Timestamp;
 

@@ -111,7 +111,7 @@ impl EncodedFields {
     pub fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let bytes = input.rest();
         let weight = Self::skip(input)?;
-        Ok(Self::of_bytes(&bytes[..weight]))
+        Ok(Self::from_validated(&bytes[..weight]))
     }
 
     /// Validates and skips an encoded object. Returns its [size](Self::weight).
@@ -122,7 +122,7 @@ impl EncodedFields {
         Ok(if count == 0 { 0 } else { len - input.rest().len() })
     }
 
-    fn of_bytes(bytes: &[u8]) -> Self {
+    fn from_validated(bytes: &[u8]) -> Self {
         Self((!bytes.is_empty()).then(|| bytes.into()))
     }
 
@@ -336,7 +336,7 @@ impl FieldsEncoder {
 
     /// Returns the encoded object. All fields must have been written.
     pub fn finish(&self) -> EncodedFields {
-        EncodedFields::of_bytes(&self.0)
+        EncodedFields::from_validated(&self.0)
     }
 }
 

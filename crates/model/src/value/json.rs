@@ -27,10 +27,10 @@ pub fn read_json(json: &[u8]) -> serde_json::Result<Vec<Value>> {
     // The syntax is checked first, so that no memory is reserved for commas without values.
     let count = text.into_iter::<IgnoredAny>().try_fold(0, |count, value| value.map(|_| count + 1))?;
     let mut values = Vec::with_capacity(count);
-    let mut reader = ValueVisitor { opened: 0, lengths: long_containers(json) };
+    let mut visitor = ValueVisitor { opened: 0, lengths: long_containers(json) };
     text = serde_json::Deserializer::from_slice(json);
     for _ in 0..count {
-        values.push(reader.deserialize(&mut text)?);
+        values.push(visitor.deserialize(&mut text)?);
     }
     Ok(values)
 }
