@@ -1,6 +1,7 @@
 //! The read-only inputs of a governance decision. The caller passes all of them in, which keeps this crate pure.
 //!
-//! A *send* is one message to one customer on one channel.
+//! A *send* is one message to one customer on one channel. *Documents* are the journeys, policies and other definitions
+//! that users publish.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +32,7 @@ pub struct PolicyContext<'a> {
     pub history: &'a dyn RuleHistory,
     /// The segments the customer is in, and since when.
     pub segments: &'a BTreeMap<SegmentId, Timestamp>,
-    /// The segments whose rules could not be evaluated, so that the customer's membership is unknown.
+    /// The segments whose rules could not be evaluated, so the customer's membership is unknown.
     pub undecided: &'a [SegmentId],
     /// The journeys the customer is in.
     pub live_journeys: &'a BTreeSet<JourneyId>,
@@ -39,12 +40,12 @@ pub struct PolicyContext<'a> {
     pub taxonomy: &'a Taxonomy,
     /// The latest published policies. They apply at once, even to sends of older versions of a journey.
     pub policies: &'a Policies,
-    /// The sequence number and parameters of the model of when and on which channels customers interact. `None` until
-    /// one is trained.
+    /// The sequence number and learned parameters of the engagement model, which predicts when and on which channels
+    /// customers interact. `None` until one is trained.
     pub engagement: Option<(u32, &'a EngagementFit)>,
     /// Looks up message steps in the versions of the documents that are in use.
     pub messages: &'a dyn MessageLookup,
-    /// Returns the addresses and trust that a live enrolment inherited from its event.
+    /// Returns the addresses and trust that an active enrolment (a run through a journey) inherited from its event.
     pub provenance: &'a dyn Fn(EnrolmentId) -> Provenance,
     /// The providers of each channel, with the platforms that they reach and their support for idempotency keys.
     pub capabilities: &'a Capabilities,
@@ -62,7 +63,7 @@ pub struct PolicyContext<'a> {
     pub cluster: ClusterId,
     /// The shard's current period under one leader.
     pub epoch: Epoch,
-    /// The time of the decision, on the clock of rules and timers.
+    /// The time of the decision, on the cluster's logical clock, which tests can advance.
     pub at: Timestamp,
 }
 

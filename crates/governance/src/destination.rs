@@ -142,8 +142,8 @@ fn canonical_email(raw: &str) -> Option<String> {
 fn phone_destination(kind: ChannelKind, raw: &str, country: impl FnOnce() -> Option<Id>) -> Option<DestinationAddress> {
     let number = without_extension(raw);
     let stored = LookupAddress::new(AddressKind::Phone, number)?.as_str().to_owned();
-    let lead = &number[number.find(|letter: char| letter == '+' || letter.is_ascii_digit())?..];
-    let has_code = lead.starts_with('+') || lead.starts_with("00");
+    let dialled = &number[number.find(|letter: char| letter == '+' || letter.is_ascii_digit())?..];
+    let has_code = dialled.starts_with('+') || dialled.starts_with("00");
     let complete =
         if has_code { Some(without_trunk_prefix(&stored)) } else { with_country_code(number, &stored, country()) };
     let Some(digits) = complete else {

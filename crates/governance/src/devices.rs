@@ -1,8 +1,9 @@
 //! Chooses the devices that a push message goes to.
 //!
 //! A message with `devices: latest` picks the most recently seen device again for each attempt. A message with
-//! `devices: all` becomes one *send* (unit of delivery) for each device when it is released to the outbox, so that each
-//! has its own provider, attempts and idempotency key. Frequency caps and gaps count those sends as one message.
+//! `devices: all` becomes one *send* (unit of delivery) for each device when it is released to the outbox (the delivery
+//! queue), so that each has its own provider, attempts and idempotency key. Such a send is *bound* to its device by the
+//! token's hash in `went_to`. Frequency caps and minimum gaps count those sends as one message.
 
 use std::cmp::Reverse;
 
@@ -24,9 +25,10 @@ pub fn target_device<'w>(
     context: &PolicyContext<'w>,
 ) -> Option<(&'w str, &'w Device)> {
     let latest = || reachable_devices(send, context).first().copied();
-    let Some(bound) = send.went_to.filter(|_| targets_all_devices(send, ledger, context)) else { return latest() };
-    let own = registered_devices(send, context).into_iter().find(|(token, _)| AddressHash::new(token) == bound);
-    own.or_else(|| latest().filter(|_| !ledger.sibling_sends(send).any(|other| other.may_arrive())))
+    let Some(bound_hash) = send.went_to.filter(|_| targets_all_devices(send, ledger, context)) else { return latest() };
+    let bound_device =
+        registered_devices(send, context).into_iter().find(|(token, _)| AddressHash::new(token) == bound_hash);
+    bound_device.or_else(|| latest().filter(|_| !ledger.sibling_sends(send).any(|other| other.may_arrive())))
 }
 
 /// Returns whether the send is bound to a device that was removed, and cannot fall back to another.
@@ -112,12 +114,12 @@ fn registered_devices<'w>(send: &OutboundMessage, context: &PolicyContext<'w>) -
     if !is_push(send, context) {
         return Vec::new();
     }
-    let is_barred = |token: &str| {
+    let is_blocked = |token: &str| {
         let mut on_channel = context.profile.barred.iter().filter(|barred| barred.channel == send.kind.channel);
         on_channel.any(|barred| barred.address == AddressHash::new(token))
     };
     let devices = context.profile.devices.iter().map(|(token, device)| (token.as_str(), device));
-    let mut devices: Vec<_> = devices.filter(|(token, _)| !is_barred(token)).collect();
+    let mut devices: Vec<_> = devices.filter(|(token, _)| !is_blocked(token)).collect();
     devices.sort_by_key(|(token, device)| Reverse((device.seen_at, *token)));
     devices
 }

@@ -18,18 +18,19 @@ pub fn local_hours(ledger: &SendLedger, zone: &TimeZone) -> Vec<usize> {
 /// Returns the channel of each message sent up to `sent_by`, and whether the customer has interacted with it, oldest
 /// first. A message to several devices counts once.
 pub fn by_message(ledger: &SendLedger, sent_by: Timestamp) -> Vec<(ChannelId, bool)> {
-    let mut all = Vec::new();
+    let mut messages = Vec::new();
     for send in ledger.sends().iter().filter(|send| send.kind.is_to_customer()) {
         let Some(sent) = send.counted_at().filter(|sent| *sent <= sent_by) else { continue };
+        // The send with the lowest id represents a message to several devices.
         let others: Vec<_> = ledger.sibling_sends(&send).filter(|other| other.counted_at().is_some()).collect();
         if others.iter().all(|other| send.id < other.id) {
             let has_interacted =
                 others.iter().chain([&send]).any(|one| one.engagement.get().first_reaction_at().is_some());
-            all.push((sent, send.kind.channel.clone(), has_interacted));
+            messages.push((sent, send.kind.channel.clone(), has_interacted));
         }
     }
-    all.sort_unstable();
-    all.into_iter().map(|(_, channel, has_interacted)| (channel, has_interacted)).collect()
+    messages.sort_unstable();
+    messages.into_iter().map(|(_, channel, has_interacted)| (channel, has_interacted)).collect()
 }
 
 /// Returns the hour of the day (0 to 23) in `zone`.

@@ -2,7 +2,8 @@
 //!
 //! A *send* is one message to one customer on one channel. It is *pending* until it reaches a *final* state, such as
 //! accepted or dropped. An operator can *resend* an accepted message or *retry* a failed one, and either creates a new
-//! send.
+//! send. An *enrolment* is one run through a journey, and a *dead letter* is a send whose automatic retries are
+//! exhausted.
 
 mod contents;
 
@@ -26,9 +27,9 @@ pub struct SendLedger {
     cooldowns: BTreeMap<PolicyId, Cooldown>,
     /// The resends, retries and overdue sends (see [`Self::is_overdue`]).
     detached: BTreeMap<SendId, DetachedSend>,
-    /// The sends that the statistics count as having an unknown outcome, and the time under which each is counted. This
-    /// cannot be derived from a send's state: earlier data formats counted such a send as sent, and a dead letter that
-    /// an operator has dropped may still have been delivered.
+    /// The sends that the statistics count as having an unknown outcome, and the time whose statistics include each.
+    /// This cannot be derived from a send's state: earlier data formats counted such a send as sent, and a dead letter
+    /// that an operator has dropped may still have been delivered.
     unknown: BTreeMap<SendId, Timestamp>,
     contents: SendContents,
 }
@@ -55,7 +56,7 @@ pub enum Cooldown {
 }
 
 impl SendLedger {
-    /// The maximum number of pending sends of one customer. A message above it is refused with the reason
+    /// The maximum number of pending sends of one customer. A further message is refused with the reason
     /// `pending_sends`.
     ///
     /// Only sends of the new message's category and of more urgent ones count, so deferred marketing messages never
@@ -148,8 +149,8 @@ impl SendLedger {
         self.detached.get(&send).is_some_and(|entry| entry.origin != send)
     }
 
-    /// Returns whether the send is detached without being a resend or a retry. Typically it was due during the catch-up
-    /// after a restore, and its enrolment has continued as if it had been sent then.
+    /// Returns whether the send is detached without being a resend or a retry. Typically it came due while a cluster
+    /// was catching up after a restore from a backup, and its enrolment has continued as if it had been sent then.
     pub fn is_overdue(&self, send: SendId) -> bool {
         self.detached.get(&send).is_some_and(|entry| entry.origin == send)
     }
@@ -157,6 +158,7 @@ impl SendLedger {
     /// Returns whether the send repeats an accepted message. Unlike a retry, a resend is exempt from frequency caps and
     /// gaps.
     pub fn is_resend(&self, send: SendId) -> bool {
+        // The id of a retry is derived from its origin's id alone, which distinguishes it from a resend.
         self.detached.get(&send).is_some_and(|entry| entry.origin != send && entry.origin.retry() != send)
     }
 
@@ -215,6 +217,7 @@ impl SendLedger {
             self.add_to_inbox(*send, message.clone());
         }
         for (policy, theirs) in &other.cooldowns {
+            // Keep the state that blocks messages for longer.
             let ours = self.cooldowns.entry(policy.clone()).or_insert(*theirs);
             match (*ours, *theirs) {
                 (Cooldown::RuleFalseSince(older), Cooldown::RuleFalseSince(newer)) if older < newer => *ours = *theirs,

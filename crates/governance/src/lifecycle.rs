@@ -1,7 +1,7 @@
 //! The state transitions of a send (one message to one customer on one channel), one file for each.
 //!
-//! A send starts as *deferred*. [`decide`] *releases* it to the outbox once it passes the pipeline of policy checks.
-//! [`permit`] allows each delivery attempt, and [`settle`] records the attempt's outcome.
+//! A send starts as *deferred*. [`decide`] *releases* it to the outbox (the delivery queue) once it passes the pipeline
+//! of policy checks. [`permit`] allows each delivery attempt, and [`settle`] records the attempt's outcome.
 //!
 //! Only [`decide`] weighs sends against each other. The other functions move one send to its next state. If they defer
 //! it, the next [`decide`] runs the whole pipeline for it again.
@@ -13,7 +13,7 @@ mod cancel;
 mod dead_letter;
 mod decide;
 mod end;
-mod expiry;
+pub(crate) mod expiry;
 mod overdue;
 mod permit;
 mod report;
@@ -27,7 +27,6 @@ pub use attempt::{AttemptId, AttemptOutcome, ProviderReply};
 pub use cancel::{cancel, cancel_visit, cancel_where, detach_transactional};
 pub use dead_letter::{drop_dead, retry_dead};
 pub use decide::{RoundResult, decide};
-pub(crate) use expiry::deadline as expires;
 pub use expiry::{expires_at, permit_deadline};
 pub use overdue::resolve_overdue;
 pub use permit::{PermitDecision, PermitVerdict, StepValues, permit};

@@ -13,8 +13,8 @@
 //! | 8 | `quiet_hours` | `quiet_hours` |
 //! | 9, 10 | `caps`, `arbitration` | `frequency_cap`, `charter`, priorities |
 //!
-//! In stage 11, [`decide`](crate::decide) releases the send to the outbox. Stage 12 is the [`permit`](crate::permit)
-//! before each delivery attempt, which repeats stages 1, 3–5 and 8.
+//! In stage 11, [`decide`](crate::decide) releases the send to the outbox (the delivery queue). Stage 12 is the
+//! [`permit`](crate::permit) before each delivery attempt, which repeats stages 1, 3–5 and 8.
 
 pub(crate) mod affinity;
 mod arbitration;

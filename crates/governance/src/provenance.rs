@@ -1,8 +1,9 @@
 //! What an enrolment (one customer's run through a journey) inherits from the event that started it: addresses, how far
 //! the event is trusted, and when the recipient acted.
 //!
-//! This is stored in one context field of the enrolment's own copy of the event, so it survives merges, retries and
-//! older nodes. Every journey entry overwrites the field, so the event's sender cannot forge it.
+//! This is stored in one context field of the enrolment's own copy of the event, so it survives merges of customers and
+//! retries, and nodes of an older release preserve it. Every journey entry overwrites the field, so the event's sender
+//! cannot forge it.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -65,7 +66,8 @@ impl Provenance {
                 ("sensitive", Value::Map(values)) => provenance.sensitive = SensitiveValues(values),
                 ("traits", Value::Map(traits)) => provenance.traits = traits,
                 ("visitor", Value::String(id)) => {
-                    provenance.trust = id.parse().map_or(EventTrust::Browser, EventTrust::Guest)
+                    // `Browser` is stored as an empty string, which is not a valid id.
+                    provenance.trust = id.parse().map_or(EventTrust::Browser, EventTrust::Guest);
                 }
                 ("unsigned", Value::List(names)) => {
                     provenance.unsigned = names.iter().filter_map(Value::as_str).map(str::to_owned).collect();

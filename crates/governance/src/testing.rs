@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! message promo priority=50 channels=email
-//! 2024-03-01T10:00Z ask promo
+//! 2024-03-01T10:00Z request promo
 //!   promo/email released +outbox
 //! 2024-03-01T10:01Z permit promo
 //!   granted 1
@@ -41,7 +41,7 @@ pub(crate) fn check_scenario(text: &str) {
         .collect();
     let actual = actual.join("\n");
     let expected = expected.join("\n");
-    assert!(actual == expected, "\nplayed:\n{actual}\n\nexpected:\n{expected}\n");
+    assert!(actual == expected, "\nactual:\n{actual}\n\nexpected:\n{expected}\n");
 }
 
 /// Returns the indentation that all non-empty lines share.

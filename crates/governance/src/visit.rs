@@ -1,5 +1,5 @@
-//! Summarises one *visit* of an enrolment to a message step, so that the journey knows whether it can continue. A visit
-//! can create several *sends*, one for each channel or device.
+//! Summarises one *visit* of an enrolment (a customer's run through a journey) to a message step, so that the journey
+//! knows whether it can continue. A visit can create several *sends*, one for each channel or device.
 
 use baton_model::ids::{EnrolmentId, Visit};
 use baton_model::reason::{Reason, ReasonCode};
@@ -12,7 +12,8 @@ use crate::ledger::SendLedger;
 /// The combined status of the sends of one visit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VisitStatus {
-    /// A send is deferred, queued, being attempted or a dead letter. The enrolment is woken when that send ends.
+    /// A send is deferred, queued, being attempted or out of retries and waiting for an operator. The enrolment is
+    /// woken when that send ends.
     Waiting,
     /// Every send has ended, and at least one was accepted by a provider or has an unknown outcome.
     Accepted {
@@ -44,11 +45,11 @@ pub fn visit_status(ledger: &SendLedger, enrolment: EnrolmentId, step: &StepId, 
             | SendState::Dead { .. } => return VisitStatus::Waiting,
             SendState::Accepted { at, .. } | SendState::Unknown { at, .. } => accepted = accepted.max(Some(*at)),
             SendState::Failed { at, reason } | SendState::RenderError { at, reason } => {
-                failed.record(&send, *at, reason)
+                failed.record(&send, *at, reason);
             }
             SendState::Expired { at } => failed.record(&send, *at, &Reason::new(ReasonCode::MaxDefer, "")),
             SendState::Dropped { at, reason } if reason.code == ReasonCode::Operator => {
-                failed.record(&send, *at, reason)
+                failed.record(&send, *at, reason);
             }
             SendState::Dropped { at, reason } | SendState::Cancelled { at, reason } => {
                 not_sent.record(&send, *at, reason);

@@ -41,6 +41,7 @@ impl SendContents {
         self.items.values().map(EncodedFields::weight).sum::<usize>() + self.inbox_bytes()
     }
 
+    /// Returns the size of the inbox. `weight` is a message's approximate size in bytes.
     fn inbox_bytes(&self) -> usize {
         self.inbox.values().map(InboxMessage::weight).sum()
     }
@@ -82,7 +83,8 @@ impl SendLedger {
         inbox
     }
 
-    /// Returns the send's reserved position, or else one derived from when it was accepted.
+    /// Returns the send's reserved position, or else one derived from when it was accepted (`counted_at`) or, failing
+    /// that, created.
     fn inbox_position(&self, id: SendId) -> Option<InboxPosition> {
         let from_acceptance = || {
             let send = self.get(id)?;
@@ -107,13 +109,16 @@ impl SendLedger {
 
     /// Adds a message to the inbox, and evicts others to stay within the limits.
     pub(crate) fn add_to_inbox(&mut self, send: SendId, message: InboxMessage) {
-        let now = self.contents.positions.get(&send).map(|position| position.released_at).unwrap_or_default();
+        // Other messages count as expired if they were at this one's release. Without a reserved position, the time
+        // defaults to 1970, so none has expired and the oldest is evicted.
+        let released_at = self.contents.positions.get(&send).map(|position| position.released_at).unwrap_or_default();
         while self.contents.inbox.len() >= INBOX_MESSAGES_MAX
             || self.contents.inbox_bytes() + message.weight() > INBOX_BYTES_MAX
         {
-            let rank = |id: &SendId| self.inbox_position(*id).map(|position| (position.is_shown(now), position));
-            let Some(first) = self.contents.inbox.keys().copied().min_by_key(rank) else { break };
-            self.dismiss(first);
+            let rank =
+                |id: &SendId| self.inbox_position(*id).map(|position| (position.is_shown(released_at), position));
+            let Some(evicted) = self.contents.inbox.keys().copied().min_by_key(rank) else { break };
+            self.dismiss(evicted);
         }
         self.contents.inbox.insert(send, message);
     }

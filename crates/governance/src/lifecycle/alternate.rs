@@ -72,7 +72,7 @@ pub(super) fn next_channel_send(
     };
     let provenance = context.provenance_for(send, ledger);
     let channel = ranked_channels(message, &provenance, ledger, context).into_iter().find(|channel| !tried(channel))?;
-    // An opt-out that applies to all channels is recorded once.
+    // If the opt-out also covers the next channel, stop here, so that the refusal is not recorded for every channel.
     if is_forbidden(reason) && !permits(message, channel, &provenance, context) {
         return None;
     }

@@ -15,8 +15,8 @@ use baton_model::value::EncodedFields;
 pub struct AttemptId {
     /// The epoch (the shard's period under one leader) in which the attempt was permitted.
     pub epoch: Epoch,
-    /// The number of permits granted, including this one. It is 0 while the message's catalog items are fetched, which
-    /// needs no permit.
+    /// The number of permits granted, including this one. It is 0 for a fetch of the message's catalog items ahead of
+    /// the first permit.
     pub number: u32,
     /// The number of earlier attempts that are known to have failed.
     pub failed: u32,
@@ -30,6 +30,7 @@ impl AttemptId {
             _ if outcome.is_accepted() => !matches!(state, SendState::Accepted { .. }),
             SendState::Released { .. } | SendState::Attempting { attempts: 0, .. } if self.number == 0 => true,
             SendState::Attempting { epoch, attempts, refused, .. } => {
+                // The state's `refused` counts every known failure, temporary or permanent.
                 (*epoch, *attempts, *refused) == (self.epoch, self.number, self.failed)
             }
             _ => false,
@@ -45,7 +46,8 @@ pub struct ProviderReply {
     pub provider: String,
     /// The response as one line of bounded length. Empty if there was none.
     pub response: String,
-    /// The parts of an SMS after the first, if its channel charges for them. They are counted, but not stored.
+    /// The number of parts of an SMS beyond the first, if its channel charges per part. It is used for the cost
+    /// statistics, and is not stored with the attempt.
     pub extra_parts: u32,
 }
 
@@ -58,7 +60,8 @@ pub enum AttemptOutcome {
     Responded(EncodedFields),
     /// The message was rendered for the customer's in-app inbox, with this content.
     StoredInInbox(InboxMessage),
-    /// These template variables were fetched from catalogs. The permit is returned, and the next permit includes them.
+    /// These template variables were fetched from catalogs. If the fetch had a permit, that is returned. The next
+    /// permit includes the variables.
     ItemsFetched(EncodedFields),
     /// A provider rejected the message permanently. No other provider is tried.
     Refused(Reason),
@@ -96,7 +99,7 @@ impl AttemptOutcome {
         matches!(self, Self::NotAttempted(_) | Self::ItemsFetched(_))
     }
 
-    /// Returns the outcome's name in the API.
+    /// Returns the outcome's name in the API, which calls a permanent refusal `failed` and a temporary failure `retry`.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Accepted | Self::StoredInInbox(_) => "accepted",

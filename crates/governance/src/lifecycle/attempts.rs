@@ -51,8 +51,8 @@ impl AttemptState {
     }
 }
 
-/// Returns the attempts of a send in the `Attempting` state, or else `None`. A send that is only `Released` has no
-/// attempt in flight, because each permit is stored before its attempt begins.
+/// Returns the attempts of a send in the `Attempting` state, or else `None`. A send that is only `Released` (queued for
+/// delivery) has no attempt in flight, because each permit is stored before its attempt begins.
 pub(crate) fn current(send: &OutboundMessage) -> Option<AttemptState> {
     match &send.state {
         SendState::Attempting { since, epoch, attempts, refused, hold } => Some(AttemptState {
@@ -71,8 +71,8 @@ pub(crate) fn current(send: &OutboundMessage) -> Option<AttemptState> {
 pub(crate) enum RepeatPolicy {
     /// Attempts are repeated until one is accepted.
     Always,
-    /// Only if all attempts so far are known to have failed. A provider has no idempotency keys, or the key has
-    /// expired, so it could deliver the message twice.
+    /// Only if all attempts so far are known to have failed. This applies if a provider has no idempotency keys or the
+    /// key has expired, because it could then deliver the message twice.
     OnlyAfterFailure,
     /// The channel is declared `at_most_once`.
     Never,

@@ -1,7 +1,7 @@
 //! Cancels pending sends, usually because their enrolment (the customer's run through a journey) has ended.
 //!
-//! A *send* is one message to one customer on one channel. An *overdue* send was due during the catch-up after a
-//! restore, and its enrolment continued without waiting for it.
+//! A *send* is one message to one customer on one channel. An *overdue* send came due while the cluster was catching up
+//! after a restore from a backup, and its enrolment continued without waiting for it.
 
 use std::sync::Arc;
 
@@ -25,7 +25,8 @@ pub fn cancel(
     ledger: &mut Arc<SendLedger>,
     context: &PolicyContext<'_>,
 ) -> Vec<SendDecision> {
-    // The enrolment has counted its overdue sends as sent, so completing the journey does not cancel them.
+    // The enrolment has counted its overdue sends as sent, so they survive if it completes the journey or exceeds its
+    // evaluation budget.
     let before = Arc::clone(ledger);
     let survives = |send: &OutboundMessage| {
         matches!(reason.code, ReasonCode::Completed | ReasonCode::StepBudget) && before.is_overdue(send.id)
@@ -36,10 +37,11 @@ pub fn cancel(
 /// Marks an enrolment's pending transactional sends as overdue, so that they survive when it ends for exceeding its
 /// evaluation budget.
 pub fn detach_transactional(enrolment: EnrolmentId, enrolment_data: &EnrolmentData, ledger: &mut Arc<SendLedger>) {
-    let own = ledger.pending().filter(|send| send.enrolment == enrolment && !ledger.detached().contains_key(&send.id));
-    let kept: Vec<OutboundMessage> =
-        own.filter(|send| send.kind.category == Category::Transactional).cloned().collect();
-    for send in kept {
+    let attached =
+        ledger.pending().filter(|send| send.enrolment == enrolment && !ledger.detached().contains_key(&send.id));
+    let transactional: Vec<OutboundMessage> =
+        attached.filter(|send| send.kind.category == Category::Transactional).cloned().collect();
+    for send in transactional {
         let detached = DetachedSend { origin: send.id, enrolment_data: Some(enrolment_data.clone()) };
         Arc::make_mut(ledger).put_detached(send, detached);
     }

@@ -1,8 +1,8 @@
 //! Decides about a customer's new message requests (intents) and pending sends, highest priority first.
 //!
-//! A *send* is one message to one customer on one channel. While it is in the outbox, it holds a *reservation* under
-//! the frequency caps. A send of higher priority can *displace* it by taking that reservation. One round has three
-//! parts:
+//! A *send* is one message to one customer on one channel. While it is in the outbox (the delivery queue), it holds a
+//! *reservation* under the frequency caps. A send of higher priority can *displace* it by taking that reservation. One
+//! call of [`decide`], a *round*, has three parts:
 //!
 //! * Sends in the outbox are rechecked for pauses, reachability, permission and suppression rules. A send that fails
 //!   loses its reservation, has its attempts suspended, or ends.
@@ -42,8 +42,8 @@ use crate::send_decision::SendDecision;
 pub struct RoundResult {
     /// One decision for each change to a send, and for each intent that produced no send.
     pub decisions: Vec<SendDecision>,
-    /// The policies under trial that blocked a message, or would have if the trial did not waive them for this
-    /// customer.
+    /// The policies under trial that blocked a message, or would have if they were not waived for this customer. A
+    /// *trial* waives a policy for some customers, to measure its effect.
     pub triggered_trials: BTreeSet<PolicyId>,
 }
 
@@ -128,6 +128,7 @@ impl DecisionRound<'_, '_> {
             self.record_no_send(intent, reason, Vec::new());
             return;
         };
+        // Only messages that are at least as urgent count towards the limit on pending sends.
         let counts = |category: &Category| *category >= message.category;
         // A message to several devices counts once.
         let is_first = |send: &&OutboundMessage| {
@@ -140,6 +141,7 @@ impl DecisionRound<'_, '_> {
             ChannelStrategy::FirstReachable | ChannelStrategy::Preferred | ChannelStrategy::Affinity => {
                 let provenance = (self.context.provenance)(intent.enrolment);
                 let first = ranked_channels(&message, &provenance, self.ledger, self.context).first().copied();
+                // If no channel is reachable, use the first, so that the pipeline reports why.
                 first.or(message.channels.first()).into_iter().collect::<Vec<_>>()
             }
         };

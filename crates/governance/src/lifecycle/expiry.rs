@@ -21,8 +21,8 @@ pub fn expires_at(send: &OutboundMessage, context: &PolicyContext<'_>) -> Option
     Some(deadline(send, &message, context))
 }
 
-/// Returns the last instant at which a send in the outbox can get a permit for an attempt. Returns `None` if it is not
-/// in the outbox, or its attempt must not be repeated.
+/// Returns the last instant at which a send in the outbox (the delivery queue) may begin an attempt. Returns `None` if
+/// it is not in the outbox, or its attempt must not be repeated.
 pub fn permit_deadline(send: &OutboundMessage, context: &PolicyContext<'_>) -> Option<Timestamp> {
     let in_outbox = matches!(send.state, SendState::Released { .. } | SendState::Attempting { hold: None, .. });
     let may_attempt =

@@ -1,5 +1,5 @@
-//! Handles *overdue* sends. A cluster that was restored from a backup catches up on the time since then, and reaches
-//! messages that the lost cluster would already have attempted.
+//! Handles *overdue* sends (outbound messages). A cluster that was restored from a backup catches up on the time since
+//! then, and reaches messages that the lost cluster would already have attempted.
 
 use std::sync::Arc;
 
@@ -18,7 +18,8 @@ use crate::send_decision::SendDecision;
 /// Runs the checks that precede an attempt, so that a send which would have been refused at the time is refused.
 ///
 /// If the send passes and `should_drop` is set, it ends as unknown, because the lost cluster has probably delivered it.
-/// Otherwise it stays in the outbox, to be rendered from `enrolment_data`, and there is no decision to return.
+/// Otherwise it stays in the outbox (the delivery queue), to be rendered from `enrolment_data`, and there is no
+/// decision to return.
 pub fn resolve_overdue(
     id: SendId,
     should_drop: bool,
@@ -28,6 +29,7 @@ pub fn resolve_overdue(
     budget: &mut DecisionBudget,
 ) -> Option<SendDecision> {
     let send = ledger.get(id)?;
+    // Check a copy of the ledger, because a granted permit would count as an attempt.
     let mut checked = Arc::clone(ledger);
     let values = StepValues { context: enrolment_data.as_ref().map(EnrolmentData::context), ..StepValues::default() };
     let permit = permit(id, values, &mut checked, context, budget);

@@ -1,5 +1,6 @@
 //! Grants or refuses the *permit* that the shard needs before each attempt to deliver a send (one message to one
-//! customer on one channel). This is the last stage of the pipeline of policy checks.
+//! customer on one channel). This is the last stage of the pipeline of policy checks. The *outbox* is the queue of
+//! sends that wait for an attempt.
 
 use std::sync::Arc;
 
@@ -38,8 +39,8 @@ pub enum PermitVerdict {
     Granted {
         /// The attempt that is permitted.
         attempt: AttemptId,
-        /// Whether the decision must be durable before the attempt begins, because the message is delivered at most
-        /// once.
+        /// Whether the message is delivered at most once, so that the attempt must not be repeated under this permit.
+        /// Despite the name, every permit is recorded before its attempt begins.
         record_first: bool,
     },
     /// The attempt is not allowed. If the send is only deferred, a later decision puts it back into the outbox.
@@ -53,7 +54,7 @@ pub enum PermitVerdict {
     Gone,
 }
 
-/// The values of the send's enrolment and step that the checks of a permit read.
+/// The values of the send's enrolment (its run through the journey) and step that the checks of a permit read.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StepValues<'a> {
     /// The enrolment's `context`, for the step's guard rule.
@@ -160,8 +161,8 @@ fn evaluate_guard(
     checks: &mut Vec<CheckRecord>,
 ) -> bool {
     let scope = RuleScope { event: None, context: values.context, vars: values.vars, at: candidate.context.at };
-    let document = RuleOwner::journey(candidate.send.kind.journey.as_str(), candidate.send.kind.category);
-    let explain = budget.explain(document, guard, &candidate.context.facts(candidate.ledger), &scope);
+    let owner = RuleOwner::journey(candidate.send.kind.journey.as_str(), candidate.send.kind.category);
+    let explain = budget.explain(owner, guard, &candidate.context.facts(candidate.ledger), &scope);
     let passed = explain.value;
     checks.push(CheckRecord { name: "guard".into(), passed, detail: String::new(), explain: Some(explain) });
     passed
@@ -217,9 +218,9 @@ fn state_after_denial(
         }
         Denial::NotRepeatable => {
             let reason = Reason::new(ReasonCode::Provider, "attempts on this channel are never retried");
-            let in_doubt = attempts.is_some_and(|attempts| attempts.may_have_delivered());
+            let may_have_delivered = attempts.is_some_and(|attempts| attempts.may_have_delivered());
             let failed = SendState::Failed { at, reason: reason.clone() };
-            (if in_doubt { SendState::Unknown { at, given_up: false } } else { failed }, reason)
+            (if may_have_delivered { SendState::Unknown { at, given_up: false } } else { failed }, reason)
         }
         Denial::NoRecipient => {
             let reason = Reason::new(ReasonCode::Unreachable, "`to` gives no address, or the customer's own");

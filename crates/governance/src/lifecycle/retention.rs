@@ -44,8 +44,8 @@ pub fn expire_old_sends(
 
 /// Removes the ended sends above [`SendLedger::ENDED_MAX`], and returns their ids.
 ///
-/// Sends that nothing needs go first, then those that their enrolment still waits on (`is_awaited`), and last those
-/// that a frequency cap or a gap counts. Within each group, the oldest goes first.
+/// Sends that nothing needs go first, then those that their journey still waits on (`is_awaited`), and last those that
+/// a frequency cap or a gap counts. Within each group, the oldest goes first.
 pub fn evict_surplus_sends(
     ledger: &mut Arc<SendLedger>,
     context: &PolicyContext<'_>,

@@ -24,6 +24,7 @@ pub fn settle(
     context: &PolicyContext<'_>,
 ) -> Option<SendDecision> {
     let mut send = ledger.get(id)?;
+    // The `Dead` state has no reason, so keep the last error for the decision record.
     let dead_letter = match &outcome {
         AttemptOutcome::Exhausted { reason, .. } => Some(SendStatusChange::Dead(reason.clone())),
         _ => None,
@@ -115,7 +116,8 @@ fn state_after_attempt(
         AttemptOutcome::NotAttempted(_) | AttemptOutcome::ItemsFetched(_) => {
             attempts.with_permit_returned().into_state()
         }
-        // At-most-once delivery: the send must not become a dead letter, because an operator could retry that.
+        // At-most-once delivery: the send must not become `Dead` (out of retries), because an operator could retry it
+        // from there.
         AttemptOutcome::Unknown(_) | AttemptOutcome::Exhausted { maybe_delivered: true, .. }
             if repeat_policy != RepeatPolicy::Always =>
         {

@@ -32,6 +32,7 @@ pub(super) fn refusal(send: &OutboundMessage, context: &PolicyContext<'_>) -> Op
         return None;
     };
     let is_backing_off = reason.code == ReasonCode::Budget && wake.is_some_and(|wake| context.at < wake);
+    // The reason's text contains the amount and period, so a different text means that the budget was changed.
     let must_wait = is_backing_off
         && context.messages.budget(&send.kind).is_some_and(|budget| budget.exhausted_message() == reason.detail);
     must_wait.then(|| StageRefusal { reason: reason.clone(), action: RefusalAction::Defer, wake: *wake })

@@ -68,9 +68,9 @@ impl CapTally<'_> {
             0 => String::new(),
             reserved => format!(", {reserved} reserved for higher-priority messages"),
         };
-        let taken = if self.shortfall() == 0 { String::new() } else { self.counted_names() };
+        let names = if self.shortfall() == 0 { String::new() } else { self.counted_names() };
         let noun = if self.cap.limit == 1 { " message" } else { " messages" };
-        [&used.to_string(), " of ", &self.cap.limit.to_string(), noun, &self.description, &reserved, &taken].concat()
+        [&used.to_string(), " of ", &self.cap.limit.to_string(), noun, &self.description, &reserved, &names].concat()
     }
 
     /// Lists the counted messages as `: journey/step, …`.
@@ -108,14 +108,15 @@ pub(crate) fn reserve(candidate: &SendCandidate<'_>, checks: &mut Vec<CheckRecor
     }
 }
 
-/// Returns the usage of each cap that currently counts any of the customer's messages, as one more marketing message of
-/// each kind in the ledger would find it.
+/// Returns the usage of each cap that currently counts any of the customer's messages, by simulating one more marketing
+/// message for each step and channel in the ledger.
 pub fn cap_uses(ledger: &SendLedger, context: &PolicyContext<'_>) -> Vec<CapUsage> {
     let mut kinds = Vec::new();
     let mut uses = BTreeSet::new();
     for existing in ledger.sends().iter().filter(|send| send.kind.category == Category::Marketing) {
         let Some(message) = context.message(&existing).filter(|_| !kinds.contains(&existing.kind)) else { continue };
         kinds.push(Arc::clone(&existing.kind));
+        // A placeholder id, because a send does not count against itself.
         let send = OutboundMessage { id: SendId(0), ..existing };
         for CapTally { id, cap, in_outbox, accepted, description, .. } in
             tally_caps(&SendCandidate { send: &send, message: &message, ledger, context })
@@ -173,11 +174,11 @@ fn tally_cap<'s>(candidate: &SendCandidate<'s>, id: &'s PolicyId, cap: &'s Frequ
     let counts_against =
         move |other: &OutboundMessage| cap.counts_against(send, other) && ledger.counts_for_caps(other);
     let pending = || ledger.pending().filter(move |other| counts_against(other));
-    let changed = context.profile.zone_changed_at;
+    let zone_changed_at = context.profile.zone_changed_at;
     let counted = ledger.sends().counted_after(cap.window.lookback_start(context.at)).into_iter();
     let accepted = counted
         .filter(|(_, other)| counts_against(other))
-        .map(|(counted, other)| (other, cap.window.counts_until(counted, context.at, zone, changed)));
+        .map(|(counted, other)| (other, cap.window.counts_until(counted, context.at, zone, zone_changed_at)));
     let horizon = cap.look_ahead.map(|span| span.after(context.at, zone));
     let due = |other: &OutboundMessage| match other.state {
         SendState::Deferred { wake: Some(wake), .. } if other.kind.priority > send.kind.priority => Some(wake),

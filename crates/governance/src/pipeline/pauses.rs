@@ -11,6 +11,7 @@ use super::{SendCandidate, StageRefusal, budget, passed, rebuilding, refused};
 use crate::context::PolicyContext;
 use crate::message::RefusalAction;
 
+/// The name of this check in decision records.
 const NAME: &str = "holds";
 
 /// Refuses the candidate while any of these conditions applies. With several pauses, it waits until the last one ends.
@@ -32,7 +33,8 @@ pub(super) fn check(candidate: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>
         let Some(active_pause) = active_pause.filter(|active_pause| is_in_effect(active_pause, candidate)) else {
             continue;
         };
-        // A `Paused` message never expires, but an agent's reply must not be sent after the channel's reply window.
+        // A `Paused` message never expires, but an agent's reply must not be sent after the channel's reply window. It
+        // therefore gets the code `KillSwitch`, under which it can expire.
         let code = if send.kind.is_reply() { ReasonCode::KillSwitch } else { code };
         let detail = format!("{target} paused by {}: {}", active_pause.by, active_pause.reason);
         checks.push(refused(NAME, &detail));

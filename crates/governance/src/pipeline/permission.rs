@@ -12,8 +12,8 @@ use super::{SendCandidate, StageRefusal, passed, refused};
 use crate::devices::has_lost_device;
 use crate::{MessageSpec, PolicyContext, Provenance, RefusalAction};
 
-/// Refuses a message to an erased customer or a removed device, and one that fails the suppression, consent or
-/// subscription checks of [`may_contact`].
+/// Refuses a message to an erased customer or a removed device, and one that [`may_contact`] refuses because of a
+/// bounce, consent or subscription in the customer's profile.
 pub(super) fn check(candidate: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>) -> Option<StageRefusal> {
     let reason = check_recipient(candidate, checks).err()?;
     Some(StageRefusal { reason, action: RefusalAction::Drop, wake: None })
@@ -66,13 +66,16 @@ fn check_channel(
     context: &PolicyContext<'_>,
     checks: &mut Vec<CheckRecord>,
 ) -> Result<(), Reason> {
-    let deleted = Channel::new(id.clone(), ChannelKind::Webhook);
-    let channel = context.taxonomy.channels.get(id).unwrap_or(&deleted);
+    // A channel that is no longer published gets a stand-in of a type that needs no address.
+    let stand_in = Channel::new(id.clone(), ChannelKind::Webhook);
+    let channel = context.taxonomy.channels.get(id).unwrap_or(&stand_in);
     // Ignore the profile for a transactional message to an address from the triggering event. A bounce in the profile
     // concerns the profile's own address, and nothing else there blocks such a message.
     let is_exempt =
         contact.category == Category::Transactional && provenance.overrides_address(channel, context.profile);
     let person = (!is_exempt).then_some(CustomerRecipient { id: context.customer, profile: context.profile });
+    // A decision must be replayable, so it cannot read the cluster-wide suppression list (`UNREAD`). That list is
+    // checked just before the delivery attempt.
     may_contact(
         contact,
         ContactTarget { channel, person, suppressions: &RecipientSuppressions::UNREAD },

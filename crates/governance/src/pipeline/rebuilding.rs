@@ -10,8 +10,7 @@ use crate::policy::{Policy, PolicyCheck};
 
 /// Refuses the candidate if the customer's membership of such a segment depends on the missing score.
 ///
-/// Every customer is woken by the publish that ends the wait, so the wake time covers only the segment's other
-/// conditions.
+/// Publishing the trained model wakes every customer, so the wake time covers only the segment's other conditions.
 pub(super) fn refusal(candidate: &SendCandidate<'_>) -> Option<StageRefusal> {
     let SendCandidate { ledger, context, .. } = candidate;
     let awaited =
@@ -19,6 +18,7 @@ pub(super) fn refusal(candidate: &SendCandidate<'_>) -> Option<StageRefusal> {
     awaited.filter(|(policy, segment)| can_affect(policy, segment.is_audience, candidate)).find_map(
         |(policy, segment)| {
             let mut budget = EvaluationBudget::default();
+            // Whether the customer is a member with every score, and with at least one.
             let [certain, possible] = segment
                 .bounds
                 .each_ref()
@@ -40,6 +40,7 @@ fn can_affect(
     SendCandidate { send, message, context, .. }: &SendCandidate<'_>,
 ) -> bool {
     let applies = |stage: PipelineStage| stage.applies_to(send.kind.category);
+    // `Spacing` applies to marketing only, and `QuietHours` to all but transactional messages.
     let could_refuse = |check: &PolicyCheck| match check {
         PolicyCheck::SuppressWhile(rule) => applies(PipelineStage::Suppression) && !rule.exempt.covers(send),
         PolicyCheck::Spacing(_) | PolicyCheck::FrequencyCap(_) => awaits_audience && applies(PipelineStage::Spacing),

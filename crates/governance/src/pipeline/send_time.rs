@@ -13,7 +13,7 @@ use jiff::{SignedDuration, Timestamp, Unit, ZonedRound};
 use super::quiet_hours::ApplicableQuietHours;
 use super::{SendCandidate, StageRefusal, passed, refused};
 use crate::interactions::{self, local_hour};
-use crate::lifecycle::expires;
+use crate::lifecycle::expiry;
 use crate::message::RefusalAction;
 
 const NAME: &str = "send_time";
@@ -29,8 +29,8 @@ const HOURS_MAX: usize = 24;
 const EXPIRY_MARGIN: SignedDuration = SignedDuration::from_mins(30);
 
 /// Defers the message until the best remaining hour outside quiet hours. Each call chooses again from the current data.
-pub(super) fn check(subject: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>) -> Option<StageRefusal> {
-    let SendCandidate { send, message, context, ledger } = subject;
+pub(super) fn check(candidate: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>) -> Option<StageRefusal> {
+    let SendCandidate { send, message, context, ledger } = candidate;
     let within = message.send_within?;
     let zone = context.zone_for(message);
     let past_hours = interactions::local_hours(ledger, zone);
@@ -46,14 +46,15 @@ pub(super) fn check(subject: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>) 
             return None;
         }
     };
-    let latest =
-        within.after(send.decided_at, zone).min(saturating_add(expires(send, message, context), -EXPIRY_MARGIN));
-    let quiet = ApplicableQuietHours::for_candidate(subject);
+    let latest = within
+        .after(send.decided_at, zone)
+        .min(saturating_add(expiry::deadline(send, message, context), -EXPIRY_MARGIN));
+    let quiet = ApplicableQuietHours::for_candidate(candidate);
     let mut best = (context.at, scores[local_hour(context.at, zone)]);
-    for candidate in hours_after(context.at, zone).take_while(|candidate| *candidate <= latest) {
-        let score = scores[local_hour(candidate, zone)];
-        if score > best.1 && !quiet.is_quiet(candidate) {
-            best = (candidate, score);
+    for hour_start in hours_after(context.at, zone).take_while(|hour_start| *hour_start <= latest) {
+        let score = scores[local_hour(hour_start, zone)];
+        if score > best.1 && !quiet.is_quiet(hour_start) {
+            best = (hour_start, score);
         }
     }
     let (wake, score) = best;

@@ -101,8 +101,8 @@ fn gap_status<'s>(candidate: &SendCandidate<'s>, spacing: &Spacing) -> GapStatus
     }
     let counted = ledger.sends().counted_after(spacing.gap.lookback_start(context.at));
     let sent = counted.into_iter().filter(|(_, other)| counts_against(other));
-    let changed = context.profile.zone_changed_at;
-    let ends = sent.map(|(counted, other)| (spacing.gap.ends_at(counted, context.at, zone, changed), other));
+    let zone_changed_at = context.profile.zone_changed_at;
+    let ends = sent.map(|(counted, other)| (spacing.gap.ends_at(counted, context.at, zone, zone_changed_at), other));
     match ends.max_by_key(|(end, _)| *end).filter(|(end, _)| context.at < *end) {
         Some((until, other)) => GapStatus::Sent { other, until },
         None => GapStatus::Clear,

@@ -60,7 +60,7 @@ fn check_rule(
     let name = policy.kind.name();
     let failures = budget.failures();
     let explain =
-        budget.explain(document(id), &policy.when, &context.facts(candidate.ledger), &RuleScope::at(context.at));
+        budget.explain(rule_owner(id), &policy.when, &context.facts(candidate.ledger), &RuleScope::at(context.at));
     // Fail closed: a rule that exceeds its evaluation budget blocks the message.
     let is_suppressed = explain.value || budget.failures() > failures;
     let next_flip = explain.next_flip;
@@ -112,7 +112,7 @@ fn update_cooldown(
     budget: &mut DecisionBudget,
 ) {
     let failures = budget.failures();
-    let outcome = budget.evaluate(document(id), &policy.when, &context.facts(ledger), &RuleScope::at(context.at));
+    let outcome = budget.evaluate(rule_owner(id), &policy.when, &context.facts(ledger), &RuleScope::at(context.at));
     let before = ledger.cooldowns().get(id).copied();
     let has_cooled_down = |since| policy.resume.is_none_or(|resume| resume.after(since, context.zone) <= context.at);
     let updated = match (outcome.value || budget.failures() > failures, before) {
@@ -129,6 +129,6 @@ fn update_cooldown(
 }
 
 /// Identifies the policy to the evaluation budget.
-fn document(id: &PolicyId) -> RuleOwner<'_> {
+fn rule_owner(id: &PolicyId) -> RuleOwner<'_> {
     RuleOwner::new("policy", id.as_str())
 }

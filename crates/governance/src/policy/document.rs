@@ -16,7 +16,7 @@ use super::frequency_cap::FrequencyCap;
 use super::min_gap::MinGapDocument;
 use super::quiet_hours::QuietHours;
 use super::report::PolicyDiagnostics;
-use super::scope::{Scope, ScopeFilter};
+use super::scope::{MessageScope, ScopeFilter};
 use super::spacing::SpacingDocument;
 use super::suppress_while::{RequireBeforeDocument, SuppressWhile, SuppressWhileDocument, SuppressionCheckKind};
 use super::trial::TrialDocument;
@@ -247,13 +247,15 @@ fn check_quiet_hours(document: &QuietHours, names: &RuleNames<'_>, report: &mut 
     }
 }
 
-fn check_scope(path: &str, scope: &Scope, taxonomy: &Taxonomy, report: &mut PolicyDiagnostics) {
+fn check_scope(path: &str, scope: &MessageScope, taxonomy: &Taxonomy, report: &mut PolicyDiagnostics) {
     match scope {
-        Scope::Same(_) => (),
-        Scope::Only(ScopeFilter::Channel(channel)) => {
-            check_channels(&format!("{path}.scope"), [channel], taxonomy, report)
+        MessageScope::Same(_) => (),
+        MessageScope::Only(ScopeFilter::Channel(channel)) => {
+            check_channels(&format!("{path}.scope"), [channel], taxonomy, report);
         }
-        Scope::Only(ScopeFilter::Topic(topic)) => check_topics(&format!("{path}.scope"), [topic], taxonomy, report),
+        MessageScope::Only(ScopeFilter::Topic(topic)) => {
+            check_topics(&format!("{path}.scope"), [topic], taxonomy, report);
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use baton_model::send::{Category, OutboundMessage};
 use baton_model::span::CalendarSpan;
 use serde::Deserialize;
 
-use super::scope::{Scope, is_category_counted};
+use super::scope::{MessageScope, is_category_counted};
 use super::window::CapWindow;
 
 /// Limits the number of marketing messages that a customer receives in a period. A step's `on_capped` determines what
@@ -14,7 +14,7 @@ use super::window::CapWindow;
 #[serde(deny_unknown_fields)]
 pub struct FrequencyCap {
     /// Which messages are counted together.
-    pub(crate) scope: Scope,
+    pub(crate) scope: MessageScope,
     /// The maximum number of messages within the window.
     pub(crate) limit: u32,
     /// The period in which messages are counted.
@@ -30,19 +30,26 @@ pub struct FrequencyCap {
     pub(crate) count: Vec<Category>,
     /// Whether the cap is the `max_per_week` of a charter.
     #[serde(skip)]
-    pub(crate) is_promise: bool,
+    pub(crate) is_from_charter: bool,
 }
 
 impl FrequencyCap {
     /// Creates the cap for a charter's `max_per_week`: `limit` messages in any seven days.
     pub(crate) fn weekly(limit: u32) -> Self {
-        let window = CapWindow::Rolling("7d".parse().expect("it is a span"));
-        Self { scope: Scope::default(), limit, window, look_ahead: None, count: Vec::new(), is_promise: true }
+        let window = CapWindow::Rolling("7d".parse().expect("`7d` is a valid duration"));
+        Self {
+            scope: MessageScope::default(),
+            limit,
+            window,
+            look_ahead: None,
+            count: Vec::new(),
+            is_from_charter: true,
+        }
     }
 
     /// Returns the check's name in decision records.
     pub(crate) fn name(&self) -> &'static str {
-        if self.is_promise { "charter" } else { "frequency_cap" }
+        if self.is_from_charter { "charter" } else { "frequency_cap" }
     }
 
     /// Returns whether `other` counts towards the same limit as `send`. The cap must apply to `send`.

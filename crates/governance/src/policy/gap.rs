@@ -11,8 +11,9 @@ use super::window::{CalendarPeriod, CapWindow};
 
 /// A positive duration such as `4h`, or `local day` to require different days in the customer's time zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, schemars::JsonSchema)]
+#[schemars(rename = "Gap")]
 #[schemars(with = "String", extend("examples" = ["4h", "local day"]))]
-pub(crate) struct Gap(CapWindow);
+pub(crate) struct MessageGap(CapWindow);
 
 /// The error for a string that is not a valid gap.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -22,7 +23,7 @@ pub struct ParseGapError {
     pub text: String,
 }
 
-impl Gap {
+impl MessageGap {
     /// Returns a conservative cut-off: a message sent at or before it cannot block another at `at`.
     pub fn lookback_start(&self, at: Timestamp) -> Timestamp {
         self.0.lookback_start(at)
@@ -49,7 +50,7 @@ impl Gap {
     }
 }
 
-impl FromStr for Gap {
+impl FromStr for MessageGap {
     type Err = ParseGapError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -61,7 +62,7 @@ impl FromStr for Gap {
     }
 }
 
-impl fmt::Display for Gap {
+impl fmt::Display for MessageGap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             CapWindow::Rolling(span) => write!(f, "{span}"),
@@ -70,7 +71,7 @@ impl fmt::Display for Gap {
     }
 }
 
-impl<'de> serde::Deserialize<'de> for Gap {
+impl<'de> serde::Deserialize<'de> for MessageGap {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = std::borrow::Cow::<'de, str>::deserialize(deserializer)?;
         text.parse().map_err(serde::de::Error::custom)

@@ -4,8 +4,8 @@ use baton_model::send::Category;
 use serde::Deserialize;
 
 use super::DeferOrDrop;
-use super::gap::Gap;
-use super::scope::Scope;
+use super::gap::MessageGap;
+use super::scope::MessageScope;
 
 /// Keeps a marketing message a minimum time after the customer's other messages.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
@@ -13,10 +13,10 @@ use super::scope::Scope;
 #[schemars(rename = "MinGap")]
 pub struct MinGapDocument {
     /// The minimum time between two messages.
-    pub(crate) gap: Gap,
+    pub(crate) gap: MessageGap,
     /// Which messages must keep the gap from each other.
     #[serde(default)]
-    pub(crate) scope: Scope,
+    pub(crate) scope: MessageScope,
     /// Set to `[service]` to let service messages start a gap too. Marketing messages always do, and transactional ones
     /// never do.
     #[serde(default)]

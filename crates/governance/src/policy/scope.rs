@@ -10,7 +10,8 @@ use serde::Deserialize;
     untagged,
     expecting = "invalid scope: expected `global`, `channel`, `category`, `topic`, `{channel: <id>}` or `{topic: <id>}`"
 )]
-pub(crate) enum Scope {
+#[schemars(rename = "Scope")]
+pub(crate) enum MessageScope {
     Same(ScopeGrouping),
     Only(ScopeFilter),
 }
@@ -42,13 +43,13 @@ pub(crate) enum ScopeFilter {
     Topic(#[schemars(with = "Option<TopicId>")] TopicId),
 }
 
-impl Default for Scope {
+impl Default for MessageScope {
     fn default() -> Self {
         Self::Same(ScopeGrouping::Global)
     }
 }
 
-impl Scope {
+impl MessageScope {
     /// Returns whether the message is within the scope.
     pub fn applies_to(&self, send: &OutboundMessage) -> bool {
         match self {

@@ -6,9 +6,9 @@ use baton_model::text_id::ChannelId;
 use serde::Deserialize;
 
 use super::DeferOrDrop;
-use super::gap::Gap;
+use super::gap::MessageGap;
 use super::min_gap::MinGapDocument;
-use super::scope::{Scope, is_category_counted};
+use super::scope::{MessageScope, is_category_counted};
 
 /// Keeps a marketing message on one channel a minimum time after messages on certain channels.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
@@ -20,7 +20,7 @@ pub struct SpacingDocument {
     /// The channels whose messages start the gap.
     pub(crate) after: Vec<ChannelId>,
     /// The minimum time between the messages.
-    pub(crate) gap: Gap,
+    pub(crate) gap: MessageGap,
     /// Set to `[service]` to let service messages start a gap too. Marketing messages always do, and transactional ones
     /// never do.
     #[serde(default)]
@@ -39,7 +39,7 @@ pub struct SpacingDocument {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Spacing {
     between: SpacingScope,
-    pub gap: Gap,
+    pub gap: MessageGap,
     count: Vec<Category>,
     pub action: DeferOrDrop,
     /// Whether one message may go out on several channels without a gap between them.
@@ -50,7 +50,7 @@ pub(crate) struct Spacing {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum SpacingScope {
     /// `min_gap`: any two messages that the scope groups together.
-    Scope(Scope),
+    Scope(MessageScope),
     /// `spacing`: a message on `channel` from earlier messages on the channels in `after`.
     Channels { channel: ChannelId, after: Vec<ChannelId> },
 }

@@ -1,8 +1,8 @@
 //! The interpreter of test scenarios, which drives governance for one in-memory customer with lines of text.
 //!
-//! A line declares a `message` step or a `policy`, or is a timestamp followed by an input. `ask` requests a message,
-//! `permit` starts a delivery attempt and `settle` reports its outcome. A *send* is one message to one customer on one
-//! channel.
+//! A line declares a `message` step or a `policy`, or is a timestamp followed by an input. `request` triggers a
+//! message, `permit` starts a delivery attempt and `settle` reports its outcome. A *send* is one message to one
+//! customer on one channel.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -170,7 +170,7 @@ impl Fixture {
                 self.at = instant(at);
                 self.apply_input(verb, words)
             }
-            _ => panic!("`{line}` is no line of a scenario"),
+            _ => panic!("`{line}` is not a valid scenario line"),
         }
     }
 
@@ -235,7 +235,7 @@ impl Fixture {
         let mut intents = Vec::new();
         let mut output = Vec::new();
         match (verb, words) {
-            ("ask", journeys) => intents = journeys.iter().map(|text| intent(text)).collect(),
+            ("request", journeys) => intents = journeys.iter().map(|text| intent(text)).collect(),
             ("wake", []) => (),
             ("unkeyed", [channel, after @ ..]) => {
                 let after =
@@ -258,14 +258,17 @@ impl Fixture {
         }
         let before = Arc::clone(&self.ledger);
         let decided = self.with_context(|ledger, context, budget| decide(&intents, ledger, context, budget).decisions);
-        assert!(!decided.is_empty() || intents.is_empty() || Arc::ptr_eq(&before, &self.ledger), "a silent change");
+        assert!(
+            !decided.is_empty() || intents.is_empty() || Arc::ptr_eq(&before, &self.ledger),
+            "the ledger changed without a decision"
+        );
         output.extend(decided.iter().map(render));
         let repeated = self.with_context(|ledger, context, budget| decide(&intents, ledger, context, budget).decisions);
         // A second `decide` must change no state. Only the reason of a deferred send may differ, if a lower priority
         // was released after that send was checked.
-        let moved = |line: &String| !line.contains(" no_send ") && !line.contains(" deferred ");
-        let repeated: Vec<_> = repeated.iter().map(render).filter(moved).collect();
-        assert!(repeated.is_empty(), "asked again at once, it decided {repeated:?}");
+        let changes_state = |line: &String| !line.contains(" no_send ") && !line.contains(" deferred ");
+        let repeated: Vec<_> = repeated.iter().map(render).filter(changes_state).collect();
+        assert!(repeated.is_empty(), "a repeated `decide` changed state: {repeated:?}");
         output
     }
 
@@ -281,7 +284,7 @@ impl Fixture {
                 let status = serde_json::from_value((*status).into()).unwrap();
                 let at = self.at;
                 let reported = self.with_context(|ledger, context, _| report(id, status, at, ledger, context));
-                return std::iter::once(if reported.changed { "learnt" } else { "known" }.to_owned())
+                return std::iter::once(if reported.changed { "recorded" } else { "ignored" }.to_owned())
                     .chain(reported.decision.iter().map(render))
                     .collect();
             }
@@ -296,7 +299,7 @@ impl Fixture {
             ("drop", []) => {
                 self.with_context(|ledger, context, _| drop_dead(id, "eve", ledger, context)).into_iter().collect()
             }
-            _ => panic!("nobody can {verb} {words:?}"),
+            _ => panic!("invalid input: {verb} {words:?}"),
         };
         decided.iter().map(render).collect()
     }
@@ -304,14 +307,14 @@ impl Fixture {
     fn permit(&mut self, id: SendId) -> Vec<String> {
         let permit =
             self.with_context(|ledger, context, budget| permit(id, StepValues::default(), ledger, context, budget));
-        let answer = match permit.verdict {
+        let verdict = match permit.verdict {
             PermitVerdict::Granted { attempt, record_first } => {
                 format!("granted {}{}", attempt.number, if record_first { " record_first" } else { "" })
             }
             PermitVerdict::Refused { reason, .. } => format!("refused {}", reason.code.as_str()),
             PermitVerdict::Gone => "gone".to_owned(),
         };
-        std::iter::once(answer).chain(permit.decision.iter().map(render)).collect()
+        std::iter::once(verdict).chain(permit.decision.iter().map(render)).collect()
     }
 
     /// Resolves a name such as `promo`, `promo/sms` or `promo#2/sms`. If several sends match, it prefers pending ones,
@@ -394,7 +397,7 @@ impl Fixture {
             }
             ("epoch", [epoch]) => self.epoch = Epoch(epoch.parse().unwrap()),
             ("unpublish", [journey]) => drop(self.messages.0.remove(*journey)),
-            _ => panic!("nothing is known as {fact} {words:?}"),
+            _ => panic!("unknown input: {fact} {words:?}"),
         }
     }
 }
@@ -405,11 +408,11 @@ fn parse_outcome(word: &str) -> AttemptOutcome {
         "accepted" => AttemptOutcome::Accepted,
         "refused" => AttemptOutcome::Refused(reason()),
         "failed" => AttemptOutcome::Failed(reason()),
-        "not_asked" => AttemptOutcome::NotAttempted(reason()),
-        "in_doubt" => AttemptOutcome::Unknown(reason()),
+        "not_attempted" => AttemptOutcome::NotAttempted(reason()),
+        "unknown" => AttemptOutcome::Unknown(reason()),
         "exhausted" => AttemptOutcome::Exhausted { reason: reason(), maybe_delivered: false },
-        "exhausted_in_doubt" => AttemptOutcome::Exhausted { reason: reason(), maybe_delivered: true },
+        "exhausted_unknown" => AttemptOutcome::Exhausted { reason: reason(), maybe_delivered: true },
         "render_error" => AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, "no name")),
-        _ => panic!("no attempt ends {word}"),
+        _ => panic!("invalid outcome `{word}`"),
     }
 }

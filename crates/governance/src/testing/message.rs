@@ -61,7 +61,8 @@ impl TestMessage {
     pub fn with_options(self, words: &[&str], names: &RuleNames<'_>) -> Self {
         let mut message = self;
         for word in words {
-            let (name, value) = word.split_once('=').unwrap_or_else(|| panic!("`{word}` is no name=value"));
+            let (name, value) =
+                word.split_once('=').unwrap_or_else(|| panic!("`{word}` is not of the form name=value"));
             message.set(name, value, names);
         }
         message
@@ -95,7 +96,7 @@ impl TestMessage {
             "on_suppressed" => self.on_suppressed = serde_json::from_value(value.into()).unwrap(),
             "on_unreachable" => self.on_unreachable = serde_json::from_value(value.into()).unwrap(),
             "on_failed" => self.on_failed = serde_json::from_value(value.into()).unwrap(),
-            _ => panic!("a message has no `{name}`"),
+            _ => panic!("unknown message option `{name}`"),
         }
     }
 

@@ -35,13 +35,15 @@ impl DecisionRound<'_, '_> {
         if message.strategy == ChannelStrategy::Affinity && self.is_new(&send) {
             checks.push(affinity::check(&message, self.ledger, self.context));
         }
-        let hold = self.run_stages(&[PipelineStage::Pauses], &send, &message, &mut checks).map(|(_, refusal)| refusal);
-        let paused = hold.as_ref().is_some_and(StageRefusal::is_pause);
+        let pause_refusal =
+            self.run_stages(&[PipelineStage::Pauses], &send, &message, &mut checks).map(|(_, refusal)| refusal);
+        let paused = pause_refusal.as_ref().is_some_and(StageRefusal::is_pause);
         if expiry::is_paused(&send.state) && !paused {
+            // The pause has ended, so the time limit `max_defer` starts again.
             send.defer_base = self.context.at;
         }
-        if let Some(hold) = hold {
-            self.defer(send, &message, hold, checks);
+        if let Some(refusal) = pause_refusal {
+            self.defer(send, &message, refusal, checks);
         } else if expiry::deadline(&send, &message, self.context) < self.context.at {
             self.expire(&send, &message, checks);
         } else if let Some((stage, refusal)) = self.run_stages(PipelineStage::BEFORE_CAPS, &send, &message, &mut checks)
@@ -124,7 +126,7 @@ impl DecisionRound<'_, '_> {
     ) {
         match stage {
             PipelineStage::Permission if !self.is_new(&send) => {
-                self.cancel_forbidden(send, message, &refusal.reason, checks)
+                self.cancel_forbidden(send, message, &refusal.reason, checks);
             }
             PipelineStage::Reachability if message.strategy != ChannelStrategy::All => {
                 let next = alternate::next_channel_send(&send, message, &refusal.reason, self.ledger, self.context);

@@ -63,6 +63,7 @@ impl DecisionRound<'_, '_> {
         let mut next = send.clone();
         let paused = refusal.as_ref().is_some_and(|(_, refusal)| refusal.is_pause());
         if expiry::is_paused(&send.state) && !paused {
+            // The pause has ended, so the time limit `max_defer` starts again.
             next.defer_base = at;
         }
         let is_expired =

@@ -2,7 +2,7 @@
 //! deferred as `outranked`.
 //!
 //! Each scenario lists inputs for one customer, with the expected output indented below them. `message` declares a
-//! message step, `ask` requests its message, and `+outbox` or `-outbox` shows it entering or leaving the delivery
+//! message step, `request` triggers its message, and `+outbox` or `-outbox` shows it entering or leaving the delivery
 //! queue. `permit` starts a delivery attempt. `settle` reports an attempt's outcome. `next` is when the next timer is
 //! due. `cancel` exits the journey. `epoch` simulates a new shard leader. `once` is an at-most-once channel.
 
@@ -21,7 +21,7 @@ fn the_higher_priority_comes_first_within_a_round() {
         "
         message low priority=10 on_capped=drop
         message high priority=90
-        2024-03-01T10:00Z ask low high
+        2024-03-01T10:00Z request low high
           high/email released +outbox
           low/email dropped frequency_cap
         ",
@@ -35,12 +35,12 @@ fn a_displaced_send_is_released_again_when_the_cap_has_room() {
         message low priority=10
         message high priority=90
         message same priority=90
-        2024-03-01T10:00Z ask low
+        2024-03-01T10:00Z request low
           low/email released +outbox
-        2024-03-01T10:30Z ask high
+        2024-03-01T10:30Z request high
           high/email released +outbox
           low/email deferred outranked next 2024-03-03T10:00 -outbox
-        2024-03-01T10:30Z ask same
+        2024-03-01T10:30Z request same
           same/email deferred frequency_cap next 2024-03-03T10:30
         2024-03-01T11:00Z cancel high
           high/email cancelled exit_rule -outbox
@@ -58,12 +58,12 @@ fn an_attempted_send_cannot_be_displaced() {
         "
         message low priority=10
         message high priority=90
-        2024-03-01T10:00Z ask low
+        2024-03-01T10:00Z request low
           low/email released +outbox
         2024-03-01T10:00Z permit low
           granted 1
           low/email permitted
-        2024-03-01T10:30Z ask high
+        2024-03-01T10:30Z request high
           high/email deferred frequency_cap next 2024-03-03T10:30
         2024-03-01T10:31Z settle low accepted
           low/email accepted -outbox
@@ -79,10 +79,10 @@ fn a_send_released_by_an_earlier_leader_can_be_displaced() {
         "
         message low priority=10
         message high priority=90
-        2024-03-01T10:00Z ask low
+        2024-03-01T10:00Z request low
           low/email released +outbox
         2024-03-01T10:00Z epoch 2
-        2024-03-01T10:30Z ask high
+        2024-03-01T10:30Z request high
           high/email released +outbox
           low/email deferred outranked next 2024-03-03T10:00 -outbox
         2024-03-01T10:40Z permit low
@@ -99,10 +99,10 @@ fn no_more_sends_are_displaced_than_needed() {
         message a priority=10 channels=email on_capped=drop
         message b priority=20 channels=sms
         message high priority=90 channels=sms
-        2024-03-01T10:00Z ask a b
+        2024-03-01T10:00Z request a b
           b/sms released +outbox
           a/email released +outbox
-        2024-03-01T10:30Z ask high
+        2024-03-01T10:30Z request high
           high/sms released +outbox
           b/sms deferred outranked next 2024-03-03T10:00 -outbox
         "#,
@@ -117,9 +117,9 @@ fn no_send_is_displaced_unless_every_cap_then_has_room() {
         policy {"id": "sms", "applies_to": "all", "checks": [{"frequency_cap": {"scope": {"channel": "sms"}, "limit": 0, "window": "rolling 24h"}}]}
         message low priority=10
         message high priority=90 channels=sms
-        2024-03-01T10:00Z ask low
+        2024-03-01T10:00Z request low
           low/email released +outbox
-        2024-03-01T10:30Z ask high
+        2024-03-01T10:30Z request high
           high/sms deferred frequency_cap next 2024-03-03T10:30
         "#,
     );
@@ -133,9 +133,9 @@ fn look_ahead_reserves_room_for_a_higher_priority_that_is_due_soon() {
         policy {"id": "night", "checks": [{"quiet_hours": {"from": "21:00", "to": "08:00"}}]}
         message high priority=90 policies=night
         message low priority=10
-        2024-03-01T05:00Z ask high
+        2024-03-01T05:00Z request high
           high/email deferred quiet_hours next 2024-03-01T08:00
-        2024-03-01T06:00Z ask low
+        2024-03-01T06:00Z request low
           low/email deferred outranked next 2024-03-01T08:00
         2024-03-01T08:00Z wake
           high/email released +outbox
@@ -158,10 +158,10 @@ fn a_send_blocked_by_a_gap_is_rechecked_when_its_blocker_is_displaced() {
         message far priority=95 channels=once
         message mid priority=60 channels=sms
         message high priority=50 channels=once
-        2024-03-01T10:00Z ask low far
+        2024-03-01T10:00Z request low far
           far/once released +outbox
           low/email released +outbox
-        2024-03-01T10:01Z ask mid high
+        2024-03-01T10:01Z request mid high
           mid/sms deferred spacing next 2024-03-03T10:01
           high/once released +outbox
           low/email deferred outranked next 2024-03-03T10:00 -outbox

@@ -1,13 +1,13 @@
 //! Tests delivery attempts: their permits, outcomes and retries, and later delivery reports.
 //!
 //! Each scenario lists inputs for one customer, with the expected output indented below them. `message` declares a
-//! message step, `ask` requests its message, and `+outbox` or `-outbox` shows it entering or leaving the delivery
+//! message step, `request` triggers its message, and `+outbox` or `-outbox` shows it entering or leaving the delivery
 //! queue. `a#2` is a second request for message `a`. `permit` starts a delivery attempt. `settle` reports an attempt's
-//! outcome. The outcome `refused` is permanent, and `failed` is temporary. `in_doubt` is an unknown outcome.
-//! `not_asked` means that no provider was called. A `dead` message has used up its retries. A `held` message has its
-//! retries suspended. `next` is when the next timer is due. `visit` prints the step's overall status. `epoch` simulates
-//! a new shard leader. `unkeyed` makes a provider's idempotency keys expire, by default at once. `once` is an
-//! at-most-once channel. `record_first` marks a permit that must be durable before the attempt.
+//! outcome. The outcome `refused` is permanent, and `failed` is temporary. `unknown` may have delivered the message.
+//! `not_attempted` means that no provider was called. A `dead` message has used up its retries. A `held` message has
+//! its retries suspended. `next` is when the next timer is due. `visit` prints the step's overall status. `epoch`
+//! simulates a new shard leader. `unkeyed` makes a provider's idempotency keys expire, by default at once. `once` is an
+//! at-most-once channel. `record_first` marks a permit for at-most-once delivery.
 
 use baton_model::send::MessageStatus;
 
@@ -19,7 +19,7 @@ fn an_attempt_that_failed_is_followed_by_another_with_the_same_id() {
     check_scenario(
         "
         message a
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:00Z permit a
           granted 1
@@ -44,12 +44,12 @@ fn a_rejection_after_an_unknown_outcome_ends_as_unknown() {
     check_scenario(
         "
         message a
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:00Z permit a
           granted 1
           a/email permitted
-        2024-03-01T10:01Z settle a in_doubt
+        2024-03-01T10:01Z settle a unknown
         2024-03-01T10:02Z permit a
           granted 2
           a/email permitted
@@ -58,14 +58,14 @@ fn a_rejection_after_an_unknown_outcome_ends_as_unknown() {
         2024-03-01T10:02Z visit a
           Accepted { at: 2024-03-01T10:02:00Z }
         2024-03-01T11:00Z report a delivered
-          learnt
+          recorded
           a/email accepted
         2024-03-01T11:00Z report a delivered
-          known
+          ignored
         2024-03-01T11:30Z report a opened
-          learnt
+          recorded
         2024-03-01T11:30Z report a failed
-          known
+          ignored
         ",
     );
 }
@@ -75,16 +75,16 @@ fn an_unused_permit_does_not_count_as_an_attempt() {
     check_scenario(
         "
         message a channels=once
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/once released +outbox
         2024-03-01T10:00Z permit a
           granted 1 record_first
           a/once permitted
-        2024-03-01T10:01Z settle a not_asked
+        2024-03-01T10:01Z settle a not_attempted
         2024-03-01T10:02Z permit a
           granted 1 record_first
           a/once permitted
-        2024-03-01T10:03Z settle a not_asked
+        2024-03-01T10:03Z settle a not_attempted
         2024-03-03T10:01Z permit a
           refused max_defer
           a/once expired -outbox
@@ -97,7 +97,7 @@ fn an_at_most_once_channel_never_repeats_an_attempt() {
     check_scenario(
         "
         message a channels=once
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/once released +outbox
         2024-03-01T10:00Z epoch 2
         2024-03-01T10:00Z permit a
@@ -108,15 +108,15 @@ fn an_at_most_once_channel_never_repeats_an_attempt() {
           refused provider
           a/once unknown -outbox
         message b channels=once
-        2024-03-01T10:00Z ask b
+        2024-03-01T10:00Z request b
           b/once released +outbox
         2024-03-01T10:00Z permit b
           granted 1 record_first
           b/once permitted
-        2024-03-01T10:01Z settle b in_doubt
+        2024-03-01T10:01Z settle b unknown
           b/once unknown -outbox
         message c channels=once
-        2024-03-01T10:00Z ask c
+        2024-03-01T10:00Z request c
           c/once released +outbox
         2024-03-01T10:00Z permit c
           granted 1 record_first
@@ -133,7 +133,7 @@ fn without_an_idempotency_key_only_certain_failures_are_retried() {
         "
         message a
         2024-03-01T10:00Z unkeyed email
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:00Z permit a
           granted 1 record_first
@@ -156,7 +156,7 @@ fn an_unknown_outcome_is_retried_only_until_the_idempotency_key_expires() {
         "
         message a
         2024-03-01T10:00Z unkeyed email 1h
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:00Z permit a
           granted 1
@@ -179,9 +179,9 @@ fn the_guard_is_evaluated_before_each_attempt() {
         "
         message a guard=customer.traits.plan=='pro'
         2024-03-01T10:00Z trait plan pro
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
-        2024-03-01T10:00Z ask a#2
+        2024-03-01T10:00Z request a#2
           a#2/email released +outbox
         2024-03-01T10:00Z permit a
           granted 1
@@ -204,7 +204,7 @@ fn a_template_that_cannot_be_rendered_ends_the_send() {
     check_scenario(
         "
         message a
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:00Z permit a
           granted 1
@@ -220,7 +220,7 @@ fn a_permit_is_refused_after_max_defer() {
     check_scenario(
         "
         message a max_defer=1h
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T11:00Z permit a
           granted 1
@@ -238,9 +238,9 @@ fn a_dead_send_waits_for_an_operator() {
     check_scenario(
         "
         message a
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
-        2024-03-01T10:00Z ask a#2
+        2024-03-01T10:00Z request a#2
           a#2/email released +outbox
         2024-03-01T10:00Z permit a
           granted 1
@@ -268,7 +268,7 @@ fn a_bounce_does_not_prove_acceptance_and_a_lost_address_suspends_attempts() {
     check_scenario(
         "
         message a
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:00Z permit a
           granted 1
@@ -277,7 +277,7 @@ fn a_bounce_does_not_prove_acceptance_and_a_lost_address_suspends_attempts() {
         2024-03-01T10:01Z untrait email
           a/email held unreachable next 2024-03-03T10:00 -outbox
         2024-03-01T10:02Z report a bounced
-          learnt
+          recorded
         2024-03-01T10:02Z permit a
           refused unreachable
         2024-03-01T10:03Z trait email ada@example.com
@@ -296,7 +296,7 @@ fn an_at_most_once_send_never_becomes_a_dead_letter() {
         "
         message a channels=once
         message b channels=once
-        2024-03-01T10:00Z ask a b
+        2024-03-01T10:00Z request a b
           a/once released +outbox
           b/once released +outbox
         2024-03-01T10:00Z permit a
@@ -307,7 +307,7 @@ fn an_at_most_once_send_never_becomes_a_dead_letter() {
         2024-03-01T10:00Z permit b
           granted 1 record_first
           b/once permitted
-        2024-03-01T10:00Z settle b exhausted_in_doubt
+        2024-03-01T10:00Z settle b exhausted_unknown
           b/once unknown -outbox
         ",
     );
@@ -318,7 +318,7 @@ fn a_status_keeps_its_earliest_time_in_any_order_of_reports() {
     let mut fixture = Fixture::default();
     for line in [
         "message a",
-        "2024-03-01T10:00Z ask a",
+        "2024-03-01T10:00Z request a",
         "2024-03-01T10:00Z permit a",
         "2024-03-01T10:00Z settle a accepted",
         "2024-03-01T12:00Z report a opened",
@@ -329,6 +329,6 @@ fn a_status_keeps_its_earliest_time_in_any_order_of_reports() {
     let earlier = "2024-03-01T11:00Z".parse().unwrap();
     let reported =
         fixture.with_context(|ledger, context, _| report(id, MessageStatus::Opened, earlier, ledger, context));
-    assert!(!reported.changed, "it was known");
+    assert!(!reported.changed, "the open was already recorded");
     assert_eq!(fixture.ledger.get(id).unwrap().reached_at(MessageStatus::Opened), Some(earlier));
 }

@@ -2,11 +2,11 @@
 //! runs out.
 //!
 //! Each scenario lists inputs for one customer, with the expected output indented below them. `message` declares a
-//! message step, `ask` requests its message, and `+outbox` or `-outbox` shows it entering or leaving the delivery
+//! message step, `request` triggers its message, and `+outbox` or `-outbox` shows it entering or leaving the delivery
 //! queue. `a#2` is a second request for message `a`. `permit` starts a delivery attempt. `settle` reports an attempt's
 //! outcome. The outcome `refused` is permanent, and `failed` is temporary. A `dead` message has used up its retries.
 //! `next` is when the next timer is due. `cancel` exits the journey. `epoch` simulates a new shard leader. `once` is an
-//! at-most-once channel. `record_first` marks a permit that must be durable before the attempt.
+//! at-most-once channel. `record_first` marks a permit for at-most-once delivery.
 
 use crate::testing::check_scenario;
 
@@ -15,7 +15,7 @@ fn an_exit_cancels_sends_that_were_certainly_not_delivered() {
     check_scenario(
         "
         message a strategy=all channels=email,sms,once
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
           a/sms released +outbox
           a/once released +outbox
@@ -34,7 +34,7 @@ fn an_exit_cancels_sends_that_were_certainly_not_delivered() {
           a/once accepted_after_exit
         2024-03-01T10:03Z settle a/email refused
         2024-03-01T10:04Z report a/sms delivered
-          learnt
+          recorded
           a/sms accepted_after_exit
         ",
     );
@@ -45,7 +45,7 @@ fn a_send_without_a_permit_is_cancelled_even_after_a_leader_change() {
     check_scenario(
         "
         message a
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:00Z epoch 2
         2024-03-01T10:01Z cancel a
@@ -60,19 +60,19 @@ fn erasure_ends_all_pending_sends() {
         "
         message a
         message b category=transactional
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:00Z permit a
           granted 1
           a/email permitted
         2024-03-01T10:00Z settle a exhausted
           a/email dead next 2024-03-03T10:00 -outbox
-        2024-03-01T10:00Z ask b
+        2024-03-01T10:00Z request b
           b/email released +outbox
         2024-03-01T10:01Z erase
           a/email cancelled erased
           b/email cancelled erased -outbox
-        2024-03-01T10:01Z ask b#2
+        2024-03-01T10:01Z request b#2
           b#2/email dropped erased
         ",
     );
@@ -83,11 +83,11 @@ fn an_unpublished_step_sends_nothing() {
     check_scenario(
         "
         message a
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:01Z unpublish a
           a/email dropped internal -outbox
-        2024-03-01T10:01Z ask a#2
+        2024-03-01T10:01Z request a#2
           a#2 no_send internal
         ",
     );
@@ -98,7 +98,7 @@ fn a_dead_send_expires_after_max_defer() {
     check_scenario(
         "
         message a channels=email,sms on_failed=alternate
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:00Z permit a
           granted 1

@@ -1,5 +1,5 @@
-//! Property test over random inputs: no frequency cap is exceeded, no gap is too short, the recorded outbox changes
-//! match the states of the sends, and no deferred send misses its wake time.
+//! Property test over random inputs: no frequency cap is exceeded, no gap is too short, the recorded changes to the
+//! outbox (the delivery queue) match the states of the sends, and no deferred send misses its wake time.
 //!
 //! A *send* is one message to one customer on one channel. `Fixture` is one in-memory customer, which takes each input
 //! as a line of text and returns its decisions as lines.
@@ -15,6 +15,7 @@ use proptest::prelude::*;
 use crate::lifecycle::next_wake;
 use crate::testing::{Fixture, format_instant};
 
+/// `once` is the fixture's at-most-once channel.
 const CHANNELS: [&str; 3] = ["email", "sms", "once"];
 
 /// The limits of the policy under test: messages per channel and local day, messages in any 24 hours, and the minimum
@@ -33,16 +34,16 @@ impl Limits {
         )
     }
 
-    /// Asserts, independently of the production code, that messages of different visits to a step were sent at least
-    /// the gap apart.
+    /// Asserts, independently of the production code, that different messages were sent at least the gap apart. Sends
+    /// with the same `enrolment` and `visit` are one message on several channels.
     fn assert_gaps_respected(&self, sends: &[OutboundMessage]) {
         let gap = SignedDuration::from_mins(i64::from(self.gap_minutes));
         for (index, one) in sends.iter().enumerate() {
             for other in &sends[index + 1..] {
-                let one_visit = (one.enrolment, one.visit) == (other.enrolment, other.visit);
+                let is_same_message = (one.enrolment, one.visit) == (other.enrolment, other.visit);
                 let apart = one.counted_at().zip(other.counted_at()).map(|(a, b)| a.duration_since(b).abs());
                 assert!(
-                    one_visit || apart.is_none_or(|apart| apart >= gap),
+                    is_same_message || apart.is_none_or(|apart| apart >= gap),
                     "{} and {}",
                     send_name(one),
                     send_name(other)
@@ -104,7 +105,7 @@ fn run_inputs(limits: &Limits, inputs: &[RandomInput]) {
         for output in &output {
             let send = output.split(' ').next().unwrap().to_owned();
             if output.ends_with("+outbox") {
-                assert!(outbox.insert(send), "{output}: it was in the outbox\n{}", script.join("\n"));
+                assert!(outbox.insert(send), "{output}: already in the outbox\n{}", script.join("\n"));
             } else if output.ends_with("-outbox") {
                 assert!(outbox.remove(&send), "{output}: it was not in the outbox\n{}", script.join("\n"));
             }
@@ -119,7 +120,7 @@ fn run_inputs(limits: &Limits, inputs: &[RandomInput]) {
             |send: &OutboundMessage| unresolved_attempts.get(&send_name(send)).is_some_and(|attempts| *attempts > 0);
         for send in fixture.ledger.sends().iter().filter(may_be_delivered) {
             let counts = send.has_cap_reservation() || send.counted_at().is_some();
-            assert!(counts, "{} may be out and does not count\n{}", send_name(&send), script.join("\n"));
+            assert!(counts, "{} may have been delivered, but caps ignore it\n{}", send_name(&send), script.join("\n"));
         }
     }
 }
@@ -142,13 +143,13 @@ fn choose_input(fixture: &Fixture, action: u8, target: u8, visits: &mut u32) -> 
     match action % 16 {
         0..=3 => {
             *visits += 1;
-            Some(format!("ask {journey}#{visits}"))
+            Some(format!("request {journey}#{visits}"))
         }
         4..=7 => pick_send().map(|send| format!("permit {}", send_name(send))),
         8..=11 => {
             let attempting = |send: &&&OutboundMessage| matches!(send.state, SendState::Attempting { .. });
             let send = pick_send().filter(attempting)?;
-            let outcomes = ["accepted", "accepted", "refused", "failed", "in_doubt", "exhausted", "exhausted_in_doubt"];
+            let outcomes = ["accepted", "accepted", "refused", "failed", "unknown", "exhausted", "exhausted_unknown"];
             Some(format!("settle {} {}", send_name(send), outcomes[usize::from(target) % outcomes.len()]))
         }
         12 => pick_send().map(|send| format!("cancel {}", send_name(send))),
@@ -169,7 +170,7 @@ fn assert_invariants(limits: &Limits, fixture: &Fixture, zone: &TimeZone, outbox
         assert_eq!(fixture.ledger.pending().filter(released).count(), outbox_len, "sends in the outbox");
         for send in fixture.ledger.pending() {
             if let SendState::Deferred { wake, .. } = &send.state {
-                assert!(wake.is_none_or(|wake| fixture.at < wake), "{} should have had its turn", send.id);
+                assert!(wake.is_none_or(|wake| fixture.at < wake), "{} is still deferred after its wake time", send.id);
             }
         }
     });

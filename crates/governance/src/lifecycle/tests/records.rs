@@ -2,7 +2,8 @@
 //! for each message and channel).
 //!
 //! `Fixture` is one in-memory customer, driven by lines of text. `message a` declares a journey with one message step,
-//! `ask a` requests its message, and `ask a#2` requests it a second time.
+//! `request a` triggers its message, and `request a#2` triggers it a second time. Every step is named `tell`, and
+//! `holds` is the recorded name of the check for pauses.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -62,7 +63,7 @@ fn every_check_is_recorded_in_pipeline_order() {
     let free = [&before_caps[..], &["✓ frequency_cap caps: 0 of 1 message in 7 days", "✓ arbitration"]].concat();
     check(&setup, "a", &free);
 
-    setup.extend(["message b", "2024-03-01T10:01Z ask a"]);
+    setup.extend(["message b", "2024-03-01T10:01Z request a"]);
     let full = [
         &before_caps[..],
         &[
@@ -115,10 +116,10 @@ fn pending_sends_are_limited() {
     let mut fixture = Fixture::default();
     fixture.run_line("message a");
     for visit in 1..=SendLedger::PENDING_MAX {
-        let output = fixture.run_line(&format!("2024-03-01T10:00Z ask a#{visit}"));
+        let output = fixture.run_line(&format!("2024-03-01T10:00Z request a#{visit}"));
         assert!(output[0].contains("released"), "{output:?}");
     }
-    let output = fixture.run_line("2024-03-01T10:00Z ask a#101");
+    let output = fixture.run_line("2024-03-01T10:00Z request a#101");
     assert_eq!(output, ["a#101 no_send pending_sends"]);
 }
 
@@ -128,16 +129,16 @@ fn pending_marketing_sends_do_not_block_a_transactional_one() {
     fixture.run_line("message offer");
     fixture.run_line("message receipt category=transactional");
     for visit in 1..=SendLedger::PENDING_MAX {
-        fixture.run_line(&format!("2024-03-01T10:00Z ask offer#{visit}"));
+        fixture.run_line(&format!("2024-03-01T10:00Z request offer#{visit}"));
     }
-    assert_eq!(fixture.run_line("2024-03-01T10:00Z ask offer#101"), ["offer#101 no_send pending_sends"]);
-    let output = fixture.run_line("2024-03-01T10:00Z ask receipt");
+    assert_eq!(fixture.run_line("2024-03-01T10:00Z request offer#101"), ["offer#101 no_send pending_sends"]);
+    let output = fixture.run_line("2024-03-01T10:00Z request receipt");
     assert!(output[0].contains("released"), "{output:?}");
 }
 
 /// Requests a message, permits its attempt, and has a provider accept it.
 fn deliver(fixture: &mut Fixture, at: &str, message: &str) {
-    for verb in ["ask", "permit", "settle"] {
+    for verb in ["request", "permit", "settle"] {
         let outcome = if verb == "settle" { "accepted" } else { "" };
         fixture.run_line(&format!("{at} {verb} {message} {outcome}"));
     }
@@ -171,9 +172,9 @@ fn sends_that_a_cap_counts_are_evicted_last() {
     fixture.ledger = Arc::new(SendLedger::restore(fixture.ledger.sends().iter().chain(later).collect(), []));
 
     fixture.with_context(|ledger, context, _| evict_surplus_sends(ledger, context, is_awaited));
-    let output = fixture.run_line("2024-03-02T10:00Z ask offer#3");
+    let output = fixture.run_line("2024-03-02T10:00Z request offer#3");
     assert!(output[0].contains("deferred frequency_cap"), "{output:?}");
-    assert_eq!(ended_offers(&fixture), [2], "no cap reaches back to the first offer");
+    assert_eq!(ended_offers(&fixture), [2], "the first offer is outside the cap's window");
     assert_eq!(fixture.ledger.sends().ended().len(), SendLedger::ENDED_MAX);
     assert!(fixture.ledger.get(receipt.id).is_some());
 }
@@ -189,13 +190,13 @@ fn a_restored_ledger_equals_the_original() {
     let mut fixture = Fixture::default();
     let lines = [
         "message a",
-        "2024-03-01T10:00Z ask a",
+        "2024-03-01T10:00Z request a",
         "2024-03-01T10:00Z permit a",
         "2024-03-01T10:00Z settle a accepted",
-        "2024-03-02T10:00Z ask a#2",
+        "2024-03-02T10:00Z request a#2",
         "2024-03-02T10:00Z permit a#2",
         "2024-03-02T10:00Z settle a#2 accepted",
-        "2024-03-02T10:00Z ask a#3",
+        "2024-03-02T10:00Z request a#3",
     ];
     for line in lines {
         fixture.run_line(line);

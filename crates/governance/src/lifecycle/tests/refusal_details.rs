@@ -11,9 +11,12 @@ use crate::testing::{Fixture, intent};
 #[track_caller]
 fn check(policy: &str, expected: &str) {
     let mut fixture = Fixture::default();
-    for line in
-        ["message a", "2024-03-01T10:00Z ask a", "2024-03-01T10:00Z permit a", "2024-03-01T10:00Z settle a accepted"]
-    {
+    for line in [
+        "message a",
+        "2024-03-01T10:00Z request a",
+        "2024-03-01T10:00Z permit a",
+        "2024-03-01T10:00Z settle a accepted",
+    ] {
         fixture.run_line(line);
     }
     fixture.run_line(&format!(r#"policy {{"id": "p", "applies_to": "all", "checks": [{policy}]}}"#));

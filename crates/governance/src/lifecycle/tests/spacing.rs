@@ -1,7 +1,7 @@
 //! Tests the `min_gap` and `spacing` checks, which keep a minimum time between messages.
 //!
 //! Each scenario lists inputs for one customer, with the expected output indented below them. `message` declares a
-//! message step, `ask` requests its message, and `+outbox` or `-outbox` shows it entering or leaving the delivery
+//! message step, `request` triggers its message, and `+outbox` or `-outbox` shows it entering or leaving the delivery
 //! queue. `permit` starts a delivery attempt. `settle` reports an attempt's outcome. `next` is when the next timer is
 //! due.
 
@@ -15,7 +15,7 @@ fn a_gap_starts_when_the_previous_message_is_accepted() {
         message a
         message b
         message c category=service
-        2024-03-01T10:00Z ask a b c
+        2024-03-01T10:00Z request a b c
           a/email released +outbox
           b/email deferred min_gap next 2024-03-03T10:00
           c/email released +outbox
@@ -41,14 +41,14 @@ fn a_local_day_gap_ends_at_midnight() {
         message b
         message c channels=sms
         2024-03-01T09:00Z zone Asia/Tokyo
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:00Z permit a
           granted 1
           a/email permitted
         2024-03-01T10:00Z settle a accepted
           a/email accepted -outbox
-        2024-03-01T10:00Z ask b c
+        2024-03-01T10:00Z request b c
           b/email deferred min_gap next 2024-03-01T15:00
           c/sms released +outbox
         2024-03-01T15:00Z wake
@@ -65,9 +65,9 @@ fn spacing_applies_only_between_its_channels() {
         message a
         message b channels=sms
         message c
-        2024-03-01T10:00Z ask a
+        2024-03-01T10:00Z request a
           a/email released +outbox
-        2024-03-01T10:00Z ask b c
+        2024-03-01T10:00Z request b c
           b/sms dropped spacing
           c/email released +outbox
         "#,
@@ -81,7 +81,7 @@ fn a_gap_separates_the_channels_of_one_message_unless_together_is_set() {
             r#"
         policy {{"id": "gap", "applies_to": "all", "checks": [{policy}]}}
         message blast strategy=all channels=email,sms
-        2024-03-01T10:00Z ask blast
+        2024-03-01T10:00Z request blast
           blast/email released +outbox
           {second}
         "#
@@ -104,7 +104,7 @@ fn the_next_channel_follows_when_the_gap_after_the_first_is_over() {
         r#"
         policy {"id": "gap", "applies_to": "all", "checks": [{"min_gap": {"gap": "4h"}}]}
         message blast strategy=all channels=email,sms,push
-        2024-03-01T10:00Z ask blast
+        2024-03-01T10:00Z request blast
           blast/email released +outbox
           blast/sms deferred min_gap next 2024-03-03T10:00
           blast/push dropped unreachable

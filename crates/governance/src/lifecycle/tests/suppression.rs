@@ -2,7 +2,7 @@
 //! afterwards.
 //!
 //! Each scenario lists inputs for one customer, with the expected output indented below them. `message` declares a
-//! message step, `ask` requests its message, and `+outbox` or `-outbox` shows it entering or leaving the delivery
+//! message step, `request` triggers its message, and `+outbox` or `-outbox` shows it entering or leaving the delivery
 //! queue. `permit` starts a delivery attempt. A `held` message has its retries suspended. `next` is when the next timer
 //! is due.
 
@@ -15,7 +15,7 @@ fn a_ticket_opened_after_release_defers_the_message() {
         message b
         policy {"id": "care", "applies_to": "all", "checks": [{"suppress_while": {"when": {"ticket": {"open": true}}, "exempt": {"journeys": ["b"]}}}]}
         message a
-        2024-03-01T10:00Z ask a b
+        2024-03-01T10:00Z request a b
           b/email released +outbox
           a/email released +outbox
         2024-03-01T10:01Z ticket open
@@ -44,7 +44,7 @@ fn the_action_of_the_policy_overrides_that_of_the_step() {
         message c policies=open,drop
         message d policies=open
         2024-03-01T10:00Z ticket open
-        2024-03-01T10:00Z ask a b c d
+        2024-03-01T10:00Z request a b c d
           a/email dropped suppress_while
           b/email dropped suppress_while
           c/email dropped suppress_while
@@ -61,7 +61,7 @@ fn suppression_lasts_for_the_cool_down() {
         message a
         2024-03-01T10:00Z ticket open
         2024-03-01T12:00Z ticket resolved
-        2024-03-02T10:00Z ask a
+        2024-03-02T10:00Z request a
           a/email deferred suppress_while next 2024-03-02T12:00
         2024-03-02T12:00Z wake
           a/email released +outbox
@@ -78,7 +78,7 @@ fn a_rule_that_turns_false_over_time_releases_its_deferred_sends() {
         2024-03-01T10:00Z event Complaint
         2024-03-01T10:00Z next
           2024-03-01T12:00
-        2024-03-01T10:00Z ask b
+        2024-03-01T10:00Z request b
           b/email deferred suppress_while next 2024-03-01T15:00
         2024-03-01T12:00Z wake
           b/email deferred suppress_while next 2024-03-01T15:00
@@ -96,7 +96,7 @@ fn suppression_lasts_until_the_last_event_leaves_the_window() {
         message a
         2024-03-01T10:00Z event Bought
         2024-03-01T18:00Z event Bought
-        2024-03-01T20:00Z ask a
+        2024-03-01T20:00Z request a
           a/email deferred suppress_while next 2024-03-02T18:00
         2024-03-02T12:00Z event Bought
         2024-03-02T12:00Z next
