@@ -48,6 +48,7 @@ impl EventService {
         status::grpc_response(async {
             let deadline = CallDeadline::from_metadata(metadata, CALL_TIMEOUT_MAX)?;
             check_workspace(request.workspace)?;
+            // A customer is parked while their decisions are suspended after repeated failures.
             let when_parked = if request.store_if_parked { ParkedEventPolicy::Store } else { ParkedEventPolicy::Retry };
             let events = request.events.into_iter().map(|event| event.map(batch::to_ingest_event)).collect();
             let BatchResults { results, hints } = batch::ingest(&self.router, events, when_parked, deadline).await;
@@ -64,6 +65,7 @@ impl pb::event_service_server::EventService for EventService {
 
     async fn ingest(&self, request: Request<pb::IngestRequest>) -> Result<Response<pb::IngestResponse>, Status> {
         let (metadata, _, pb::IngestRequest { workspace, events, store_if_parked }) = request.into_parts();
+        // Whether anonymous site visitors get customer ids of their own.
         let has_visitors = self.router.local.has_visitors();
         let events = events.into_iter().map(|event| CustomerEvent::parse(event, has_visitors)).collect();
         self.ingest_parsed(&metadata, DirectRequest { workspace, events, store_if_parked }).await

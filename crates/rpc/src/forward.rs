@@ -61,8 +61,8 @@ impl Forwarder {
         if !matches!(route, LeaderRoute::NoLeader { .. }) {
             return route;
         }
-        let led = deadline.at_most(LEADER_WAIT_MAX).run(self.routing.wait_for_shard_leader(shard));
-        led.await.unwrap_or(route)
+        let election = deadline.at_most(LEADER_WAIT_MAX).run(self.routing.wait_for_shard_leader(shard));
+        election.await.unwrap_or(route)
     }
 
     /// Returns a client for calls to `node`.

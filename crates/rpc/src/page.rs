@@ -33,11 +33,7 @@ pub fn sharded_list_name(list: String, slots: &SlotTable) -> String {
 
 /// Encodes a cursor as a page token. `list` must identify the list and all of its filters.
 pub fn encode_token(list: &str, cursor: &str) -> String {
-    let digits = |mut token: String, byte: u8| {
-        token.extend([byte >> 4, byte & 15].map(|digit| char::from_digit(digit.into(), 16).unwrap_or_default()));
-        token
-    };
-    cursor.bytes().chain(checksum(list, cursor).to_be_bytes()).fold(String::new(), digits)
+    hex::encode(cursor) + &hex::encode(checksum(list, cursor).to_be_bytes())
 }
 
 /// Returns the cursor in a token, or `None` for the empty token, which requests the first page.
@@ -79,10 +75,7 @@ pub fn invalid_token() -> RequestError {
 fn decode(list: &str, token: &str) -> Option<String> {
     let (cursor, sum) = token.split_at_checked(token.len().checked_sub(CHECKSUM_DIGITS)?)?;
     let sum = u32::from_str_radix(sum, 16).ok()?;
-    let pairs = cursor.as_bytes().chunks(2);
-    let bytes: Option<Vec<u8>> =
-        pairs.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok()).collect();
-    let cursor = String::from_utf8(bytes?).ok()?;
+    let cursor = String::from_utf8(hex::decode(cursor).ok()?).ok()?;
     (checksum(list, &cursor) == sum).then_some(cursor)
 }
 

@@ -82,9 +82,9 @@ impl ApiServer {
     /// received and end, and calls in flight get a grace period to finish.
     pub fn run(self, shutdown: BoxFuture<'static, ()>) -> BoxFuture<'static, Result<(), RpcServerError>> {
         Box::pin(async move {
-            let drain = GracefulShutdown::new();
+            let graceful = GracefulShutdown::new();
             let health = HealthPublisher::new(self.services.readiness.clone());
-            let mut routes = self.services.routes(PortKind::Public, drain.subscribe(), None);
+            let mut routes = self.services.routes(PortKind::Public, graceful.subscribe(), None);
             add_reflection(&mut routes)?;
             routes.add_service(health.server());
             let guard = AccessGuard::for_clients(self.services.options.clone());
@@ -92,15 +92,15 @@ impl ApiServer {
                 .max_concurrent_streams(CALLS_PER_CONNECTION_MAX)
                 .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
                 .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT));
-            let server = guard.serve(server, routes.routes(), self.incoming, &drain);
-            let publish_health = health.run(drain.subscribe());
+            let server = guard.serve(server, routes.routes(), self.incoming, &graceful);
+            let publish_health = health.run(graceful.subscribe());
             let serve = async {
                 tokio::select! {
                     served = server => served,
                     () = publish_health => Ok(()),
                 }
             };
-            drain.run(serve, shutdown).await
+            graceful.run(serve, shutdown).await
         })
     }
 }

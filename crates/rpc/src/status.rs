@@ -95,9 +95,9 @@ enum Detail {
 }
 
 /// Returns the gRPC code, the `ErrorInfo` reason and the additional detail for an error.
-fn classify(failure: &RpcError) -> (Code, &'static str, Detail) {
+fn classify(error: &RpcError) -> (Code, &'static str, Detail) {
     let retry = |after: Duration| Detail::Retry { after };
-    match failure {
+    match error {
         RpcError::Request(RequestError::InvalidField { field, message })
         | RpcError::Shard(QueryError::Invalid { field, message }) => {
             (Code::InvalidArgument, "INVALID_FIELD", field_detail(field, message))
@@ -241,8 +241,9 @@ fn classify_membership(error: &MembershipError) -> (Code, &'static str, Detail) 
     }
 }
 
-fn metadata(failure: &RpcError) -> HashMap<String, String> {
-    let cause = match failure {
+/// Returns the metadata of `ErrorInfo`: a cause by which clients distinguish errors that share a reason.
+fn metadata(error: &RpcError) -> HashMap<String, String> {
+    let cause = match error {
         RpcError::Shard(QueryError::Deleted { .. }) | RpcError::Definitions(DefinitionsError::Deleted { .. }) => {
             cause::DELETED
         }
@@ -261,12 +262,12 @@ fn resource_detail(kind: &str, name: &str) -> Detail {
 }
 
 impl From<RpcError> for Status {
-    fn from(failure: RpcError) -> Self {
-        if let RpcError::Peer(PeerError::Remote(status)) = failure {
+    fn from(error: RpcError) -> Self {
+        if let RpcError::Peer(PeerError::Remote(status)) = error {
             return *status;
         }
-        let (code, reason, detail) = classify(&failure);
-        let mut details = ErrorDetails::with_error_info(reason, DOMAIN, metadata(&failure));
+        let (code, reason, detail) = classify(&error);
+        let mut details = ErrorDetails::with_error_info(reason, DOMAIN, metadata(&error));
         match detail {
             Detail::Field { field, message } => {
                 details.add_bad_request_violation(field, truncate_middle(message));
@@ -282,7 +283,7 @@ impl From<RpcError> for Status {
             }
             Detail::None => {}
         }
-        match failure {
+        match error {
             RpcError::Definitions(DefinitionsError::Invalid { faults }) => {
                 document_errors::status(code, details, &faults)
             }
@@ -291,6 +292,7 @@ impl From<RpcError> for Status {
     }
 }
 
+/// Formatting an internal error also logs its details, because the text only refers the reader to the log.
 impl std::fmt::Display for RpcError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&message(self))
@@ -311,8 +313,8 @@ fn truncate_middle(mut text: String) -> String {
 }
 
 /// Returns the human-readable message. For an internal error, logs the details and returns a generic message.
-fn message(failure: &RpcError) -> String {
-    match failure {
+fn message(error: &RpcError) -> String {
+    match error {
         RpcError::Request(error) => error.to_string(),
         RpcError::Json(error) => error.to_string(),
         RpcError::Feed(error) => error.to_string(),

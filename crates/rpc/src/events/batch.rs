@@ -12,7 +12,8 @@ use crate::deadline::CallDeadline;
 /// A valid event, or the reason why it failed to parse.
 pub(super) type ParsedEvent = Result<IngestEvent, EventError>;
 
-/// Parses a protobuf event. `has_visitors` is whether the cluster accepts events of anonymous visitors.
+/// Parses a protobuf event. `has_visitors` is whether anonymous site visitors get customer ids of their own, separate
+/// from those of known customers.
 pub(super) fn parse(message: pb::Event, has_visitors: bool) -> ParsedEvent {
     CustomerEvent::parse(message, has_visitors).map(to_ingest_event)
 }
@@ -22,7 +23,7 @@ pub(super) fn to_ingest_event(CustomerEvent { customer, event }: CustomerEvent) 
 }
 
 /// Returns one result per event, in order. An event without a result by the deadline gets `Unknown`, because it may
-/// have been accepted.
+/// have been accepted. `when_parked` applies to customers whose decisions are suspended after repeated failures.
 pub(super) async fn ingest(
     router: &EventRouter,
     batch: Vec<ParsedEvent>,

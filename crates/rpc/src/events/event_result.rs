@@ -14,8 +14,8 @@ use baton_wire::warning;
 
 use crate::observer::RpcObserver;
 
-pub(super) fn to_pb(answer: &EventOutcome) -> pb::EventResult {
-    let result = match answer {
+pub(super) fn to_pb(outcome: &EventOutcome) -> pb::EventResult {
+    let result = match outcome {
         EventOutcome::Accepted(EventAcceptance { position, warnings }) => Kind::Accepted(pb::Accepted {
             position: Some(position_to_pb(*position)),
             warnings: warnings.iter().map(warning::to_pb).collect(),
@@ -69,16 +69,16 @@ pub(super) fn rejected(error: EventError) -> EventOutcome {
 /// Reports the number of results of each kind to `observer`.
 pub fn record_metrics(observer: &dyn RpcObserver, results: &[EventOutcome]) {
     let mut counts = BTreeMap::<_, u64>::new();
-    for answer in results {
-        *counts.entry(metric_label(answer)).or_default() += 1;
+    for outcome in results {
+        *counts.entry(metric_label(outcome)).or_default() += 1;
     }
     for (result, count) in counts {
         observer.record_events(result, count);
     }
 }
 
-fn metric_label(answer: &EventOutcome) -> &'static str {
-    match answer {
+fn metric_label(outcome: &EventOutcome) -> &'static str {
+    match outcome {
         EventOutcome::Accepted(_) => "accepted",
         EventOutcome::Duplicate => "duplicate",
         EventOutcome::Rejected { .. } => "rejected",
@@ -122,16 +122,16 @@ mod tests {
         let accepted =
             [EventOutcome::Accepted(position.into()), EventOutcome::Accepted(EventAcceptance { position, warnings })];
         let others = [EventOutcome::Duplicate, EventOutcome::Unknown].into_iter().chain(accepted);
-        for answer in others.chain(retries).chain(rejections) {
-            assert_eq!(from_pb(to_pb(&answer)), answer);
+        for outcome in others.chain(retries).chain(rejections) {
+            assert_eq!(from_pb(to_pb(&outcome)), outcome);
         }
     }
 
     #[test]
     fn unrecognised_results_are_decoded_conservatively() {
-        let nothing = pb::EventResult { result: None };
-        let nowhere = pb::EventResult { result: Some(Kind::Accepted(pb::Accepted::default())) };
-        for result in [nothing, nowhere] {
+        let empty = pb::EventResult { result: None };
+        let without_position = pb::EventResult { result: Some(Kind::Accepted(pb::Accepted::default())) };
+        for result in [empty, without_position] {
             assert_eq!(from_pb(result), EventOutcome::Unknown);
         }
         let retry = pb::Retry { reason: "moon_phase".to_owned(), after: None };

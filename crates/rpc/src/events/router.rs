@@ -114,7 +114,7 @@ impl EventRouter {
             (indices, self.ingest_sub_batch(route, shards, events, when_parked, deadline).await)
         });
         for (indices, batch) in join_all(calls).await {
-            debug_assert_eq!(indices.len(), batch.results.len(), "each event is answered");
+            debug_assert_eq!(indices.len(), batch.results.len(), "every event has a result");
             for (index, result) in indices.into_iter().zip(batch.results) {
                 results[index] = result;
             }

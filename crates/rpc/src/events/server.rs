@@ -53,7 +53,9 @@ impl Service<http::Request<Body>> for EventServer {
 
 async fn ingest(service: Arc<EventService>, request: Request<Bytes>) -> Result<Response<IngestResponse>, Status> {
     let (metadata, extensions, encoded) = request.into_parts();
+    // `has_visitors` is whether anonymous site visitors get customer ids of their own.
     if let Some(decoded) = DirectRequest::decode(&encoded, service.router.local.has_visitors()) {
+        // Free the request's bytes before waiting for the shards.
         drop(encoded);
         return service.ingest_parsed(&metadata, decoded).await;
     }

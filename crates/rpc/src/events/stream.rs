@@ -283,7 +283,7 @@ impl IngestSession {
             list.push(pb::SequencedResult { sequence, result: Some(event_result::to_pb(result)) });
         }
         self.acknowledged += results.len() as u64;
-        debug_assert!(self.acknowledged <= self.received, "nothing is answered that was not received");
+        debug_assert!(self.acknowledged <= self.received, "only received events are acknowledged");
         let acknowledged_sequence = self.acknowledged;
         pb::IngestStreamResponse { acknowledged_sequence, not_accepted, credits: CREDITS, hints, warned }
     }

@@ -34,7 +34,7 @@ pub trait CustomerRequest {
 }
 
 /// Implements [`CustomerRequest`] for protobuf requests. The first argument implements `may_be_stale`.
-macro_rules! about_customer {
+macro_rules! impl_customer_request {
     ($may_be_stale:expr; $($request:ident),*) => {
         $(impl CustomerRequest for pb::$request {
             fn customer(&self) -> Result<CustomerId, RequestError> {
@@ -54,8 +54,8 @@ macro_rules! about_customer {
     };
 }
 
-about_customer!(|question| question.stale; GetCustomerRequest, TimelineRequest, ExplainRequest);
-about_customer!(
+impl_customer_request!(|request| request.stale; GetCustomerRequest, TimelineRequest, ExplainRequest);
+impl_customer_request!(
     |_| false;
     PauseCustomerRequest, ResumeCustomerRequest, ListMessagesRequest, ReportOutcomeRequest, RetryMessageRequest,
     DropMessageRequest, ResendMessageRequest, GetMessageContentRequest, EndJourneyRequest, DecideApprovalRequest,

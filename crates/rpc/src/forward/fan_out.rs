@@ -75,9 +75,7 @@ impl Forwarder {
             let responses = self.query_nodes(leaders, deadline, request, local, remote).await.into_iter();
             merge(
                 responses
-                    .map(|NodeResponse { node, result }| {
-                        result.map_err(|failure| unknown_as_unreachable(&node, failure))
-                    })
+                    .map(|NodeResponse { node, result }| result.map_err(|error| unknown_as_unreachable(&node, error)))
                     .collect::<Result<_, _>>()?,
             )
         }
@@ -181,12 +179,12 @@ impl Forwarder {
 
 fn shards_header(shards: &[ShardId]) -> tonic::metadata::AsciiMetadataValue {
     let names: Vec<_> = shards.iter().map(ShardId::to_string).collect();
-    names.join(",").parse().expect("digits and commas are a metadata value")
+    names.join(",").parse().expect("digits and commas are a valid metadata value")
 }
 
 /// Turns an "outcome unknown" error into "`node` is unreachable". A read has no effects, so it can simply be retried.
-pub fn unknown_as_unreachable(node: &PeerNode, failure: RpcError) -> RpcError {
-    match failure {
+pub fn unknown_as_unreachable(node: &PeerNode, error: RpcError) -> RpcError {
+    match error {
         RpcError::Peer(PeerError::OutcomeUnknown { .. }) => RpcError::from(PeerError::Unreachable {
             node: node.node,
             address: node.peer_address.clone(),

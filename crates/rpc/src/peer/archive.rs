@@ -1,4 +1,4 @@
-//! Requests that another node write the shards that it leads to the archive.
+//! Requests that another node copy the shards that it leads into the archive, the cluster's continuous backup.
 
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;

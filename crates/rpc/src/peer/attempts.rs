@@ -73,10 +73,9 @@ mod tests {
     fn attempts_round_trip_through_protobuf() {
         let customer = CustomerId::new("ana").unwrap();
         let provider = "relay".to_owned();
-        let answer = "250 OK".to_owned();
+        let response = "250 OK".to_owned();
         let outcome = vec![1, 2].into();
-        let end =
-            UnsettledOutcome { customer, epoch: Epoch(9), number: 3, failed: 1, outcome, provider, response: answer };
+        let end = UnsettledOutcome { customer, epoch: Epoch(9), number: 3, failed: 1, outcome, provider, response };
         for end in [None, Some(end)] {
             let attempt = UnsettledAttempt { send: SendId(u128::MAX - 7), end };
             assert_eq!(from_pb(to_pb(attempt.clone())), Some(attempt));

@@ -83,12 +83,14 @@ pub async fn read_clock(
         ReadClockError { removed, ..failed(describe_status(&status)) }
     });
     let response = response?.into_inner();
+    // An id of 0 means that the peer did not report one.
     if ![0, node.0].contains(&response.node) {
         let error = failed(format!("this address belongs to node {}", response.node));
         return Err(ReadClockError { responding_node: Some(NodeId(response.node)), ..error });
     }
     let led_shards = response.leads.iter().map(|lead| (ShardId(lead.shard), Epoch(lead.epoch))).collect();
     let wall_clock = from_millis(response.unix_ms);
+    // A peer that reports no format (0) reads only the first.
     let format = DataFormat(response.format.max(1));
     let configured = response.configured.map(|pb::Configured { grpc_address, zone, capacity }| AdvertisedConfig {
         grpc_address,

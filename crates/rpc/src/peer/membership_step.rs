@@ -19,7 +19,8 @@ use super::describe_status;
 pub struct ShardReplicaReport {
     /// The replica's id. `None` if the node has no replica of the shard.
     pub replica: Option<ReplicaId>,
-    /// The version of the published documents under which the replica's newest log entry was decided.
+    /// The version of the published documents (journeys, policies and so on) under which the replica's newest log entry
+    /// was decided.
     pub definitions_version: DefinitionsVersion,
     /// The number of active customers that the replica has yet to load into its warm standby.
     pub customers_to_read: u64,
@@ -27,7 +28,8 @@ pub struct ShardReplicaReport {
     pub standby_customers: u64,
     /// The state of the Raft group, if this replica leads it.
     pub group: Option<GroupView>,
-    /// Whether the shard is the child of a split, and this replica has all but the newest writes of the parent shard.
+    /// Whether the shard is one of the two children into which a parent shard is being split, and this replica has all
+    /// but the newest writes of the parent shard.
     pub is_copied: bool,
     /// Whether the shard is the parent of a split, and has stopped accepting writes.
     pub is_sealed: bool,

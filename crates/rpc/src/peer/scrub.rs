@@ -11,7 +11,7 @@ use tonic::codegen::Bytes;
 use super::channels::PeerChannels;
 
 /// Returns the encoded report of `node`, or `None` if that node does not respond at `address` in time. With `hold`, the
-/// node must not start rewriting yet, because it is another zone's turn.
+/// node must not start rewriting yet, because failure zones take turns, and it is another zone's turn.
 pub async fn fetch_report(
     peers: &PeerChannels,
     node: NodeId,

@@ -57,9 +57,9 @@ impl PeerServer {
     pub fn run(self, shutdown: BoxFuture<'static, ()>) -> BoxFuture<'static, Result<(), RpcServerError>> {
         Box::pin(async move {
             let PeerServices { cluster, api, api_runtime } = self.services;
-            let drain = GracefulShutdown::new();
+            let graceful = GracefulShutdown::new();
             let admission = PeerAdmission { cluster, gatekeeper: Arc::clone(&api.options.gatekeeper) };
-            let routes = api.routes(PortKind::Peer, drain.subscribe(), Some(api_runtime));
+            let routes = api.routes(PortKind::Peer, graceful.subscribe(), Some(api_runtime));
             let server = tonic::transport::Server::builder()
                 .max_concurrent_streams(CALLS_PER_PEER_MAX)
                 .http2_max_pending_accept_reset_streams(Some(CALLS_PER_PEER_MAX as usize))
@@ -72,8 +72,8 @@ impl PeerServer {
                 let admission = admission.clone();
                 connection.with_check(move |origin| admission.review(origin))
             });
-            let serve = guard.serve(server, routes.routes(), incoming.boxed(), &drain);
-            drain.run(serve, shutdown).await
+            let serve = guard.serve(server, routes.routes(), incoming.boxed(), &graceful);
+            graceful.run(serve, shutdown).await
         })
     }
 }

@@ -28,7 +28,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 pub struct AdmittedCall {
     pub(super) gatekeeper: Arc<dyn Gatekeeper>,
     /// The method, credentials and connection details with which access is rechecked.
-    pub(super) visit: IncomingCall,
+    pub(super) incoming: IncomingCall,
     /// The authenticated caller.
     pub principal: Principal,
     /// How long the request of a unary call may take to arrive.
@@ -40,7 +40,7 @@ pub struct AdmittedCall {
 impl AdmittedCall {
     /// Returns the secret of the API key with which the call was admitted, if any.
     pub fn secret(&self) -> Option<&str> {
-        self.visit.key.as_deref().filter(|_| matches!(self.principal, Principal::Key(_)))
+        self.incoming.key.as_deref().filter(|_| matches!(self.principal, Principal::Key(_)))
     }
 
     /// Returns the name of the caller's API key if that key lacks the `read` role.
@@ -51,9 +51,9 @@ impl AdmittedCall {
         }
     }
 
-    /// Returns whether the caller's roles satisfy `need`. Calls from other nodes always do.
-    pub fn allows<Q>(request: &tonic::Request<Q>, need: AccessRequirement) -> bool {
-        request.extensions().get::<Arc<Self>>().is_none_or(|call| call.principal.is_authorised(need))
+    /// Returns whether the caller's roles satisfy `requirement`. Calls from other nodes always do.
+    pub fn allows<Q>(request: &tonic::Request<Q>, requirement: AccessRequirement) -> bool {
+        request.extensions().get::<Arc<Self>>().is_none_or(|call| call.principal.is_authorised(requirement))
     }
 
     /// Waits until the caller's rate limit allows one more message on a stream.
@@ -69,7 +69,8 @@ impl AdmittedCall {
         self.watch(body, Err)
     }
 
-    /// Wraps a response body so that it ends when the caller loses access, with the refusal in its trailers.
+    /// Wraps the response body of a streaming method so that it ends when the caller loses access, with the refusal in
+    /// its trailers.
     pub(super) fn watch_response(self: &Arc<Self>, body: Body) -> Body {
         self.watch(body, |status| {
             let mut trailers = HeaderMap::new();
@@ -114,10 +115,11 @@ impl WatchedBody {
         }
         self.next_check = now + RECHECK_INTERVAL;
         self.timer = None;
-        if !call.visit.method.is_stream && now >= self.started_at + call.request_timeout {
+        // Unary responses are not watched, so this timeout applies only to requests.
+        if !call.incoming.method.is_stream && now >= self.started_at + call.request_timeout {
             return Err(AccessError::Slow);
         }
-        call.gatekeeper.admit(&call.visit).map(drop)
+        call.gatekeeper.admit(&call.incoming).map(drop)
     }
 }
 

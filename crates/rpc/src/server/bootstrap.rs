@@ -99,7 +99,7 @@ impl BootstrapServer {
     /// Serves until `shutdown` completes. The `Init` call that created the cluster still gets its response.
     pub fn run(self, shutdown: BoxFuture<'static, ()>) -> BoxFuture<'static, Result<(), RpcServerError>> {
         Box::pin(async move {
-            let drain = GracefulShutdown::new();
+            let graceful = GracefulShutdown::new();
             let mut routes = Routes::builder();
             add_reflection(&mut routes)?;
             let service = InitOnly { init_cluster: self.init_cluster };
@@ -107,8 +107,8 @@ impl BootstrapServer {
                 routes.route_service(&format!("/{name}/{{*method}}"), service.clone())
             });
             let server = tonic::transport::Server::builder();
-            let serve = AccessGuard::for_clients(self.options).serve(server, routes.into(), self.incoming, &drain);
-            drain.run(serve, shutdown).await
+            let serve = AccessGuard::for_clients(self.options).serve(server, routes.into(), self.incoming, &graceful);
+            graceful.run(serve, shutdown).await
         })
     }
 }

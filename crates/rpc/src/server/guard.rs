@@ -92,7 +92,7 @@ impl Service<Request<Body>> for GuardedRoutes {
             Err(error) => return Box::pin(ready(Ok(json::refusal_response(error)))),
         };
         let admitted = admit(options, streams, origin, &request).map(Arc::new);
-        if admitted.as_ref().is_ok_and(|call| hides_links(call.visit.method.requirement)) {
+        if admitted.as_ref().is_ok_and(|call| hides_links(call.incoming.method.requirement)) {
             request.extensions_mut().insert(options.links.clone());
         }
         match (admitted, json_route) {
@@ -116,10 +116,10 @@ impl Service<Request<Body>> for GuardedRoutes {
 }
 
 /// Returns whether signed links, such as unsubscribe links, are disabled in the responses of a method with this access
-/// requirement. Methods open to the `ingest` role return no customer data, and inbox methods decide by their own inbox
-/// key.
-fn hides_links(need: AccessRequirement) -> bool {
-    need != AccessRequirement::Nothing && !need.roles().contains(&Role::Ingest)
+/// requirement. Methods open to the `ingest` role return no customer data, and the methods of a customer's in-app inbox
+/// decide this themselves, by the inbox key that the caller presents.
+fn hides_links(requirement: AccessRequirement) -> bool {
+    requirement != AccessRequirement::Nothing && !requirement.roles().contains(&Role::Ingest)
 }
 
 /// Authenticates and authorises a client's call, and applies the connection, rate and stream limits.
@@ -135,14 +135,14 @@ fn admit(
     let gatekeeper = Arc::clone(&options.gatekeeper);
     let method = methods::by_path(request.uri().path());
     let key = request.headers().get(AUTHORIZATION).and_then(|value| IncomingCall::parse_bearer_key(value.as_bytes()));
-    let visit = IncomingCall {
+    let incoming = IncomingCall {
         method,
         transport: origin.transport,
         from: origin.address,
         key,
         person: request.extensions().get().cloned(),
     };
-    let principal = gatekeeper.admit(&visit)?;
+    let principal = gatekeeper.admit(&incoming)?;
     // An unsecured cluster trusts its network, but not the web pages that users on that network visit, so a browser's
     // JSON request needs a key. A page can send gRPC only through a gRPC-Web proxy.
     if principal == Principal::Anonymous && request.headers().contains_key(ORIGIN) && !json::is_grpc(request) {
@@ -154,13 +154,14 @@ fn admit(
     let uses_capacity = !matches!(method.requirement, AccessRequirement::Nothing | AccessRequirement::WriteKey)
         && origin.transport != CallerTransport::Socket;
     if uses_capacity {
+        // The value is the caller's node id, which a client does not have.
         origin.admitted.get_or_init(|| None);
     }
     let stream_permit = (uses_capacity && method.is_stream).then(|| Arc::clone(streams).try_acquire_owned());
     let stream_permit = stream_permit.transpose().map_err(|_| AccessError::Streams)?;
     Ok(AdmittedCall {
         gatekeeper,
-        visit,
+        incoming,
         principal,
         request_timeout: options.request_timeout,
         _stream_permit: stream_permit,
@@ -173,7 +174,7 @@ pub(super) fn call_admitted(
     mut request: Request<Body>,
     call: Arc<AdmittedCall>,
 ) -> impl Future<Output = Response<Body>> + Send + use<> {
-    let method = call.visit.method;
+    let method = call.incoming.method;
 
     request.extensions_mut().insert(Arc::clone(&call));
     let is_compressed = request.headers().get("grpc-encoding").is_some_and(|encoding| encoding != "identity");

@@ -22,7 +22,8 @@ impl InProcessApi {
         Self(guard.wrap(routes.routes()))
     }
 
-    /// Serves a gRPC request. It must have an `Arc<Origin>` extension, which describes the caller's connection.
+    /// Serves a gRPC request. It must have an `Arc<ConnectionOrigin>` extension, which describes the caller's
+    /// connection.
     pub fn call(&self, request: Request<Body>) -> BoxFuture<'static, Response<Body>> {
         self.0.clone().call(request).map(|Ok(response)| response).boxed()
     }

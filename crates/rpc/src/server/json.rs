@@ -192,7 +192,7 @@ pub(super) fn status_response(status: &Status) -> Response<Body> {
 fn http_status(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,
-        Code::Cancelled => StatusCode::from_u16(499).expect("it has three digits"),
+        Code::Cancelled => StatusCode::from_u16(499).expect("499 is a valid HTTP status"),
         Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => StatusCode::BAD_REQUEST,
         Code::Unauthenticated => StatusCode::UNAUTHORIZED,
         Code::PermissionDenied => StatusCode::FORBIDDEN,
@@ -209,5 +209,5 @@ fn http_status(code: Code) -> StatusCode {
 fn respond(status: StatusCode, body: Bytes) -> Response<Body> {
     let response = Response::builder().status(status).header(CONTENT_TYPE, JSON).header(CONTENT_LENGTH, body.len());
     let response = response.header(CACHE_CONTROL, "no-store").header(X_CONTENT_TYPE_OPTIONS, "nosniff");
-    response.body(Body::new(Full::new(body))).expect("the headers are plain text")
+    response.body(Body::new(Full::new(body))).expect("the header values are valid")
 }

@@ -72,13 +72,13 @@ impl ServerOptions {
         let gatekeeper = Arc::clone(&self.gatekeeper);
         let certificates = self.certificates.clone();
         let count = Arc::new(move |reason| gatekeeper.count_refusal(reason));
-        let listening = ListenerConfig {
+        let config = ListenerConfig {
             certificates,
             protocol,
             connections_max,
             handshake_timeout: self.request_timeout,
             count_closed: count,
         };
-        listening.bind(address).map_err(|cause| RpcServerError::Bind { address, cause })
+        config.bind(address).map_err(|cause| RpcServerError::Bind { address, cause })
     }
 }

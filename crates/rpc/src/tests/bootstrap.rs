@@ -66,5 +66,5 @@ async fn a_node_without_a_cluster_serves_only_init() {
 
     shutdown.send(()).unwrap();
     let ended = tokio::time::timeout(Duration::from_secs(5), server).await;
-    ended.expect("it makes place for the server of the cluster").unwrap().unwrap();
+    ended.expect("the bootstrap server shuts down in time").unwrap().unwrap();
 }

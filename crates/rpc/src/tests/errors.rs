@@ -91,12 +91,12 @@ async fn a_call_that_takes_too_long_ends_with_its_deadline() {
     request.set_timeout(Duration::from_millis(500));
     let status = client.get(request).await.unwrap_err();
     let expected = (Code::DeadlineExceeded, "DEADLINE".to_owned(), "retry 1000ms".to_owned());
-    assert_eq!(summarise_status(&status), expected, "the answer is the server's, before the client gives up");
+    assert_eq!(summarise_status(&status), expected, "the server responds before the client times out");
 }
 
 /// Returns the status for a document with one validation error on each of `lines`.
 fn invalid_documents_status(lines: std::ops::RangeInclusive<u64>) -> Status {
-    let fault = |line| DocumentDiagnostic {
+    let diagnostic = |line| DocumentDiagnostic {
         code: baton_model::diagnostic::DiagnosticCode::InvalidValue,
         file: "welcome.yaml".to_owned(),
         line,
@@ -104,7 +104,7 @@ fn invalid_documents_status(lines: std::ops::RangeInclusive<u64>) -> Status {
         path: "steps[2].next".to_owned(),
         message: "`nowhere` is no step: write the id of one".to_owned(),
     };
-    RpcError::from(DefinitionsError::Invalid { faults: lines.map(fault).collect() }).into()
+    RpcError::from(DefinitionsError::Invalid { faults: lines.map(diagnostic).collect() }).into()
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn document_errors_that_do_not_fit_the_headers_are_only_counted() {
     let list = document_faults::find(status.details()).unwrap();
     assert_eq!(list.total_count, 500);
     assert!((10..500).contains(&list.errors.len()), "{} of 500 fit", list.errors.len());
-    assert!(status.details().len() < 6_000, "{} bytes and base64 stay under 8 KiB", status.details().len());
+    assert!(status.details().len() < 6_000, "{} bytes must fit in 8 KiB as Base64", status.details().len());
     let listed = list.errors.len();
     let expected = format!(
         "nothing was published: the documents have 500 errors (the details list the first {listed}; call Validate for \

@@ -17,14 +17,14 @@ use futures::{FutureExt, StreamExt};
 
 pub(crate) const SHARD_COUNT: u32 = 4;
 
-/// An editable routing table for the node `here`. A customer's shard is the last digit of their id, or 0 if that is not
-/// a shard number.
+/// An editable routing table for the node `local`. A customer's shard is the last digit of their id, or 0 if that is
+/// not a shard number.
 pub(crate) struct FakeRouting {
-    here: PeerNode,
+    local: PeerNode,
     peers: Vec<PeerNode>,
     shards: Mutex<BTreeMap<ShardId, LeaderRoute>>,
     /// The nodes with a replica of each shard. A shard without an entry is only on this node.
-    holders: Mutex<BTreeMap<ShardId, Vec<PeerNode>>>,
+    replicas: Mutex<BTreeMap<ShardId, Vec<PeerNode>>>,
     system: Mutex<LeaderRoute>,
 }
 
@@ -35,13 +35,13 @@ impl FakeRouting {
     }
 
     /// Creates the routes of a node that has `peers`, and initially leads every group.
-    pub(crate) fn new(here: PeerNode, peers: Vec<PeerNode>) -> Self {
+    pub(crate) fn new(local: PeerNode, peers: Vec<PeerNode>) -> Self {
         let shards = (0..SHARD_COUNT).map(|shard| (ShardId(shard), LeaderRoute::Local)).collect();
         Self {
-            here,
+            local,
             peers,
             shards: Mutex::new(shards),
-            holders: Mutex::default(),
+            replicas: Mutex::default(),
             system: Mutex::new(LeaderRoute::Local),
         }
     }
@@ -50,8 +50,8 @@ impl FakeRouting {
         self.shards.lock().unwrap().insert(ShardId(shard), route);
     }
 
-    pub(crate) fn set_replicas(&self, shard: u32, holders: Vec<PeerNode>) {
-        self.holders.lock().unwrap().insert(ShardId(shard), holders);
+    pub(crate) fn set_replicas(&self, shard: u32, replicas: Vec<PeerNode>) {
+        self.replicas.lock().unwrap().insert(ShardId(shard), replicas);
     }
 
     /// Returns the route to the leader of a shard.
@@ -103,7 +103,7 @@ impl Routing for FakeRouting {
     }
 
     fn replica_nodes(&self, shard: ShardId) -> Vec<PeerNode> {
-        self.holders.lock().unwrap().get(&shard).cloned().unwrap_or_else(|| vec![self.here.clone()])
+        self.replicas.lock().unwrap().get(&shard).cloned().unwrap_or_else(|| vec![self.local.clone()])
     }
 
     fn system_leader(&self) -> LeaderRoute {
@@ -111,7 +111,7 @@ impl Routing for FakeRouting {
     }
 
     fn local_node(&self) -> PeerNode {
-        self.here.clone()
+        self.local.clone()
     }
 
     fn peers(&self) -> Vec<PeerNode> {
@@ -134,9 +134,9 @@ pub(crate) struct EchoInbox {
 
 impl RaftInbox for EchoInbox {
     fn accept(&self, incoming: BoxStream<'static, Result<RaftFrame, TransportError>>) -> BoxStream<'static, RaftFrame> {
-        let back = |message: RaftMessage| RaftMessage { from: message.to, to: message.from, ..message };
+        let echo = |message: RaftMessage| RaftMessage { from: message.to, to: message.from, ..message };
         let frames = incoming.take_while(|frame| ready(frame.is_ok())).filter_map(|frame| ready(frame.ok()));
-        frames.map(move |frame| RaftFrame { messages: frame.messages.into_iter().map(back).collect() }).boxed()
+        frames.map(move |frame| RaftFrame { messages: frame.messages.into_iter().map(echo).collect() }).boxed()
     }
 
     fn put_snapshot(&self, part: SnapshotPart) -> BoxFuture<'static, SnapshotAnswer> {

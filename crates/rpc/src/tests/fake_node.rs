@@ -59,8 +59,8 @@ impl EventIngester for FakeNode {
 
 impl Readiness for FakeNode {
     fn blockers(&self) -> Vec<ReadinessBlocker> {
-        let obstacle = ReadinessBlocker { reason: "shards_without_leader", detail: "shard 3".to_owned() };
-        if self.not_ready.load(Ordering::SeqCst) { vec![obstacle] } else { Vec::new() }
+        let blocker = ReadinessBlocker { reason: "shards_without_leader", detail: "shard 3".to_owned() };
+        if self.not_ready.load(Ordering::SeqCst) { vec![blocker] } else { Vec::new() }
     }
 }
 
@@ -69,7 +69,7 @@ impl RpcObserver for FakeNode {
         self.event_counts.lock().unwrap().push((result, count));
     }
 
-    fn record_call(&self, method: &str, code: &'static str, _took: Duration) {
+    fn record_call(&self, method: &str, code: &'static str, _duration: Duration) {
         self.calls.lock().unwrap().push((method.to_owned(), code));
     }
 }

@@ -48,8 +48,8 @@ pub(super) struct FakeCustomerService {
 service! {
     impl pb::customer_service_server::CustomerService, FakeCustomerService {
         async fn get(&self, request: Request<pb::GetCustomerRequest>) -> Result<Response<pb::Customer>, Status> {
-            let here = |_, customer| self.customer(customer);
-            self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::get)).await
+            let local = |_, customer| self.customer(customer);
+            self.forwarder.serve_for_customer(request, local, method!(CustomerServiceClient::get)).await
         }
 
         async fn list_segments(
@@ -63,11 +63,11 @@ service! {
             &self,
             request: Request<pb::ResumeCustomerRequest>,
         ) -> Result<Response<pb::ResumeCustomerResponse>, Status> {
-            let here = async |request: pb::ResumeCustomerRequest| {
+            let local = async |request: pb::ResumeCustomerRequest| {
                 self.customer(request.customer_id.parse().unwrap()).await?;
                 Ok(pb::ResumeCustomerResponse {})
             };
-            self.forwarder.serve_on_system_leader(request, here, method!(CustomerServiceClient::resume)).await
+            self.forwarder.serve_on_system_leader(request, local, method!(CustomerServiceClient::resume)).await
         }
     }
     timeline(pb::TimelineRequest) -> pb::TimelineResponse;

@@ -102,7 +102,7 @@ async fn reflection_lists_every_service() {
 async fn an_idle_server_shuts_down_immediately() {
     let fixture = Fixture::start().await;
     let ended = tokio::time::timeout(Duration::from_secs(5), fixture.shut_down()).await;
-    ended.expect("nothing keeps it").unwrap().unwrap();
+    ended.expect("the server shuts down in time").unwrap().unwrap();
 }
 
 #[tokio::test]
@@ -120,5 +120,5 @@ async fn call_metrics_have_the_method_and_code() {
     let refused = raw_client.unary(Request::new(pb::GetCustomerRequest::default()), path, codec).await.unwrap_err();
     assert_eq!(refused.code(), Code::Unimplemented);
     let expected = ["ok", "not_found", "resource_exhausted"].map(|code| ("CustomerService/Get".to_owned(), code));
-    assert_eq!(*fixture.node.calls.lock().unwrap(), expected, "and nothing under a name that a client makes up");
+    assert_eq!(*fixture.node.calls.lock().unwrap(), expected, "unknown methods are not recorded");
 }

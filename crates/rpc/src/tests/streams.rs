@@ -46,7 +46,7 @@ impl StreamClient {
 
     async fn response(&mut self) -> Result<IngestStreamResponse, Status> {
         let response = tokio::time::timeout(Duration::from_secs(20), self.responses.next()).await;
-        response.expect("every event is answered within the deadline").expect("the stream goes on")
+        response.expect("a response arrives in time").expect("the stream is open")
     }
 
     /// Sends `events` and waits until all are acknowledged. Returns `<sequence number> <result>` for each unaccepted
@@ -82,7 +82,7 @@ async fn acknowledgements_are_cumulative_and_list_unaccepted_events() {
     assert_eq!(client.send_and_wait(vec![event("a", "m5", "buy")]).await, Vec::<String>::new());
 
     client.requests.close_channel();
-    assert!(client.responses.next().await.is_none(), "the stream ends well once the client has ended its side");
+    assert!(client.responses.next().await.is_none(), "the stream ends cleanly after the client closes it");
 }
 
 #[tokio::test]
@@ -103,10 +103,14 @@ async fn a_customer_is_blocked_until_the_unaccepted_event_is_resent() {
             ])
             .await,
         ["6 rejected invalid_event timestamp"],
-        "an event that is refused at the edge breaks no order"
+        "an invalid event does not block its customer"
     );
     let again = vec![event("b", "m2", "busy"), event("a", "m1", "buy"), event("a", "m3", "buy")];
-    assert_eq!(client.send_and_wait(again).await, ["8 retry customer_busy"], "a is mended, b is not");
+    assert_eq!(
+        client.send_and_wait(again).await,
+        ["8 retry customer_busy"],
+        "`a` is unblocked, and `b` is blocked again"
+    );
     assert_eq!(client.send_and_wait(vec![event("b", "m4", "buy")]).await, ["11 retry predecessor"]);
     assert_eq!(
         client.send_and_wait(vec![event("b", "m2", "buy"), event("b", "m4", "buy")]).await,
@@ -114,7 +118,7 @@ async fn a_customer_is_blocked_until_the_unaccepted_event_is_resent() {
     );
 
     let tried: Vec<_> = fixture.batches().concat();
-    assert_eq!(tried, ["m1", "m2", "m5", "m7", "m2", "m1", "m3", "m2", "m4"], "what waits is not tried");
+    assert_eq!(tried, ["m1", "m2", "m5", "m7", "m2", "m1", "m3", "m2", "m4"], "blocked events are not ingested");
 }
 
 #[tokio::test]
@@ -129,7 +133,7 @@ async fn queued_events_are_ingested_in_batches_within_the_limit() {
     assert_eq!(client.until_all_acknowledged().await, Vec::<String>::new());
     let batches = fixture.batches();
     assert_eq!(batches.iter().map(Vec::len).sum::<usize>(), 2_000);
-    assert!(batches.iter().all(|batch| batch.len() <= 1_000), "a call holds one batch at most");
+    assert!(batches.iter().all(|batch| batch.len() <= 1_000), "no batch exceeds the limit");
 }
 
 /// Stream requests, each as `(first sequence number, events)`.
@@ -173,7 +177,7 @@ async fn a_protocol_violation_ends_the_stream_after_earlier_events_are_acknowled
         assert_eq!(status.code(), Code::InvalidArgument, "{status}");
         let violations = status.get_details_bad_request().unwrap().field_violations;
         assert_eq!((&*violations[0].field, &*violations[0].description), (field, message));
-        assert_eq!(acknowledged, good as u64, "what was sent before is answered");
+        assert_eq!(acknowledged, good as u64, "earlier events are acknowledged");
     }
 }
 
@@ -189,5 +193,5 @@ async fn shutdown_ends_open_streams() {
     assert_eq!(status.code(), Code::Unavailable);
     assert_eq!(status.get_details_error_info().unwrap().reason, "SHUTTING_DOWN");
     let ended = tokio::time::timeout(Duration::from_secs(5), server).await;
-    ended.expect("the stream does not hold the server").unwrap().unwrap();
+    ended.expect("the open stream does not delay shutdown").unwrap().unwrap();
 }

@@ -22,7 +22,7 @@ async fn run_stream(requests: Vec<(u64, Vec<pb::Event>)>, pause: Duration) -> (V
     let requests = requests
         .into_iter()
         .map(|(first_sequence, events)| Ok(pb::IngestStreamRequest { workspace: 0, first_sequence, events }));
-    let (_end, shutting_down) = watch::channel(false);
+    let (_shutdown, shutting_down) = watch::channel(false);
     let requests = futures::stream::iter(requests.collect::<Vec<_>>()).boxed();
     let session =
         IngestSession::new(local_router(&node), node, requests, shutting_down, TEST_TIMEOUT, HeaderMap::new());
@@ -58,7 +58,7 @@ async fn events_that_time_out_in_the_queue_are_not_attempted() {
     let full = (1..=1_000).map(|index| event("a", &format!("m{index}"), "hang")).collect();
     let behind = vec![event("a", "later", "buy"), event("c", "other", "buy"), event("c", "last", "buy")];
     let (results, acknowledged, _) = run_stream(vec![(1, full), (1_001, behind)], 2 * TEST_TIMEOUT).await;
-    assert!(results[..1_000].iter().all(|answer| answer.ends_with("unknown")));
+    assert!(results[..1_000].iter().all(|result| result.ends_with("unknown")));
     assert_eq!(results[1_000..], ["1001 retry predecessor", "1002 retry shard_busy", "1003 retry predecessor"]);
     assert_eq!(acknowledged, 1_003);
 }
@@ -82,7 +82,7 @@ async fn exceeding_the_credits_ends_the_stream_after_earlier_events_are_acknowle
 async fn a_stream_ends_when_too_many_customers_are_blocked() {
     let node = Arc::new(FakeNode::default());
     let (mut client, requests) = mpsc::channel(1);
-    let (_end, shutting_down) = watch::channel(false);
+    let (_shutdown, shutting_down) = watch::channel(false);
     let session = IngestSession::new(
         local_router(&node),
         node,
@@ -103,8 +103,8 @@ async fn a_stream_ends_when_too_many_customers_are_blocked() {
         let events = customers.map(|index| event(&format!("c{index}"), "m", "busy")).collect();
         client.try_send(pb::IngestStreamRequest { workspace: 0, first_sequence, events }).unwrap();
         first_sequence += 1_000;
-        assert!(first_sequence <= 20_001, "the bound is reached");
+        assert!(first_sequence <= 20_001, "the stream should have ended by now");
     };
     assert_eq!(status.code(), Code::ResourceExhausted);
-    assert_eq!(acknowledged, 11_000, "10,000 customers may wait");
+    assert_eq!(acknowledged, 11_000, "the stream ends with the first batch beyond 10,000 blocked customers");
 }

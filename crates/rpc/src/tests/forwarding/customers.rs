@@ -134,7 +134,7 @@ async fn the_owner_has_less_time_than_the_caller() {
     request.set_timeout(Duration::from_millis(800));
     let status = client(&routed.first).get(request).await.unwrap_err();
     assert_eq!(status.code(), Code::DeadlineExceeded, "{status}");
-    assert_eq!(status.get_details_error_info().unwrap().reason, "DEADLINE", "the owner gave up first and said so");
+    assert_eq!(status.get_details_error_info().unwrap().reason, "DEADLINE", "the owner reports its own timeout");
     assert_eq!(owner_header(status.metadata()), "2;grpc-2:7400;0");
 }
 
@@ -143,7 +143,7 @@ async fn a_call_in_flight_on_a_broken_connection_has_an_unknown_outcome() {
     let second = PeerFixture::with_routing(FakeRouting::single_node());
     let proxy = TcpProxy::start(second.address).await;
     let first = start_first_node(peer_node(2, &proxy.address.to_string()), |routing| {
-        routing.set_leader(0, routing.route_of(1))
+        routing.set_leader(0, routing.route_of(1));
     })
     .await;
     let cut = async {
@@ -157,5 +157,5 @@ async fn a_call_in_flight_on_a_broken_connection_has_an_unknown_outcome() {
     let status = reply.unwrap_err();
     assert_eq!(status.code(), Code::Unknown, "{status}");
     assert_eq!(status.get_details_error_info().unwrap().reason, "OUTCOME_UNKNOWN");
-    assert!(status.get_details_retry_info().is_some(), "it may be asked again");
+    assert!(status.get_details_retry_info().is_some(), "the call may be retried");
 }

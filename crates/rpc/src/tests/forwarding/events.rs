@@ -69,7 +69,7 @@ async fn events_and_results_keep_their_order_across_nodes() {
 
     let counted = |counted: &[(&'static str, u64)]| counted.iter().map(|(_, count)| count).sum::<u64>();
     assert_eq!(counted(&cluster.first.node.event_counts.lock().unwrap()), 7);
-    assert_eq!(counted(&cluster.second.node.event_counts.lock().unwrap()), 0, "an event is counted where it came in");
+    assert_eq!(counted(&cluster.second.node.event_counts.lock().unwrap()), 0, "only the first node counts events");
 }
 
 #[tokio::test]
@@ -100,7 +100,7 @@ async fn events_that_reach_no_leader_must_be_retried_and_block_only_their_custom
             "retry no_leader",
         ];
         assert_eq!(results, expected);
-        assert_eq!(hints, [], "nobody is recommended who did not answer");
+        assert_eq!(hints, [], "hints name only nodes that responded");
     }
 }
 
@@ -142,7 +142,7 @@ async fn events_in_flight_on_a_broken_connection_are_unknown() {
     assert_eq!(results, ["unknown", "accepted", "unknown"]);
 
     let (results, _) = ingest(&first, batch).await;
-    assert_eq!(results, ["retry no_leader", "accepted", "retry no_leader"], "now nothing can be on its way");
+    assert_eq!(results, ["retry no_leader", "accepted", "retry no_leader"], "unsent events are not unknown");
 }
 
 #[tokio::test]
@@ -181,7 +181,7 @@ async fn streams_forward_as_batches_do() {
     drop(proxy);
     assert_eq!(received().await, (vec!["3 unknown".to_owned()], vec![]));
     send(vec![event("ada1", "m5", "buy"), event("bob0", "m6", "buy")]);
-    assert_eq!(received().await.0, ["5 retry predecessor"], "the order of a customer holds across nodes");
+    assert_eq!(received().await.0, ["5 retry predecessor"], "a customer's order is kept across nodes");
 }
 
 #[tokio::test]
@@ -193,7 +193,7 @@ async fn the_leader_responds_before_the_forwarding_node_times_out() {
     let response = EventServiceClient::new(cluster.first.channel.clone()).ingest(request).await.unwrap().into_inner();
     let results: Vec<_> = response.results.iter().map(summarise_result).collect();
     assert_eq!(results, ["unknown", "accepted"]);
-    assert_eq!(response.hints.len(), 1, "the unknown is the answer of the other node, which had less time");
+    assert_eq!(response.hints.len(), 1, "the hint shows that the leader itself responded with `unknown`");
 }
 
 #[tokio::test]

@@ -27,7 +27,7 @@ async fn the_responses_of_all_leaders_are_merged() {
 
     cluster.second.node.not_ready.store(true, Ordering::SeqCst);
     let status = responding_nodes(&cluster.first).await.unwrap_err();
-    assert_eq!(status.code(), Code::Unavailable, "half a sum is none: {status}");
+    assert_eq!(status.code(), Code::Unavailable, "a partial result is an error: {status}");
 }
 
 #[tokio::test]

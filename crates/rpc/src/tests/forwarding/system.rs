@@ -30,7 +30,7 @@ async fn cluster_calls_run_on_the_system_leader() {
     assert_eq!([&first.node, &second.node].map(|node| node.customer_calls.load(Ordering::SeqCst)), [0, 1]);
 
     let status = make_system_call(&first, "wrong").await.unwrap_err();
-    assert_eq!(status.get_details_bad_request().unwrap().field_violations[0].field, "until", "details come back whole");
+    assert_eq!(status.get_details_bad_request().unwrap().field_violations[0].field, "until", "details are preserved");
 }
 
 #[tokio::test]

@@ -31,7 +31,11 @@ fn frame(id: u64, bytes: usize) -> RaftFrame {
 }
 
 async fn next_frame(frames: &mut FrameStream) -> RaftFrame {
-    timeout(TEST_TIMEOUT, frames.incoming.next()).await.expect("soon").expect("the stream goes on").unwrap()
+    timeout(TEST_TIMEOUT, frames.incoming.next())
+        .await
+        .expect("a frame arrives in time")
+        .expect("the stream is open")
+        .unwrap()
 }
 
 #[tokio::test]
@@ -80,13 +84,13 @@ async fn a_stopped_peer_is_named_in_the_error_and_reconnected_after_a_restart() 
     let mut frames = transport.open(&member).await.unwrap();
 
     fixture.shutdown.send(()).unwrap();
-    timeout(TEST_TIMEOUT, fixture.server).await.expect("streams do not hold the server").unwrap().unwrap();
+    timeout(TEST_TIMEOUT, fixture.server).await.expect("open streams do not delay shutdown").unwrap().unwrap();
     let end = timeout(TEST_TIMEOUT, frames.incoming.next()).await.expect("a stream ends with its server");
     assert!(!matches!(end, Some(Ok(_))), "{end:?}");
-    let error = transport.open(&member).await.err().expect("nobody listens");
+    let error = transport.open(&member).await.err().expect("the server has stopped");
     assert!(error.reason.starts_with(&format!("node 2 at {address}: ")), "{error}");
 
-    let _back = PeerFixture::start_at(address, FakeRouting::single_node());
+    let _restarted = PeerFixture::start_at(address, FakeRouting::single_node());
     let mut frames = transport.open(&member).await.unwrap();
     frames.outgoing.send(frame(1, 1)).await.unwrap();
     assert_eq!(next_frame(&mut frames).await.messages[0].id, 1);
@@ -97,7 +101,8 @@ async fn opening_a_stream_to_a_silent_peer_times_out() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = silent.local_addr().unwrap().to_string();
     let began = Instant::now();
-    let error = PeerTransport::new(channels(CLUSTER)).open(&member(&address)).await.err().expect("nobody answers");
+    let error =
+        PeerTransport::new(channels(CLUSTER)).open(&member(&address)).await.err().expect("the peer never responds");
     assert!(began.elapsed() < Duration::from_secs(2), "{error} after {:?}", began.elapsed());
 }
 
@@ -121,6 +126,6 @@ async fn keepalive_closes_a_frozen_connection() {
     assert_eq!(next_frame(&mut frames).await.messages[0].id, 1);
 
     freeze.send(()).unwrap();
-    let end = timeout(Duration::from_secs(6), frames.incoming.next()).await.expect("3 s and what the machine needs");
+    let end = timeout(Duration::from_secs(6), frames.incoming.next()).await.expect("keepalive fails after about 3 s");
     assert!(!matches!(end, Some(Ok(_))), "{end:?}");
 }

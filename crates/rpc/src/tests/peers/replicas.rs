@@ -15,7 +15,7 @@ async fn checksum_and_recall_responses_reach_the_caller() {
     let peers = channels(CLUSTER);
     let address = fixture.address.to_string();
     assert_eq!(fetch_checksum(&peers, &address, ShardId(2), 5).await, Ok(Some([7; 32])));
-    assert_eq!(fetch_checksum(&peers, &address, ShardId(2), 0).await, Ok(None), "its rows have gone on");
+    assert_eq!(fetch_checksum(&peers, &address, ShardId(2), 0).await, Ok(None), "an empty checksum is `None`");
     let request = RecallRequest { from: NodeId(1), to: NodeId(2), known: None };
     assert_eq!(
         recall(&peers, &address, request, std::time::Duration::from_secs(5)).await,
