@@ -27,7 +27,7 @@ use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 /// The number of timers read at once, and so the most customers that are resumed at once.
 const PAGE_SIZE: usize = 256;
 
-/// The wait before retrying a page with busy customers, or during a leadership transfer.
+/// The wait before retrying a busy customer, or a page during a leadership transfer.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 /// A new leader scans again for switches lifted within this time, because the previous leader may not have finished.
@@ -38,14 +38,6 @@ const RESCAN_WITHIN: SignedDuration = SignedDuration::from_hours(1);
 pub(super) struct LiftedSwitchScan {
     /// The settings at the last check; `None` before the first.
     settings: Option<Arc<DecisionSettings>>,
-}
-
-/// A page of customers whose commands are in flight.
-#[derive(Default)]
-struct PendingPage {
-    remaining: Cell<usize>,
-    /// Whether a customer was too busy, so that the page must be repeated.
-    needs_retry: Cell<bool>,
 }
 
 impl ShardActor {
@@ -123,43 +115,50 @@ impl ShardActor {
         if customers.is_empty() {
             return self.read_resume_page(context, next, until, ctx);
         }
-        let pending = Rc::new(PendingPage::default());
-        pending.remaining.set(customers.len());
+        let remaining = Rc::new(Cell::new(customers.len()));
         for customer in customers {
-            let pending = Rc::clone(&pending);
+            let remaining = Rc::clone(&remaining);
             let started_in = Rc::clone(context);
-            let cursor = cursor.clone();
+            let id = customer.clone();
             let next = next.clone();
             let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
-                let busy = matches!(outcome, CommandOutcome::Retry(RetryReason::CustomerBusy | RetryReason::ShardBusy));
-                pending.needs_retry.set(pending.needs_retry.get() || busy);
-                pending.remaining.set(pending.remaining.get() - 1);
-                if pending.remaining.get() == 0 && actor.is_current_epoch(&started_in) {
-                    actor.finish_resume_page(
-                        &started_in,
-                        pending.needs_retry.get().then_some(cursor),
-                        next,
-                        until,
-                        ctx,
-                    );
+                Self::retry_resume_if_busy(&started_in, id, &outcome, until, ctx);
+                remaining.set(remaining.get() - 1);
+                if remaining.get() == 0 && actor.is_current_epoch(&started_in) {
+                    actor.read_resume_page(&started_in, next, until, ctx);
                 }
             });
             self.send_command(context, customer, CustomerCommand::Unhold, reply, ctx);
         }
     }
 
-    fn finish_resume_page(
-        &mut self,
+    /// Retries a busy customer up to the time `until`, by which their own timer resumes them. The scan does not wait
+    /// for this, because an unreadable customer is always busy.
+    fn retry_resume_if_busy(
         context: &Rc<ShardContext>,
-        retry_from: Option<TimerCursor>,
-        next: TimerCursor,
+        customer: CustomerId,
+        outcome: &CommandOutcome,
         until: Timestamp,
         ctx: &mut Context<Self>,
     ) {
-        match retry_from {
-            Some(cursor) => Self::resume_page_later(context, cursor, until, ctx),
-            None => self.read_resume_page(context, next, until, ctx),
+        if !matches!(outcome, CommandOutcome::Retry(RetryReason::CustomerBusy | RetryReason::ShardBusy)) {
+            return;
         }
+        let context = Rc::clone(context);
+        ctx.run_later(RETRY_AFTER, move |actor, ctx| {
+            if !actor.is_current_epoch(&context) || context.now() >= until {
+                return;
+            }
+            let sent_in = Rc::clone(&context);
+            let id = customer.clone();
+            let reply: ReplyFn =
+                Box::new(move |_, ctx, outcome| Self::retry_resume_if_busy(&sent_in, id, &outcome, until, ctx));
+            if actor.transfers.is_in_progress() {
+                reply(actor, ctx, CommandOutcome::Retry(RetryReason::ShardBusy));
+            } else {
+                actor.send_command(&context, &customer, CustomerCommand::Unhold, reply, ctx);
+            }
+        });
     }
 
     fn resume_page_later(context: &Rc<ShardContext>, cursor: TimerCursor, until: Timestamp, ctx: &mut Context<Self>) {

@@ -82,7 +82,7 @@ pub(super) struct Fixture {
     pub(super) shard: ShardHandle,
     pub(super) replica: Arc<FakeReplica>,
     pub(super) library: Arc<RwLock<Arc<DefinitionsLibrary>>>,
-    settings: Arc<RwLock<Arc<DecisionSettings>>>,
+    pub(super) settings: Arc<RwLock<Arc<DecisionSettings>>>,
     pub(super) clock: Arc<StepClock>,
     pub(super) courier: Arc<FakeCourier>,
     pub(super) observer: Arc<CountingObserver>,
