@@ -212,7 +212,7 @@ impl ShardActor {
         if let Some(at) = self.catch_up_time() {
             return match command {
                 CustomerCommand::Wake | CustomerCommand::Permit { .. } => {
-                    reply(self, ctx, CommandOutcome::Retry(RetryReason::ShardBusy))
+                    reply(self, ctx, CommandOutcome::Retry(RetryReason::ShardBusy));
                 }
                 // These would take effect before the stored events, and a message that they cause could be dropped as
                 // already sent.
@@ -222,7 +222,7 @@ impl ShardActor {
                 | CustomerCommand::EndJourney { .. }
                 | CustomerCommand::Resend { .. }
                 | CustomerCommand::Redeliver { .. } => {
-                    reply(self, ctx, CommandOutcome::Retry(RetryReason::Predecessor))
+                    reply(self, ctx, CommandOutcome::Retry(RetryReason::Predecessor));
                 }
                 CustomerCommand::Ingest(event) if AgentAction::from_event(&event.name, &event.context).is_some() => {
                     reply(self, ctx, CommandOutcome::Retry(RetryReason::Predecessor));
@@ -232,11 +232,11 @@ impl ShardActor {
         }
         match (self.backlogs.retry_reason(id), &command) {
             (Some(reason), CustomerCommand::Wake | CustomerCommand::Permit { .. }) => {
-                reply(self, ctx, CommandOutcome::Retry(reason))
+                reply(self, ctx, CommandOutcome::Retry(reason));
             }
             // A decision is never earlier than the previous one, so `UNIX_EPOCH` keeps the customer's time where it is.
             (retry_reason, _) => {
-                self.send_command_at(context, id, command, retry_reason.map(|_| Timestamp::UNIX_EPOCH), reply, ctx)
+                self.send_command_at(context, id, command, retry_reason.map(|_| Timestamp::UNIX_EPOCH), reply, ctx);
             }
         }
     }

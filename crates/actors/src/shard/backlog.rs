@@ -181,7 +181,7 @@ impl ShardActor {
             records::backlog_event_write(customer, number, Some(&BacklogEvent { received_at: context.now(), event }));
         let stored: ReplyFn = Box::new(move |actor, ctx, outcome| match outcome {
             CommandOutcome::Applied(_, at) => {
-                reply(actor, ctx, CommandOutcome::Applied(CommandResponse::Ingest(IngestVerdict::Accepted), at))
+                reply(actor, ctx, CommandOutcome::Applied(CommandResponse::Ingest(IngestVerdict::Accepted), at));
             }
             other => reply(actor, ctx, other),
         });

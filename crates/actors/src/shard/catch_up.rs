@@ -158,7 +158,7 @@ impl ShardActor {
                 actor.store_event(&screened_in, &id, to_store, stored, ctx);
             }
             CommandOutcome::Retry(RetryReason::CustomerParked) => {
-                stored(actor, ctx, CommandOutcome::Retry(RetryReason::NoLeader))
+                stored(actor, ctx, CommandOutcome::Retry(RetryReason::NoLeader));
             }
             outcome => stored(actor, ctx, outcome),
         });

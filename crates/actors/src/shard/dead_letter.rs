@@ -47,14 +47,14 @@ impl ShardActor {
             self.customers.mark_faulted(&customer);
             match failure {
                 UndecidedCause::NotDecided => {
-                    self.finish_command(number, CommandOutcome::Retry(RetryReason::CustomerBusy), ctx)
+                    self.finish_command(number, CommandOutcome::Retry(RetryReason::CustomerBusy), ctx);
                 }
                 // If setting a command aside fails too, give up.
                 UndecidedCause::Failed { command, reason } if matches!(*command, CustomerCommand::SetAside { .. }) => {
                     self.finish_command(number, CommandOutcome::Failed(reason), ctx);
                 }
                 UndecidedCause::Failed { command, .. } => {
-                    self.set_aside_when_idle(context, customer, command, number, ctx)
+                    self.set_aside_when_idle(context, customer, command, number, ctx);
                 }
             }
         }

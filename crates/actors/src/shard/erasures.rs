@@ -1,7 +1,7 @@
 //! Erases customers, in three steps. The next leader repeats them from the second, which is harmless.
 //!
 //! 1. A row records the request, unless the id was merged into another customer since the caller read it. A restore
-//! writes such rows too.
+//!    writes such rows too.
 //! 2. The customer decides. That batch writes a *tombstone*, which marks the id as erased, and deletes the customer's
 //!    state, timers, outbox and index rows.
 //! 3. The history is deleted in further batches. The last one also deletes the row of the request.
@@ -172,7 +172,7 @@ impl ShardActor {
                 _ if !actor.is_current_epoch(&sent_in) => {}
                 CommandOutcome::Applied(CommandResponse::Erased(_), _) => actor.remove_history(&sent_in, erased, ctx),
                 CommandOutcome::Applied(..) if !actor.transfers.is_in_progress() => {
-                    actor.end_declined(&sent_in, erased, ctx)
+                    actor.end_declined(&sent_in, erased, ctx);
                 }
                 _ => actor.erasures.fail(erased),
             });

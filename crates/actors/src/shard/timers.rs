@@ -119,7 +119,7 @@ impl ShardActor {
             // it aside failed too, the shard's next activation retries.
             CommandOutcome::Applied(..) | CommandOutcome::Failed(_) => {}
             CommandOutcome::Retry(RetryReason::CustomerParked) => {
-                self.timers.refused.extend(self.timers.parked.keep_timer(timer))
+                self.timers.refused.extend(self.timers.parked.keep_timer(timer));
             }
             // The row remains. Retry at the next housekeeping tick, because an immediate retry would spin.
             CommandOutcome::Retry(_) | CommandOutcome::Unknown(_) => self.timers.refused.push(timer),

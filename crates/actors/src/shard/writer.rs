@@ -245,11 +245,9 @@ impl ShardActor {
         }
         let applied = self.ports.replica.propose(GroupEntry::Batch(batch)).into_actor(self);
         let batch_context = Rc::clone(context);
-        ctx.spawn(
-            applied.map(move |result, actor, ctx| {
-                actor.on_batch_outcome(&batch_context, seq, proposal_outcome(result), ctx)
-            }),
-        );
+        ctx.spawn(applied.map(move |result, actor, ctx| {
+            actor.on_batch_outcome(&batch_context, seq, proposal_outcome(result), ctx);
+        }));
     }
 
     /// Records the outcome of batch `seq`, and lets applied batches take effect in order. A failed batch ends the
@@ -354,7 +352,7 @@ impl ShardActor {
             match item {
                 BatchItem::Decision(decided) => self.decision_applied(context, seq, decided, ctx),
                 BatchItem::ShardWrite(number) => {
-                    self.finish_command(number, CommandOutcome::Applied(CommandResponse::Done, position), ctx)
+                    self.finish_command(number, CommandOutcome::Applied(CommandResponse::Done, position), ctx);
                 }
             }
         }

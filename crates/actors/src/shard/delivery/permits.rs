@@ -88,7 +88,7 @@ impl ShardActor {
                 match result {
                     // Attempt 0 would only have read catalog items, so there is no permit to return.
                     CommandOutcome::Applied(CommandResponse::Permit(PermitResponse::Given(_)), _) => {
-                        self.retry_later(waiting, None)
+                        self.retry_later(waiting, None);
                     }
                     // No permit. A deferred send is released again later, and a finished or unknown send needs no
                     // delivery.
