@@ -119,7 +119,7 @@ impl ReplicaStore {
     /// Gives a group's rows to another replica id, without copying them.
     pub(crate) fn hand_over(&self, group: GroupId, replica: ReplicaId) -> Result<(), GenerationError> {
         let current = self.active_generations()?.into_iter().find(|generation| generation.group == group);
-        let current = current.ok_or(GenerationError::Malformed)?;
+        let current = current.ok_or(GenerationError::Missing { group })?;
         self.activate(KeyspaceGeneration { replica, creator: current.creator.or(Some(current.replica)), ..current })
     }
 
@@ -167,7 +167,13 @@ pub enum GenerationError {
         /// The replica that tried to claim them.
         claimant: ReplicaId,
     },
-    /// A row is missing or cannot be decoded.
+    /// The store has no rows of the group.
+    #[error("this node has no records of group {group}")]
+    Missing {
+        /// The group.
+        group: GroupId,
+    },
+    /// A row cannot be decoded.
     #[error("the table of record generations cannot be read: run the newest version of Baton, or rebuild this node")]
     Malformed,
 }

@@ -1,5 +1,5 @@
-//! Golden bytes of the row that names a replica's active generation, the keyspace that holds its data. They must never
-//! change: a new encoding needs a new version.
+//! Tests the row that names a replica's active generation, the keyspace that holds its data. Its golden bytes must
+//! never change: a new encoding needs a new version.
 
 use baton_storage::engine::StorageEngine;
 
@@ -19,4 +19,12 @@ fn format_1_is_written_and_read() {
     replicas.rows.write(&[row]).unwrap();
     assert_eq!(replicas.active_generations().unwrap(), [generation]);
     assert_eq!(generation, KeyspaceGeneration { group: GroupId(7), replica: ReplicaId(300), number: 1, creator: None });
+}
+
+#[test]
+fn handing_over_an_unknown_group_reports_missing_records() {
+    let directory = tempfile::tempdir().unwrap();
+    let replicas = ReplicaStore::open(StorageEngine::Fjall.open(directory.path(), 1 << 20).unwrap()).unwrap();
+    let error = replicas.hand_over(GroupId(7), ReplicaId(300)).unwrap_err();
+    assert_eq!(error.to_string(), "this node has no records of group 7");
 }
