@@ -181,6 +181,8 @@ async fn snapshot_installation_is_atomic() {
         let store = Arc::new(ReplicaStore::open(Arc::new(crashed)).unwrap());
         let replica = StoredReplica::open(store, GroupId(1), REPLICA).unwrap();
         let after = replica.applied_state();
+        let has_new_row = replica.view().unwrap().get(b"new").unwrap().is_some();
+        assert_eq!(has_new_row, after.position == meta.last_log_id, "step {step}: the rows do not match the position");
         if installed.is_ok() {
             completed += 1;
             assert_eq!(after.position, meta.last_log_id, "step {step}");

@@ -16,7 +16,7 @@ use super::memory_store::PowerLossStore;
 use super::network::TestNetwork;
 use super::node::{LeaderWriter, TestDisks, format_rows, log_config, rows, start_with_snapshots};
 use super::three_nodes::{WAIT, make_first_leader, start_three_nodes};
-use crate::config::ConsensusConfig;
+use crate::config::{ConsensusConfig, parallel_scans};
 use crate::group::GroupHandle;
 use crate::group::error::GroupReadError;
 use crate::snapshot::local::LocalSnapshots;
@@ -108,12 +108,15 @@ async fn a_local_snapshot_takes_turns_with_other_scans() {
     let node = start_with_snapshots(log, Arc::new(PowerLossStore::default()), Some(local.clone()));
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     writer.put("a", "1").await;
-    let resume = start_paused_scan(&writer.group).await;
+    // Occupies every turn. Their number depends on the cores of the machine.
+    let paused = futures::future::join_all((0..parallel_scans()).map(|_| start_paused_scan(&writer.group))).await;
     let groups = node.groups.clone();
     let mut checkpoint = tokio::spawn(async move { groups.checkpoint().await });
     assert!(timeout(Duration::from_millis(200), &mut checkpoint).await.is_err(), "the snapshot waits for a turn");
     assert_eq!(rows(&writer.group).await, "a=1");
-    resume.send(()).unwrap();
+    for resume in paused {
+        resume.send(()).unwrap();
+    }
     checkpoint.await.unwrap().unwrap();
     assert_eq!(local.list(GroupId(1)).unwrap().len(), 1);
     node.shutdown().await;

@@ -306,12 +306,21 @@ async fn the_preferred_successor_wins_the_election() {
     for (number, (_, groups)) in all.iter().enumerate() {
         assert_eq!(1 + tokio::time::timeout(WAIT, wait_for_leader(&groups[1..])).await.unwrap(), successor_of(number));
     }
-    // Every group has a leader once the network heals, although its preferred leader was unreachable.
-    net.isolate(2);
-    net.heal();
-    for (_, groups) in &all {
-        tokio::time::timeout(WAIT, wait_for_leader(groups)).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_voter_wins_if_the_preferred_successor_starts_no_election() {
+    let net = TestNetwork::default();
+    let (peers, groups) = start_three_nodes(&net).await;
+    make_first_leader(&groups).await;
+    LeaderWriter::new(groups[0].clone()).await.put("a", "1").await;
+    wait_for_rows(&groups, "a=1").await;
+    for group in &groups {
+        group.set_succession(vec![groups[0].replica_id(), groups[1].replica_id()]);
     }
+    peers[1].groups.allow_leading(false);
+    net.isolate(1);
+    tokio::time::timeout(WAIT, wait_for_leader(&groups[2..])).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,5 +1,7 @@
 //! Tests the thread pool for blocking storage jobs: results, panics and shutdown.
 
+use futures::FutureExt as _;
+
 use super::*;
 
 #[tokio::test]
@@ -18,17 +20,17 @@ async fn a_panic_is_reported_and_the_thread_survives() {
 }
 
 #[tokio::test]
-async fn jobs_run_until_the_pool_is_stopped() {
+async fn stopping_runs_the_queued_jobs_and_rejects_new_ones() {
     let threads = StorageThreads::start("records", 1).unwrap();
-    let waiting: Vec<_> = (0..50)
-        .map(|number| {
-            let threads = threads.clone();
-            tokio::spawn(async move { threads.run(move || number).await })
-        })
-        .collect();
-    for (number, job) in waiting.into_iter().enumerate() {
-        assert_eq!(job.await.unwrap(), Ok(number));
-    }
-    threads.stop().await;
+    let (unblock, blocked) = oneshot::channel::<()>();
+    // The first poll queues a job. The first job blocks the only thread, so the second stays in the queue.
+    assert!(threads.run(move || blocked.blocking_recv()).now_or_never().is_none());
+    let mut queued = Box::pin(threads.run(|| 7));
+    assert_eq!((&mut queued).now_or_never(), None);
+    let mut stopping = Box::pin(threads.stop());
+    assert_eq!((&mut stopping).now_or_never(), None);
     assert_eq!(threads.run(|| ()).await, Err(StorageJobError::Stopped));
+    unblock.send(()).unwrap();
+    stopping.await;
+    assert_eq!(queued.now_or_never(), Some(Ok(7)));
 }
