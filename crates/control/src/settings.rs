@@ -54,7 +54,7 @@ pub(crate) fn decision_settings(
     // The time zone was validated when it was set, but a later time zone database may lack it.
     if let Some(zone) = zone {
         settings.fallback_zone = zone;
-        settings.fallback_zone_name = cluster.fallback_zone.clone();
+        settings.fallback_zone_name.clone_from(&cluster.fallback_zone);
     }
     let (backed_up, on) = topology.kill_switches.on.iter().cloned().partition(|switch| topology.is_backed_up(switch));
     settings.backed_up_kill_switches = backed_up;
