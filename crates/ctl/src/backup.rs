@@ -7,7 +7,7 @@ use futures::TryStreamExt;
 
 use crate::{CliError, CliExit, ProcessEnv};
 
-/// A server that is not Amazon's.
+/// Options for an S3-compatible server other than Amazon's.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub(crate) struct S3Args {
     /// URL of an S3-compatible server, such as MinIO, SeaweedFS or R2

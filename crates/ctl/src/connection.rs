@@ -21,7 +21,7 @@ const LOCAL_ENDPOINT: &str = "127.0.0.1:7400";
 /// to report a wrong endpoint promptly.
 const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// Where the cluster is. Empty unless somebody named it: `baton bench` then starts one of its own.
+/// The addresses of the cluster. If the user gives none, `baton bench` starts a cluster of its own.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Endpoints {
     /// Address of a node [default: 127.0.0.1:7400]

@@ -112,22 +112,22 @@ fn details(status: &Status) -> Vec<String> {
         }
         return lines;
     }
-    let said = status.get_error_details();
-    for violation in said.bad_request().into_iter().flat_map(|request| &request.field_violations) {
+    let error_details = status.get_error_details();
+    for violation in error_details.bad_request().into_iter().flat_map(|request| &request.field_violations) {
         lines.push(format!("{}: {}", violation.field, violation.description));
     }
-    let unmet = said.precondition_failure().into_iter().flat_map(|failure| &failure.violations);
+    let unmet = error_details.precondition_failure().into_iter().flat_map(|failure| &failure.violations);
     // A message that already says the same needs no second line.
     for violation in unmet.filter(|violation| violation.description != status.message()) {
         lines.push(format!("{}: {}", violation.subject, violation.description));
     }
-    if let Some(resource) = said.resource_info() {
+    if let Some(resource) = error_details.resource_info() {
         lines.push(format!("{} `{}`", resource.resource_type, resource.resource_name));
     }
-    if let Some(info) = said.error_info() {
+    if let Some(info) = error_details.error_info() {
         lines.push(format!("reason: {}", info.reason));
     }
-    if let Some(delay) = said.retry_info().and_then(|retry| retry.retry_delay) {
+    if let Some(delay) = error_details.retry_info().and_then(|retry| retry.retry_delay) {
         lines.push(format!("retry after {delay:?}"));
     }
     lines.retain(|line| line != status.message());

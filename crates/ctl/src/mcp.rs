@@ -84,7 +84,7 @@ impl ServerHandler for McpServer {
         _: Option<PaginatedRequestParams>,
         _: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
-        Ok(ListToolsResult::with_all_items(TOOLS.into_iter().filter_map(tool).collect()))
+        Ok(ListToolsResult::with_all_items(TOOLS.into_iter().filter_map(|(name, path)| tool(name, path)).collect()))
     }
 
     async fn call_tool(
@@ -120,7 +120,7 @@ impl McpServer {
     }
 }
 
-fn tool((name, path): (&'static str, &str)) -> Option<Tool> {
+fn tool(name: &'static str, path: &str) -> Option<Tool> {
     let method = JsonMethod::at(path)?;
     let Value::Object(mut schema) = method.request_schema() else { return None };
     let fields = schema.get_mut("properties")?.as_object_mut()?;

@@ -17,6 +17,6 @@ pub struct ProcessEnv {
 impl fmt::Debug for ProcessEnv {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names = self.variables.keys().collect::<Vec<_>>();
-        f.debug_struct("Surroundings").field("now", &self.now).field("variables", &names).finish()
+        f.debug_struct("ProcessEnv").field("now", &self.now).field("variables", &names).finish()
     }
 }

@@ -32,6 +32,7 @@ mod message;
 mod model;
 mod outline;
 mod paging;
+mod polling;
 mod proposal;
 mod restore;
 mod segment;
@@ -94,10 +95,11 @@ pub enum Verb {
     Measure(measure::MeasureArgs),
     /// Show whether the policies that have a trial help their goal
     Trial(trial::TrialArgs),
-    /// Export events, decisions and outcomes to a directory or S3, for a data warehouse
+    /// Export events, decisions, outcomes, messages, profiles and permissions
     ///
-    /// Each run adds what is new as compressed JSON Lines files. If it is interrupted, run it again. It exits with
-    /// code 6 if retention has removed data since the previous run before it could be exported.
+    /// Each run adds what is new to a directory or S3, as compressed JSON Lines files for a data warehouse. If it is
+    /// interrupted, run it again. It exits with code 6 if retention has removed data since the previous run before it
+    /// could be exported.
     Export(export::ExportArgs),
     /// Show, fit and restore what Baton learns: splits, send times, scores, classifiers and recommenders
     #[command(subcommand)]

@@ -5,7 +5,7 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
 use super::outline::unknown_journey;
-use super::paging::{LimitArgs, PAGE_SIZE, list};
+use super::paging::{LimitArgs, PAGE_SIZE, Pages, list};
 use crate::display::format_time;
 use crate::verbs::by::by;
 use crate::{CliError, ClusterConnection, CommandOutput, table};
@@ -68,19 +68,9 @@ impl ApprovalVerb {
 impl ListApprovalsArgs {
     async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { assignee: who, journey, limit } = self;
-        let mut request =
-            pb::ListApprovalsRequest { who, journey, page_size: PAGE_SIZE, ..pb::ListApprovalsRequest::default() };
-        let mut approvals = Vec::new();
-        let is_cut = loop {
-            let call = async |node: baton_client::Node, request| node.approvals().list(request).await;
-            let page = connection.client().ask(request.clone(), call).await?;
-            approvals.extend(page.approvals);
-            request.page_token = page.next_page_token;
-            let is_last = request.page_token.is_empty();
-            if limit.truncate_if_reached(&mut approvals) || is_last {
-                break !is_last;
-            }
-        };
+        let request = pb::ListApprovalsRequest { who, journey, page_size: PAGE_SIZE, ..Default::default() };
+        let (approvals, is_cut) =
+            Pages::new(connection, request.clone()).collect(&limit, |page| page.approvals).await?;
         let heading = ["ID", "CUSTOMER", "JOURNEY", "STEP", "ASSIGNEE", "REQUESTED", "EXPIRES", "DETAILS"];
         let unknown = if approvals.is_empty() { unknown_journey(connection, &request.journey).await } else { None };
         let text =

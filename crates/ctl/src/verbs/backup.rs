@@ -156,11 +156,6 @@ pub(super) async fn settings(connection: &ClusterConnection) -> Result<admin::Se
     Ok(connection.client().ask(admin::GetSettingsRequest {}, call).await?)
 }
 
-pub(super) async fn cluster(connection: &ClusterConnection) -> Result<admin::Cluster, CliError> {
-    let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
-    Ok(connection.client().ask(admin::GetClusterRequest {}, call).await?)
-}
-
 /// Creates a progress bar on standard error, which is drawn only on a terminal.
 pub(super) fn bar(length: u64, template: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(template);

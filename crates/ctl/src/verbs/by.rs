@@ -4,7 +4,7 @@
 const UNKNOWN_USER: &str = "unknown";
 
 /// Returns `name`, or the system's user name if it is blank. Containers often have no `$USER`.
-#[expect(clippy::unnecessary_wraps, reason = "clap wants a parser that may fail")]
+#[expect(clippy::unnecessary_wraps, reason = "clap requires a parser to return a `Result`")]
 pub(super) fn by(name: &str) -> Result<String, String> {
     if name.trim().is_empty() {
         Ok(whoami::username().unwrap_or_else(|_| UNKNOWN_USER.to_owned()))

@@ -6,7 +6,7 @@ use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
-use super::paging::{LimitArgs, PAGE_SIZE, list};
+use super::paging::{LimitArgs, PAGE_SIZE, Pages, list};
 use crate::table::table;
 use crate::{CliError, ClusterConnection, CommandOutput};
 
@@ -52,12 +52,13 @@ impl CatalogVerb {
 
 impl ListItemsArgs {
     async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let mut items = Vec::new();
-        let count = each_page(connection, &self.catalog, |page| {
-            items.extend(page);
-            !self.limit.truncate_if_reached(&mut items)
+        let mut count = 0;
+        let listed = item_pages(connection, &self.catalog).collect(&self.limit, |page| {
+            count = page.item_count;
+            page.items
         });
-        let is_cut = usize::try_from(count.await?).is_ok_and(|count| count > items.len());
+        let (items, _) = listed.await?;
+        let is_cut = usize::try_from(count).is_ok_and(|count| count > items.len());
         let values: Vec<_> = items.iter().map(json::from_pb).collect();
         let rows = items.iter().zip(&values).map(|(item, value)| [item.id.clone(), value["fields"].to_string()]);
         let text = if items.is_empty() { "no uploaded items".to_owned() } else { table(["ID", "FIELDS"], rows) };
@@ -66,22 +67,9 @@ impl ListItemsArgs {
     }
 }
 
-/// Passes pages to `take` until it returns `false`. Returns the number of items in the catalog.
-async fn each_page(
-    connection: &ClusterConnection,
-    catalog: &str,
-    mut take: impl FnMut(Vec<pb::Item>) -> bool,
-) -> Result<u32, CliError> {
-    let mut page_token = String::new();
-    loop {
-        let request =
-            pb::ListItemsRequest { workspace: 0, catalog: catalog.to_owned(), page_size: PAGE_SIZE, page_token };
-        let page = connection.client().ask(request, async |node, request| node.catalogs().list(request).await).await?;
-        if !take(page.items) || page.next_page_token.is_empty() {
-            return Ok(page.item_count);
-        }
-        page_token = page.next_page_token;
-    }
+fn item_pages<'a>(connection: &'a ClusterConnection, catalog: &str) -> Pages<'a, pb::ListItemsRequest> {
+    let catalog = catalog.to_owned();
+    Pages::new(connection, pb::ListItemsRequest { catalog, page_size: PAGE_SIZE, ..Default::default() })
 }
 
 /// Removes items. Returns the number that remain, or 0 if `ids` is empty.

@@ -13,7 +13,7 @@ use crate::{CliError, CliExit, CommandOutput};
 /// The name of the CA's files, without the extension.
 const CA_FILE_STEM: &str = "ca";
 
-/// Certificates for those who have no authority of their own.
+/// Create certificates without an existing certificate authority.
 #[derive(Debug, clap::Subcommand)]
 pub enum CertVerb {
     /// Create a certificate authority (CA)

@@ -183,7 +183,7 @@ impl ClusterVerb {
 }
 
 /// Fetches the current status of the cluster.
-async fn fetch_cluster(connection: &ClusterConnection) -> Result<admin::Cluster, CliError> {
+pub(super) async fn fetch_cluster(connection: &ClusterConnection) -> Result<admin::Cluster, CliError> {
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     Ok(connection.client().ask(admin::GetClusterRequest {}, call).await?)
 }

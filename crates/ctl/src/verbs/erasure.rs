@@ -8,7 +8,7 @@ use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
-use super::paging::{self, LimitArgs};
+use super::paging::{self, LimitArgs, Pages};
 use crate::display::format_time;
 use crate::table::table;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput, private_file};
@@ -82,15 +82,11 @@ pub(super) async fn fetch_all(
 ) -> Result<Vec<pb::Erasure>, CliError> {
     request.page_size = PAGE_SIZE_MAX.try_into().unwrap_or_default();
     let mut erasures = Vec::new();
-    loop {
-        let call = async |node: baton_client::Node, request| node.customers().list_erasures(request).await;
-        let page = connection.client().ask(request.clone(), call).await?;
+    let mut pages = Pages::new(connection, request);
+    while let Some(page) = pages.try_next().await? {
         erasures.extend(page.erasures);
-        request.page_token = page.next_page_token;
-        if request.page_token.is_empty() {
-            return Ok(erasures);
-        }
     }
+    Ok(erasures)
 }
 
 /// Formats erasures as JSON Lines, as exports and backups store them.

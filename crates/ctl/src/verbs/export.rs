@@ -249,7 +249,11 @@ impl ExportRun<'_> {
         let mut bytes = 0;
         for (dataset, count) in &mut self.rows {
             let Some(lines) = page.rows.get(*dataset) else { continue };
-            self.files.entry(*dataset).or_insert_with(gzip).write_all(lines.as_bytes()).expect("it writes to memory");
+            self.files
+                .entry(*dataset)
+                .or_insert_with(gzip)
+                .write_all(lines.as_bytes())
+                .expect("writing to memory cannot fail");
             *count += lines.lines().count();
             bytes += lines.len();
         }
@@ -259,7 +263,7 @@ impl ExportRun<'_> {
     async fn commit(&mut self, checkpoint: &mut ExportCheckpoint) -> Result<(), CliError> {
         let files = std::mem::take(&mut self.files)
             .into_iter()
-            .map(|(dataset, file)| (dataset, file.finish().expect("it writes to memory")));
+            .map(|(dataset, file)| (dataset, file.finish().expect("writing to memory cannot fail")));
         self.destination.commit(checkpoint, files.collect()).await
     }
 }

@@ -13,7 +13,7 @@ use super::duration::parse_duration;
 use crate::display::format_time;
 use crate::{CliError, ClusterConnection, CommandOutput, table};
 
-/// Who may call.
+/// Manage API keys.
 #[derive(Debug, clap::Subcommand)]
 pub enum KeyVerb {
     /// Create an API key and print its secret, which is shown only once

@@ -24,7 +24,7 @@ const KINDS: [&str; 17] = [
 ];
 
 /// Parses a kind in any letter case, singular or plural. An unknown kind is passed on, because the node may know it.
-#[expect(clippy::unnecessary_wraps, reason = "clap wants a parser that may fail")]
+#[expect(clippy::unnecessary_wraps, reason = "clap requires a parser to return a `Result`")]
 pub(super) fn kind(text: &str) -> Result<String, String> {
     let typed = text.trim().to_lowercase();
     let plural = |kind: &str| kind.strip_suffix('y').map_or_else(|| format!("{kind}s"), |stem| format!("{stem}ies"));

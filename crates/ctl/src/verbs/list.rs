@@ -6,7 +6,7 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
 use super::kind::{advise, kind};
-use super::paging::{LimitArgs, PAGE_SIZE, list};
+use super::paging::{LimitArgs, PAGE_SIZE, Pages, list};
 use crate::{CliError, ClusterConnection, CommandOutput, display, table};
 
 /// List published documents.
@@ -21,25 +21,9 @@ pub struct ListArgs {
 
 impl ListArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let mut request = pb::ListDefinitionsRequest {
-            kind: self.kind,
-            page_size: PAGE_SIZE,
-            ..pb::ListDefinitionsRequest::default()
-        };
-        let mut definitions = Vec::new();
-        let is_cut = loop {
-            let page = connection
-                .client()
-                .ask(request.clone(), async |node, request| node.definitions().list(request).await)
-                .await
-                .map_err(|error| advise(&request.kind, error.into()))?;
-            definitions.extend(page.definitions);
-            request.page_token = page.next_page_token;
-            let is_last = request.page_token.is_empty();
-            if self.limit.truncate_if_reached(&mut definitions) || is_last {
-                break !is_last;
-            }
-        };
+        let request = pb::ListDefinitionsRequest { kind: self.kind, page_size: PAGE_SIZE, ..Default::default() };
+        let listed = Pages::new(connection, request.clone()).collect(&self.limit, |page| page.definitions).await;
+        let (definitions, is_cut) = listed.map_err(|error| advise(&request.kind, error))?;
         let states = if request.kind == "Journey" { states(connection).await } else { BTreeMap::new() };
         let row = |document: &pb::Definition| {
             let published = display::format_time(document.publish_time);

@@ -1,13 +1,109 @@
-//! Page sizes and `--limit` for commands that print lists.
+//! Reads the responses of paged calls, and applies `--limit` for commands that print lists.
 
 use std::fmt::Display;
 
+use baton_client::Node;
+use baton_wire::pb::admin::v1 as admin;
+use baton_wire::pb::v1 as pb;
 use serde_json::{Map, Value, json};
+use tonic::{Request, Response, Status};
+
+use crate::{CliError, ClusterConnection};
 
 /// The number of entries requested per call.
 pub(super) const PAGE_SIZE: i32 = 500;
 
-/// How many entries are shown when nobody says: enough for a look, and no flood.
+/// The request of a call that responds one page at a time and is safe to retry.
+pub(super) trait PagedRequest: Clone {
+    type Page;
+    async fn call(node: Node, request: Request<Self>) -> Result<Response<Self::Page>, Status>;
+    fn set_token(&mut self, token: String);
+    fn next_token(page: &Self::Page) -> &str;
+}
+
+macro_rules! paged_calls {
+    ($($service:ident.$method:ident($request:ty) -> $page:ty $(, token in $field:ident)?;)*) => {
+        $(impl PagedRequest for $request {
+            type Page = $page;
+            async fn call(node: Node, request: Request<Self>) -> Result<Response<$page>, Status> {
+                node.$service().$method(request).await
+            }
+            fn set_token(&mut self, token: String) {
+                self$(.$field.get_or_insert_default())?.page_token = token;
+            }
+            fn next_token(page: &$page) -> &str {
+                &page.next_page_token
+            }
+        })*
+    };
+}
+
+paged_calls! {
+    approvals.list(pb::ListApprovalsRequest) -> pb::ListApprovalsResponse;
+    backups.restore_erasures(admin::RestoreErasuresRequest) -> admin::RestoreErasuresResponse;
+    catalogs.list(pb::ListItemsRequest) -> pb::ListItemsResponse;
+    cluster.get_audit_log(admin::GetAuditLogRequest) -> admin::AuditLog;
+    customers.export(pb::ExportCustomerRequest) -> pb::ExportCustomerResponse;
+    customers.list_erasures(pb::ListErasuresRequest) -> pb::ListErasuresResponse;
+    customers.list_members(pb::ListMembersRequest) -> pb::ListMembersResponse;
+    customers.timeline(pb::TimelineRequest) -> pb::TimelineResponse;
+    definitions.list(pb::ListDefinitionsRequest) -> pb::ListDefinitionsResponse;
+    journeys.simulate(pb::SimulateRequest) -> pb::SimulateResponse;
+    messages.list(pb::ListMessagesRequest) -> pb::ListMessagesResponse;
+    suppressions.export(pb::ExportSuppressionsRequest) -> pb::ListSuppressionsResponse, token in filter;
+    suppressions.list(pb::ListSuppressionsRequest) -> pb::ListSuppressionsResponse;
+    suppressions.undo_import(pb::UndoSuppressionImportRequest) -> pb::UndoSuppressionImportResponse;
+}
+
+/// The pages of one call, fetched on demand from the first page on.
+pub(super) struct Pages<'a, Q> {
+    connection: &'a ClusterConnection,
+    customer: Option<&'a str>,
+    /// The request of the latest page.
+    pub(super) request: Q,
+    /// `None` after the last page.
+    next_token: Option<String>,
+}
+
+impl<'a, Q: PagedRequest> Pages<'a, Q> {
+    pub(super) fn new(connection: &'a ClusterConnection, request: Q) -> Self {
+        Self { connection, customer: None, request, next_token: Some(String::new()) }
+    }
+
+    /// Like [`Self::new`], but calls the leader of the customer's shard first.
+    pub(super) fn for_customer(connection: &'a ClusterConnection, customer: &'a str, request: Q) -> Self {
+        Self { customer: Some(customer), ..Self::new(connection, request) }
+    }
+
+    /// Fetches the next page, or returns `None` after the last one.
+    pub(super) async fn try_next(&mut self) -> Result<Option<Q::Page>, CliError> {
+        let Some(token) = self.next_token.clone() else { return Ok(None) };
+        self.request.set_token(token);
+        let page = match self.customer {
+            Some(customer) => self.connection.client().ask_about(customer, self.request.clone(), Q::call).await?,
+            None => self.connection.client().ask(self.request.clone(), Q::call).await?,
+        };
+        self.next_token = Some(Q::next_token(&page).to_owned()).filter(|token| !token.is_empty());
+        Ok(Some(page))
+    }
+
+    /// Collects the `entries` of each page, up to the limit. Also returns whether unread pages remain.
+    pub(super) async fn collect<T>(
+        mut self,
+        limit: &LimitArgs,
+        mut entries: impl FnMut(Q::Page) -> Vec<T>,
+    ) -> Result<(Vec<T>, bool), CliError> {
+        let mut all = Vec::new();
+        while !limit.truncate_if_reached(&mut all)
+            && let Some(page) = self.try_next().await?
+        {
+            all.extend(entries(page));
+        }
+        Ok((all, self.next_token.is_some()))
+    }
+}
+
+/// The `--limit` option. Its default keeps a long list from flooding the terminal.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct LimitArgs {
     /// Maximum number of results to show; 0 shows all

@@ -16,15 +16,16 @@ use baton_wire::pb::admin::v1 as admin;
 use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::HumanBytes;
 use serde_json::json;
-use tokio::time::{Instant, sleep};
 
 use self::erasures::ErasureOptions;
 use self::input::RestoreInput;
 use self::keys::KeyOptions;
 use self::pieces::PieceSender;
-use super::backup::{bar, check_complete, cluster, format_shards, settings};
+use super::backup::{bar, check_complete, format_shards, settings};
 use super::by::by;
+use super::cluster::fetch_cluster;
 use crate::backup::{IdentityArgs, S3Args};
+use crate::verbs::polling::poll_until;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput, ProcessEnv};
 use baton_backup::{BackupManifest, BackupPart, StoreAddress, StoreDirectory};
 
@@ -74,7 +75,7 @@ impl RestoreArgs {
     ) -> Result<CommandOutput, CliError> {
         let server = self.server.to_config(process_env);
         let location = StoreDirectory::open(&self.place, &server).await?;
-        let target = cluster(connection).await?;
+        let target = fetch_cluster(connection).await?;
         let settings = settings(connection).await?;
         let input = self.open(location, &target, &settings).await?;
         let backup = &input.backup;
@@ -122,7 +123,7 @@ impl RestoreArgs {
         bar.finish_and_clear();
         let version = manifest.parts.iter().map(|part| part.definitions_version).max().unwrap_or(0);
         let is_active = wait_until_active(connection, version).await?;
-        let catch_up = baton_wire::catch_up::finding(&cluster(connection).await?).map(|finding| finding.text);
+        let catch_up = baton_wire::catch_up::finding(&fetch_cluster(connection).await?).map(|finding| finding.text);
         let output = erasures.finish(connection, build_output(&input, is_active, catch_up)).await;
         Ok(keys::add_to(output, backup, keys.as_ref()))
     }
@@ -224,15 +225,8 @@ fn check_compatible(
 
 /// Waits until every shard has a leader and uses at least `version` of the documents. Returns `false` on a timeout.
 async fn wait_until_active(connection: &ClusterConnection, version: u64) -> Result<bool, CliError> {
-    let until = Instant::now() + ACTIVE_WAIT_MAX;
-    loop {
-        let cluster = cluster(connection).await?;
-        if cluster.shards.iter().all(|shard| shard.leader != 0 && shard.definitions_version >= version) {
-            return Ok(true);
-        }
-        if Instant::now() >= until {
-            return Ok(false);
-        }
-        sleep(POLL_INTERVAL).await;
-    }
+    let is_active = |cluster: &admin::Cluster| {
+        cluster.shards.iter().all(|shard| shard.leader != 0 && shard.definitions_version >= version)
+    };
+    Ok(is_active(&poll_until(ACTIVE_WAIT_MAX, POLL_INTERVAL, || fetch_cluster(connection), is_active).await?))
 }

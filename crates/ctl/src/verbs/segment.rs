@@ -7,7 +7,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::spreadsheet::csv;
 
 use super::duration::positive_days;
-use super::paging::{LimitArgs, PAGE_SIZE, list};
+use super::paging::{LimitArgs, PAGE_SIZE, Pages, list};
 use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// List segments and their members.
@@ -74,18 +74,8 @@ async fn segments(connection: &ClusterConnection) -> Result<CommandOutput, CliEr
 impl SegmentMembersArgs {
     async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { segment, limit } = self;
-        let mut request = pb::ListMembersRequest { segment, page_size: PAGE_SIZE, ..pb::ListMembersRequest::default() };
-        let mut members = Vec::new();
-        let is_cut = loop {
-            let call = async |node: baton_client::Node, request| node.customers().list_members(request).await;
-            let page = connection.client().ask(request.clone(), call).await?;
-            members.extend(page.members);
-            request.page_token = page.next_page_token;
-            let is_last = request.page_token.is_empty();
-            if limit.truncate_if_reached(&mut members) || is_last {
-                break !is_last;
-            }
-        };
+        let request = pb::ListMembersRequest { segment, page_size: PAGE_SIZE, ..pb::ListMembersRequest::default() };
+        let (members, is_cut) = Pages::new(connection, request).collect(&limit, |page| page.members).await?;
         let text = table(["CUSTOMER"], members.iter().map(|member| [member.customer_id.clone()]));
         let text = text + &limit.note(is_cut, "members");
         Ok(CommandOutput::new(list("members", members.iter().map(json::from_pb), is_cut), text))

@@ -9,7 +9,7 @@ use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 
 use super::by::by;
-use super::paging::{self, LimitArgs};
+use super::paging::{self, LimitArgs, Pages};
 use crate::display::format_time;
 use crate::table::table;
 use crate::{CliError, ClusterConnection, CommandOutput};
@@ -139,20 +139,14 @@ impl SuppressionListArgs {
     async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let address = self.address.unwrap_or_default();
         let include_lifted = self.lifted;
-        let mut request = pb::ListSuppressionsRequest { address, include_lifted, ..self.filter.request() };
-        let mut entries = Vec::new();
-        let is_cut = loop {
-            let page = connection
-                .client()
-                .ask(request.clone(), async |node, request| node.suppressions().list(request).await)
-                .await?;
-            entries.extend(page.suppressions);
-            request.page_token = page.next_page_token;
-            let found = entries.len();
-            if self.limit.truncate_if_reached(&mut entries) || request.page_token.is_empty() {
-                break found > entries.len() || !request.page_token.is_empty();
-            }
-        };
+        let request = pb::ListSuppressionsRequest { address, include_lifted, ..self.filter.request() };
+        let mut found = 0;
+        let listed = Pages::new(connection, request).collect(&self.limit, |page| {
+            found += page.suppressions.len();
+            page.suppressions
+        });
+        let (entries, has_more_pages) = listed.await?;
+        let is_cut = has_more_pages || found > entries.len();
         let row = |entry: &pb::Suppression| {
             let pb::Suppression { address, channel_type, cause, scope, time, by, detail, lifted, .. } = entry.clone();
             [

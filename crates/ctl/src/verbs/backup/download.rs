@@ -18,8 +18,8 @@ use jiff::Timestamp;
 use tokio::time::sleep;
 use tonic::Streaming;
 
-use super::{bar, cluster, settings};
-use crate::verbs::cluster::quorum;
+use super::{bar, settings};
+use crate::verbs::cluster::{fetch_cluster, quorum};
 use crate::verbs::erasure;
 use crate::{CliError, CliExit, ClusterConnection};
 use baton_backup::{AgeRecipients, BackupManifest, BackupPart, CompleteBackup, PartWriter, StoreDirectory, series};
@@ -73,7 +73,7 @@ impl DownloadArgs {
     /// Fetches the cluster's status. Requires a quorum or, with `--survivors-of`, a matching cluster id.
     pub(crate) async fn cluster(&self, connection: &ClusterConnection) -> Result<admin::Cluster, CliError> {
         let cluster = match self.survivors_of {
-            Some(_) => cluster(connection).await?,
+            Some(_) => fetch_cluster(connection).await?,
             None => quorum::wait_for_leaders(connection, NO_QUORUM).await?,
         };
         if self.survivors_of.as_ref().is_some_and(|id| *id != cluster.id) {
@@ -92,7 +92,7 @@ impl DownloadArgs {
     ) -> Result<BackupOutcome, CliError> {
         let recipients = AgeRecipients::parse(&self.recipient)?;
         let older = older.filter(|older| older.manifest.recipients == recipients.names);
-        let before = cluster(connection).await?;
+        let before = fetch_cluster(connection).await?;
         // A rebuilt shard that is not yet released does not count: its stored events are restored as an ordinary
         // backlog.
         let is_applying = |shard: &admin::Shard| shard.catching_up && shard.rebuild.is_none();
@@ -126,7 +126,7 @@ impl DownloadArgs {
         let parts = read.into_iter().map(|read| read.part).collect();
         let id = uuid::Uuid::new_v4().simple().to_string();
         // The data format may have been upgraded meanwhile.
-        let after = cluster(connection).await?;
+        let after = fetch_cluster(connection).await?;
         self.check_catch_up(before.catch_up.is_some() && after.catch_up.is_none())?;
         let manifest = BackupManifest::new(id, &after, &settings, parts).with_shards(shards).with_extras(
             keys,
@@ -144,7 +144,7 @@ impl DownloadArgs {
         backup: &CompleteBackup,
         now: Timestamp,
     ) -> Result<CompleteBackup, CliError> {
-        let cluster = cluster(connection).await?;
+        let cluster = fetch_cluster(connection).await?;
         if cluster.format < DataFormat::ARCHIVES.0 || cluster.shards.iter().any(|shard| shard.catching_up) {
             let message = "a supplement needs data format 9, and cannot be taken during a catch-up";
             return Err(CliError::new(CliExit::Refused, message, "take a backup without --supplement"));
@@ -242,7 +242,7 @@ impl Downloader<'_> {
             while let Some((shard, owned)) = open.pop() {
                 match read(shard.0, owned.start).await {
                     Err(failure) if failure.exit != CliExit::Unavailable || self.args.survivors_of.is_none() => {
-                        let now = cluster(self.connection).await.ok().and_then(|now| slots::table(&now.shards));
+                        let now = fetch_cluster(self.connection).await.ok().and_then(|now| slots::table(&now.shards));
                         open.extend(
                             now.filter(|now| now.within(owned.clone()).count() > 1).ok_or(failure)?.within(owned),
                         );

@@ -11,7 +11,7 @@ use baton_wire::pb::v1 as pb;
 
 use serde_json::{Value, json};
 
-use super::{each_page, remove, send};
+use super::{item_pages, remove, send};
 
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
@@ -136,11 +136,10 @@ impl CatalogUploadArgs {
 
     async fn remove_others(&self, connection: &ClusterConnection, tally: &mut UploadTally) -> Result<(), CliError> {
         let mut others = Vec::new();
-        let look = |page: Vec<pb::Item>| {
-            others.extend(page.into_iter().map(|item| item.id).filter(|id| !tally.accepted.contains(id)));
-            true
-        };
-        each_page(connection, &self.catalog, look).await?;
+        let mut pages = item_pages(connection, &self.catalog);
+        while let Some(page) = pages.try_next().await? {
+            others.extend(page.items.into_iter().map(|item| item.id).filter(|id| !tally.accepted.contains(id)));
+        }
         if !others.is_empty() {
             tally.removed = others.len();
             tally.count = remove(connection, &self.catalog, &others).await?;

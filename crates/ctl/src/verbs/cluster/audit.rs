@@ -4,7 +4,7 @@ use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 
 use crate::display::format_time;
-use crate::verbs::paging::{LimitArgs, PAGE_SIZE, list};
+use crate::verbs::paging::{LimitArgs, PAGE_SIZE, Pages, list};
 use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Show the audit log, newest entries first.
@@ -16,18 +16,8 @@ pub struct ClusterAuditArgs {
 
 impl ClusterAuditArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let mut request = admin::GetAuditLogRequest { page_size: PAGE_SIZE, page_token: String::new() };
-        let mut entries = Vec::new();
-        let is_cut = loop {
-            let call = async |node: baton_client::Node, request| node.cluster().get_audit_log(request).await;
-            let page = connection.client().ask(request.clone(), call).await?;
-            entries.extend(page.entries);
-            request.page_token = page.next_page_token;
-            let is_last = request.page_token.is_empty();
-            if self.limit.truncate_if_reached(&mut entries) || is_last {
-                break !is_last;
-            }
-        };
+        let request = admin::GetAuditLogRequest { page_size: PAGE_SIZE, page_token: String::new() };
+        let (entries, is_cut) = Pages::new(connection, request).collect(&self.limit, |page| page.entries).await?;
         let text = text(&entries) + &self.limit.note(is_cut, "entries");
         Ok(CommandOutput::new(list("entries", entries.iter().map(json::from_pb), is_cut), text))
     }

@@ -62,7 +62,7 @@ pub struct ClusterThrottleArgs {
     snapshot_mib_per_second: Option<u32>,
     /// Time for which a node may be unreachable, or the cluster unbalanced, before replicas move, such as `10m`
     #[arg(long = "down-after", alias = "patience", value_name = "DURATION", value_parser = parse_duration)]
-    patience: Option<SignedDuration>,
+    down_after: Option<SignedDuration>,
     /// Name to record in the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
@@ -70,8 +70,8 @@ pub struct ClusterThrottleArgs {
 
 impl ClusterThrottleArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let Self { moves_at_once, moves_per_node, snapshot_mib_per_second, patience, by } = self;
-        let patience_ms = patience.map(|patience| u32::try_from(patience.as_millis()).unwrap_or(u32::MAX));
+        let Self { moves_at_once, moves_per_node, snapshot_mib_per_second, down_after, by } = self;
+        let patience_ms = down_after.map(|down_after| u32::try_from(down_after.as_millis()).unwrap_or(u32::MAX));
         let request =
             admin::SetThrottlesRequest { by, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second };
         let call = async |node: baton_client::Node, request| node.cluster().set_throttles(request).await;
@@ -86,9 +86,9 @@ fn build_output(balancer: &admin::Balancer) -> CommandOutput {
 /// Describes the balancer's settings in a sentence or two.
 fn text(balancer: &admin::Balancer) -> String {
     let admin::Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
-    let patience = SignedDuration::from_millis(i64::from(*patience_ms));
+    let down_after = SignedDuration::from_millis(i64::from(*patience_ms));
     let begins = paused.as_ref().map_or_else(
-        || format!("replicas move automatically after {patience:#} of node downtime or imbalance"),
+        || format!("replicas move automatically after {down_after:#} of node downtime or imbalance"),
         format_pause,
     );
     let rate = match snapshot_mib_per_second {

@@ -163,7 +163,7 @@ fn create(named: Option<PathBuf>) -> Result<(PathBuf, File), CliError> {
     for number in 2.. {
         match open(&path) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-                path = format!("{DEFAULT_NAME}-{number}.{EXTENSION}").into()
+                path = format!("{DEFAULT_NAME}-{number}.{EXTENSION}").into();
             }
             Err(error) => return Err(CliError::file(&path, &error)),
             Ok(file) => return Ok((path, file)),

@@ -40,8 +40,8 @@ impl ClusterInitArgs {
             let response = node.cluster().init(request).await;
             response.map(|response| Response::new((node, response.into_inner())))
         };
-        let (node, founded): (Node, admin::InitResponse) = connection.client().tell(request, call).await?;
-        let mut output = build_output(nodes, &founded);
+        let (node, initialised): (Node, admin::InitResponse) = connection.client().tell(request, call).await?;
+        let mut output = build_output(nodes, &initialised);
         // The cluster exists either way, so a timeout must not hide its token.
         if timeout(START_WAIT_MAX, until_serving(&node)).await.is_err() {
             output.text.push_str("\n\nwarning: the node does not respond yet; see its log");
@@ -50,7 +50,7 @@ impl ClusterInitArgs {
     }
 }
 
-/// Waits while the node replaces the server that only accepts `ClusterInitArgs`, which refuses other calls and then
+/// Waits while the node replaces the server that only accepts `Init`, which refuses other calls and then
 /// closes.
 ///
 /// The same connection settings work afterwards: a node with a certificate is initialised through its Unix socket,

@@ -6,12 +6,12 @@ use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::admin::v1::set_kill_switch_request::Scope;
 use baton_wire::{catch_up, instant, json};
 use jiff::{SignedDuration, Timestamp};
-use tokio::time::{Instant, sleep};
 
 use super::fetch_cluster;
 use crate::display::format_time;
 use crate::verbs::by::by;
 use crate::verbs::duration::parse_duration;
+use crate::verbs::polling::poll_until;
 use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// How long the command waits for the shards to apply their stored events after it finishes a catch-up.
@@ -85,18 +85,14 @@ impl KillSwitchArgs {
 /// Waits for the shards to apply the events of a catch-up. Returns a status line, or `None` if there was no catch-up or
 /// the status is unavailable.
 pub(super) async fn await_catch_up(connection: &ClusterConnection, mut was_catching_up: bool) -> Option<String> {
-    let until = Instant::now() + CATCH_UP_WAIT_MAX;
-    loop {
-        // The switch is off, whether or not the cluster can be viewed.
-        let Some(finding) = catch_up::finding(&fetch_cluster(connection).await.ok()?) else {
-            return was_catching_up.then(|| "the catch-up is finished".to_owned());
-        };
-        was_catching_up = true;
-        if Instant::now() >= until {
-            return Some(finding.text);
-        }
-        sleep(POLL_INTERVAL).await;
-    }
+    let fetch = || async { Ok(catch_up::finding(&fetch_cluster(connection).await?).map(|finding| finding.text)) };
+    let status = poll_until(CATCH_UP_WAIT_MAX, POLL_INTERVAL, fetch, |status: &Option<String>| {
+        was_catching_up |= status.is_some();
+        status.is_none()
+    });
+    // The switch is off, whether or not the cluster can be viewed.
+    let status = status.await.ok()?;
+    status.or_else(|| was_catching_up.then(|| "the catch-up is finished".to_owned()))
 }
 
 fn build_output(switches: &admin::KillSwitches, catch_up: Option<String>) -> CommandOutput {

@@ -124,7 +124,7 @@ fn text(operations: &[admin::Operation]) -> String {
         let from = if *from == 0 { "-".to_owned() } else { from.to_string() };
         let state = state.replace('_', " ");
         let state = if *cancelling { format!("{state}, being cancelled") } else { state };
-        let waits_for = if waits_for.is_empty() { "-".to_owned() } else { waits_for.clone() };
+        let waits_for = super::status::or_dash(waits_for.clone());
         let data = transfer.as_ref().map_or_else(|| "-".to_owned(), progress);
         [id.to_string(), shard.to_string(), from, target(operation), state, data, waits_for, by.clone()]
     };

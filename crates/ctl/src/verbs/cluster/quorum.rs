@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use baton_model::plural::{agreeing, counted};
 use baton_wire::pb::admin::v1 as admin;
-use tokio::time::{Instant, sleep};
 
 use super::fetch_cluster;
+use crate::verbs::polling::poll_until;
 use crate::{CliError, CliExit, ClusterConnection};
 
 /// An election takes a second or two, so a shard that is leaderless for longer lacks a quorum.
@@ -18,20 +18,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Waits briefly for every shard to have a leader, and returns the cluster's status. Fails if a shard has none and a
 /// node is unreachable.
 pub(crate) async fn wait_for_leaders(connection: &ClusterConnection, advice: &str) -> Result<admin::Cluster, CliError> {
-    let until = Instant::now() + ELECTION_MAX;
-    loop {
-        let cluster = fetch_cluster(connection).await?;
-        if cluster.shards.iter().all(|shard| shard.leader != 0) {
-            return Ok(cluster);
-        }
-        if Instant::now() >= until {
-            // Shards that were restored without their documents are not active, but can be read. A reachable node
-            // reports its version.
-            let all_reachable = cluster.nodes.iter().all(|node| !node.version.is_empty());
-            return if all_reachable { Ok(cluster) } else { Err(no_quorum_error(&cluster, advice)) };
-        }
-        sleep(POLL_INTERVAL).await;
-    }
+    let has_leaders = |cluster: &admin::Cluster| cluster.shards.iter().all(|shard| shard.leader != 0);
+    let cluster = poll_until(ELECTION_MAX, POLL_INTERVAL, || fetch_cluster(connection), has_leaders).await?;
+    // Shards that were restored without their documents are not active, but can be read. A reachable node reports its
+    // version.
+    let all_reachable = cluster.nodes.iter().all(|node| !node.version.is_empty());
+    if has_leaders(&cluster) || all_reachable { Ok(cluster) } else { Err(no_quorum_error(&cluster, advice)) }
 }
 
 fn no_quorum_error(cluster: &admin::Cluster, advice: &str) -> CliError {
@@ -62,9 +54,9 @@ mod tests {
             shards: vec![shard(0, 0), shard(1, 1)],
             ..Default::default()
         };
-        let said = no_quorum_error(&cluster, "bring it back").to_string();
+        let error = no_quorum_error(&cluster, "bring it back").to_string();
         let expected =
             "error: 1 of 2 shards has no leader and cannot be read\n  node 2: unreachable\ntry: bring it back";
-        assert_eq!(said, expected);
+        assert_eq!(error, expected);
     }
 }

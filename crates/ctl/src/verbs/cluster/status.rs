@@ -10,8 +10,7 @@ use crate::display::format_time;
 use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 pub(super) async fn run(connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-    let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
-    let cluster = connection.client().ask(admin::GetClusterRequest {}, call).await?;
+    let cluster = super::fetch_cluster(connection).await?;
     Ok(CommandOutput::new(json::from_pb(&cluster), text(&cluster)))
 }
 
@@ -83,7 +82,7 @@ fn shard(shard: &admin::Shard) -> [String; 8] {
     [shard.id.to_string(), leader, or_dash(replicas.join(" ")), position, version, lag, customers, outbox]
 }
 
-fn or_dash(text: String) -> String {
+pub(super) fn or_dash(text: String) -> String {
     if text.is_empty() { "-".to_owned() } else { text }
 }
 

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use baton_wire::pb::admin::v1 as admin;
 use jiff::SignedDuration;
-use tokio::time::{Instant, sleep};
 
 use super::fetch_cluster;
 use crate::verbs::duration::parse_duration;
+use crate::verbs::polling::poll_until;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// How often the cluster's status is fetched while waiting.
@@ -45,24 +45,17 @@ impl WaitArgs {
         is_pending: impl Fn(&admin::Shard) -> bool,
     ) -> Result<CommandOutput, CliError> {
         let Some(max) = self.max() else { return Ok(output) };
-        let until = Instant::now() + max;
-        loop {
-            let cluster = fetch_cluster(connection).await?;
-            let left: Vec<&admin::Shard> = cluster.shards.iter().filter(|shard| is_pending(shard)).collect();
-            if left.is_empty() {
-                let text = format!("{}\ndone", output.text);
-                return Ok(CommandOutput { text, ..output });
-            }
-            if Instant::now() >= until {
-                let led = |shard: &&admin::Shard| match shard.leader {
-                    0 => format!("shard {} has no leader", shard.id),
-                    leader => format!("node {leader} leads shard {}", shard.id),
-                };
-                let left: Vec<String> = left.iter().map(led).collect();
-                let text = format!("{}\nnot done after {max:?}: {}", output.text, left.join(", "));
-                return Ok(CommandOutput { exit: CliExit::Incomplete, text, ..output });
-            }
-            sleep(POLL_INTERVAL).await;
+        let is_done = |cluster: &admin::Cluster| !cluster.shards.iter().any(&is_pending);
+        let cluster = poll_until(max, POLL_INTERVAL, || fetch_cluster(connection), is_done).await?;
+        if is_done(&cluster) {
+            return Ok(CommandOutput { text: format!("{}\ndone", output.text), ..output });
         }
+        let describe = |shard: &admin::Shard| match shard.leader {
+            0 => format!("shard {} has no leader", shard.id),
+            leader => format!("node {leader} leads shard {}", shard.id),
+        };
+        let left: Vec<String> = cluster.shards.iter().filter(|shard| is_pending(shard)).map(describe).collect();
+        let text = format!("{}\nnot done after {max:?}: {}", output.text, left.join(", "));
+        Ok(CommandOutput { exit: CliExit::Incomplete, text, ..output })
     }
 }

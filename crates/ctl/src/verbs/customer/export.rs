@@ -7,6 +7,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::{export, json};
 use serde_json::json;
 
+use crate::verbs::paging::Pages;
 use crate::{CliError, ClusterConnection, CommandOutput, private_file};
 
 /// Write everything that is stored about a customer to a file.
@@ -27,14 +28,10 @@ impl CustomerExportArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, file, events: only_events } = self;
         let mut whole = pb::ExportCustomerResponse::default();
-        loop {
-            let page_token = whole.next_page_token.clone();
-            let request = pb::ExportCustomerRequest { workspace: 0, customer_id: customer_id.clone(), page_token };
-            let call = async |node: baton_client::Node, request| node.customers().export(request).await;
-            export::append(&mut whole, &connection.client().ask_about(&customer_id, request, call).await?);
-            if whole.next_page_token.is_empty() {
-                break;
-            }
+        let request = pb::ExportCustomerRequest { customer_id: customer_id.clone(), ..Default::default() };
+        let mut pages = Pages::for_customer(connection, &customer_id, request);
+        while let Some(page) = pages.try_next().await? {
+            export::append(&mut whole, &page);
         }
         let aliases = whole.customer.iter().flat_map(|customer| &customer.aliases).filter(|alias| alias.in_progress);
         let missing = |alias: &pb::Alias| format!("\n{} is still being merged: export that ID too", alias.customer_id);

@@ -4,7 +4,7 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 
 use super::staleness::{self, StaleArgs};
-use crate::verbs::paging::{LimitArgs, PAGE_SIZE, list};
+use crate::verbs::paging::{LimitArgs, PAGE_SIZE, Pages, list};
 use crate::{CliError, ClusterConnection, CommandOutput, display};
 
 /// Show a customer's timeline.
@@ -23,30 +23,19 @@ pub struct CustomerTimelineArgs {
 
 impl CustomerTimelineArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let mut request = pb::TimelineRequest {
-            customer_id: self.customer_id,
+        let request = pb::TimelineRequest {
+            customer_id: self.customer_id.clone(),
             page_size: PAGE_SIZE,
             before_merge: self.before_merge,
             stale: self.staleness.stale,
             ..pb::TimelineRequest::default()
         };
-        let mut entries = Vec::new();
         let mut age = None;
-        let is_cut = loop {
-            let page = connection
-                .client()
-                .ask_about(&request.customer_id.clone(), request.clone(), async |node, request| {
-                    node.customers().timeline(request).await
-                })
-                .await?;
-            entries.extend(page.entries);
-            age = staleness::older(age, page.staleness);
-            request.page_token = page.next_page_token;
-            let is_last = request.page_token.is_empty();
-            if self.limit.truncate_if_reached(&mut entries) || is_last {
-                break !is_last;
-            }
-        };
+        let listed = Pages::for_customer(connection, &self.customer_id, request).collect(&self.limit, |page| {
+            age = staleness::older(age.take(), page.staleness);
+            page.entries
+        });
+        let (entries, is_cut) = listed.await?;
         let text = display::timeline(&entries) + &self.limit.note(is_cut, "entries (newest first)");
         let mut value = list("entries", entries.iter().map(json::from_pb), is_cut);
         if let Some(age) = &age {

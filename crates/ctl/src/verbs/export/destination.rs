@@ -66,7 +66,10 @@ impl ExportDestination {
             return Err(CliError::new(CliExit::Refused, message, START_AGAIN));
         }
         for dataset in DATASETS {
-            self.root.subdirectory(dataset).create(EMPTY_FILE, gzip().finish().expect("it writes to memory")).await?;
+            self.root
+                .subdirectory(dataset)
+                .create(EMPTY_FILE, gzip().finish().expect("writing to memory cannot fail"))
+                .await?;
         }
         self.write_views().await?;
         Ok(checkpoint)
@@ -129,7 +132,7 @@ impl ExportDestination {
             for (dataset, bytes) in &files {
                 write_verified(&self.state, &staged_name(checkpoint, dataset), bytes).await?;
             }
-            let bytes = checkpoint.encode().expect("it writes to memory");
+            let bytes = checkpoint.encode().expect("writing to memory cannot fail");
             Ok(self.state.create(&checkpoint_name(checkpoint.part), bytes).await?)
         };
         let created = created.await;

@@ -71,10 +71,10 @@ pub(in crate::verbs) fn text(audience: &pb::Audience) -> String {
         ("not sent", &audience.not_sent),
         ("not enrolled", &audience.kept_out),
     ];
-    let rows = all.into_iter().flat_map(|(fate, counts)| {
+    let rows = all.into_iter().flat_map(|(outcome, counts)| {
         counts
             .iter()
-            .map(move |one| [fate.to_owned(), one.name.clone(), one.count.to_string(), one.customer_ids.join(" ")])
+            .map(move |one| [outcome.to_owned(), one.name.clone(), one.count.to_string(), one.customer_ids.join(" ")])
     });
     let mut lines = vec![table(["WOULD BE", "REASON", "CUSTOMERS", "EXAMPLES"], rows)];
     if let Some(sample) = audience.sample.filter(|sample| sample.is_partial) {

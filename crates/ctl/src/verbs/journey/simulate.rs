@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::display::{TRUNCATED_HISTORY_NOTE, format_time};
 use crate::verbs::documents::DocumentSources;
-use crate::verbs::paging::PAGE_SIZE;
+use crate::verbs::paging::{PAGE_SIZE, Pages};
 use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Replay a customer's history against draft documents.
@@ -122,18 +122,14 @@ async fn decisions(
     connection: &ClusterConnection,
     request: pb::SimulateRequest,
 ) -> Result<pb::SimulateResponse, CliError> {
-    let mut request = pb::SimulateRequest { page_size: PAGE_SIZE, ..request };
+    let customer = request.customer_id.clone();
+    let mut pages = Pages::for_customer(connection, &customer, pb::SimulateRequest { page_size: PAGE_SIZE, ..request });
     let mut all = pb::SimulateResponse::default();
-    loop {
-        let call = async |node: baton_client::Node, request| node.journeys().simulate(request).await;
-        let page = connection.client().ask_about(&request.customer_id.clone(), request.clone(), call).await?;
+    while let Some(page) = pages.try_next().await? {
         all.decisions.extend(page.decisions);
         all.begins_late = page.begins_late;
-        request.page_token = page.next_page_token;
-        if request.page_token.is_empty() {
-            return Ok(all);
-        }
     }
+    Ok(all)
 }
 
 fn read_events(path: &Path) -> Result<Vec<pb::Event>, CliError> {

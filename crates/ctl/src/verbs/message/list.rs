@@ -8,7 +8,7 @@ use jiff::Timestamp;
 
 use crate::display::{format_time, provider_response, refused_by};
 use crate::verbs::outline::unknown_journey;
-use crate::verbs::paging::{LimitArgs, PAGE_SIZE, list};
+use crate::verbs::paging::{LimitArgs, PAGE_SIZE, Pages, list};
 use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// The most characters of a provider's response in a row: enough for a code and its meaning.
@@ -24,14 +24,14 @@ const ATTEMPTS_SHOWN_MAX: usize = 10;
 #[derive(Debug, clap::Args)]
 pub struct ListMessagesArgs {
     #[command(flatten)]
-    filter: Filter,
+    filter: MessageFilter,
     #[command(flatten)]
     limit: LimitArgs,
 }
 
 /// Selects messages.
 #[derive(Debug, Clone, clap::Args)]
-pub(super) struct Filter {
+pub(super) struct MessageFilter {
     /// Only messages to this customer
     #[arg(long, value_name = "ID")]
     customer: Option<String>,
@@ -54,7 +54,7 @@ fn state_name(word: String) -> String {
     if word == "sent" { "accepted".to_owned() } else { word }
 }
 
-impl Filter {
+impl MessageFilter {
     /// Whether an option has an empty value, as from a shell variable that is not set.
     pub(super) fn has_empty_value(&self) -> bool {
         [&self.customer, &self.journey, &self.channel, &self.state].into_iter().flatten().any(String::is_empty)
@@ -67,7 +67,7 @@ impl Filter {
         connection: &ClusterConnection,
         is_enough: impl Fn(usize) -> bool,
     ) -> Result<(Vec<pb::Message>, bool), CliError> {
-        let mut request = pb::ListMessagesRequest {
+        let request = pb::ListMessagesRequest {
             workspace: 0,
             customer_id: self.customer.unwrap_or_default(),
             journey: self.journey.unwrap_or_default(),
@@ -78,18 +78,14 @@ impl Filter {
         };
         let decided = |message: &pb::Message| message.decide_time.and_then(|time| instant::from_pb(time).ok());
         let mut messages = Vec::new();
-        loop {
-            let page = connection
-                .client()
-                .ask(request.clone(), async |node, request| node.messages().list(request).await)
-                .await?;
+        let mut pages = Pages::new(connection, request);
+        while let Some(page) = pages.try_next().await? {
             messages.extend(page.messages.into_iter().filter(|message| decided(message) >= self.since));
-            request.page_token = page.next_page_token;
-            let is_last = request.page_token.is_empty();
-            if is_last || is_enough(messages.len()) {
-                return Ok((messages, is_last));
+            if is_enough(messages.len()) {
+                return Ok((messages, page.next_page_token.is_empty()));
             }
         }
+        Ok((messages, true))
     }
 
     /// Explains why nothing matched, if the journey does not exist.
@@ -181,11 +177,11 @@ fn format_reason(message: &pb::Message) -> String {
         lines.push(one_line(detail, chars_max));
     }
     lines.extend(attempts.iter().rev().take(ATTEMPTS_SHOWN_MAX).map(|attempt| {
-        let said = provider_response(attempt, chars_max);
+        let response = provider_response(attempt, chars_max);
         if is_by_attempt && attempt.time == *state_time {
-            said
+            response
         } else {
-            format!("{} {said}", format_time(attempt.time))
+            format!("{} {response}", format_time(attempt.time))
         }
     }));
     if let Some(more @ 1..) = attempts.len().checked_sub(ATTEMPTS_SHOWN_MAX) {

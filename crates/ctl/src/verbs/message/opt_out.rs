@@ -29,7 +29,7 @@ pub struct OptOutArgs {
 impl OptOutArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { phone, channel_type, stop, start, by } = self;
-        let said = if stop || start {
+        let statement = if stop || start {
             let opt_out = Some(pb::OptOut { stopped: stop, time: None, by });
             let request = pb::SetOptOutRequest {
                 workspace: 0,
@@ -45,15 +45,15 @@ impl OptOutArgs {
             let request = pb::GetOptOutRequest { workspace: 0, channel_type, phone };
             connection.client().ask(request, async |node, request| node.messages().get_opt_out(request).await).await?
         };
-        let text = match said.time {
+        let text = match statement.time {
             None => "this number has never opted out".to_owned(),
             time => format!(
                 "{} since {}, by {}",
-                if said.stopped { "opted out" } else { "opted back in" },
+                if statement.stopped { "opted out" } else { "opted back in" },
                 format_time(time),
-                said.by
+                statement.by
             ),
         };
-        Ok(CommandOutput::new(json::from_pb(&said), text))
+        Ok(CommandOutput::new(json::from_pb(&statement), text))
     }
 }

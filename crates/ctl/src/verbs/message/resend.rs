@@ -5,7 +5,7 @@ use baton_wire::pb::v1 as pb;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
 
-use super::list::Filter;
+use super::list::MessageFilter;
 use crate::verbs::by::by;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
@@ -15,12 +15,12 @@ const CONCURRENCY: usize = 16;
 #[derive(Debug, clap::Args)]
 pub struct ResendMessageArgs {
     /// ID of the customer
-    #[arg(required_unless_present = "state", requires = "message_id", conflicts_with = "Filter")]
+    #[arg(required_unless_present = "state", requires = "message_id", conflicts_with = "MessageFilter")]
     customer_id: Option<String>,
     /// ID of the message (32 hexadecimal digits), as shown by `baton message list --customer ID`
     message_id: Option<String>,
     #[command(flatten)]
-    filter: Filter,
+    filter: MessageFilter,
     /// Reason for resending the message
     #[arg(long, value_name = "TEXT")]
     reason: String,
@@ -52,7 +52,7 @@ impl ResendMessageArgs {
         }
         let (messages, _) = self.filter.clone().read(connection, |_| false).await?;
         let resent = stream::iter(messages).map(async |pb::Message { customer_id, id, .. }| {
-            let (others, _) = Filter::for_customer(customer_id.clone()).read(connection, |_| false).await?;
+            let (others, _) = MessageFilter::for_customer(customer_id.clone()).read(connection, |_| false).await?;
             if let Some(copy) = others.iter().find(|other| other.resend_of == id) {
                 return Ok((
                     json!({"id": id, "message": json::from_pb(copy)}),

@@ -8,7 +8,7 @@ use futures::{StreamExt, stream};
 use serde_json::{Value, json};
 use tonic::{Code, Status};
 
-use super::list::Filter;
+use super::list::MessageFilter;
 use super::resend::format_state;
 use crate::verbs::by::by;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput, table};
@@ -23,12 +23,12 @@ const CALLS_MAX: usize = 8;
 #[derive(Debug, clap::Args)]
 pub struct RetryMessagesArgs {
     /// ID of the customer, to retry a single message
-    #[arg(requires = "message_id", required_unless_present = "Filter", conflicts_with = "Filter")]
+    #[arg(requires = "message_id", required_unless_present = "MessageFilter", conflicts_with = "MessageFilter")]
     customer_id: Option<String>,
     /// ID of the message (32 hexadecimal digits), as shown by `baton message list --state failed`
     message_id: Option<String>,
     #[command(flatten)]
-    filter: Filter,
+    filter: MessageFilter,
     /// Your name, for the customer's timeline
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,

@@ -19,6 +19,7 @@ use super::pieces::PieceSender;
 use super::{ACTIVE_WAIT_MAX, POLL_INTERVAL};
 use crate::backup::IdentityArgs;
 use crate::verbs::erasure;
+use crate::verbs::paging::Pages;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 use baton_backup::series::{self, SeriesEntry};
 use baton_backup::{BackupManifest, CompleteBackup, S3Config, StoreAddress, StoreDirectory};
@@ -278,15 +279,11 @@ fn parse(line: &[u8]) -> Option<(ErasureId, ErasureLine)> {
 }
 
 /// Returns how many customers the shard found.
-async fn send(connection: &ClusterConnection, mut request: admin::RestoreErasuresRequest) -> Result<u64, CliError> {
+async fn send(connection: &ClusterConnection, request: admin::RestoreErasuresRequest) -> Result<u64, CliError> {
     let mut customers = 0;
-    loop {
-        let call = async |node: baton_client::Node, request| node.backups().restore_erasures(request).await;
-        let response = connection.client().ask(request.clone(), call).await?;
-        customers += response.customers;
-        request.page_token = response.next_page_token;
-        if request.page_token.is_empty() {
-            return Ok(customers);
-        }
+    let mut pages = Pages::new(connection, request);
+    while let Some(page) = pages.try_next().await? {
+        customers += page.customers;
     }
+    Ok(customers)
 }

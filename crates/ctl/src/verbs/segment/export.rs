@@ -10,9 +10,9 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use baton_wire::spreadsheet::members_csv;
 use serde_json::{Value, json};
-use tokio::time::Instant;
 
-use crate::verbs::paging::PAGE_SIZE;
+use crate::verbs::paging::{PAGE_SIZE, Pages};
+use crate::verbs::polling::poll_until;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput, private_file};
 
 /// Write the members of a segment to a file.
@@ -41,23 +41,18 @@ impl ExportSegmentArgs {
         let mut partial = private_file::temporary_beside(&file).map_err(failed)?;
         let mut count = 0;
         let mut absent = traits.iter().collect::<BTreeSet<_>>();
-        let mut request =
+        let request =
             pb::ListMembersRequest { segment, trait_names: traits.clone(), page_size: PAGE_SIZE, ..Default::default() };
-        loop {
-            let call = async |node: baton_client::Node, request| node.customers().list_members(request).await;
-            let page = connection.client().ask(request.clone(), call).await?;
+        let mut pages = Pages::new(connection, request);
+        while let Some(page) = pages.try_next().await? {
             let members: Vec<_> = page.members.iter().map(to_json).collect();
             count += members.len();
             absent.retain(|name| members.iter().all(|member| member["traits"][name].is_null()));
             if is_csv {
-                partial.write_all(&members_csv(&request, &page.members)).map_err(failed)?;
+                partial.write_all(&members_csv(&pages.request, &page.members)).map_err(failed)?;
             } else {
                 let lines: String = members.iter().map(|member| member.to_string() + "\n").collect();
                 partial.write_all(lines.as_bytes()).map_err(failed)?;
-            }
-            request.page_token = page.next_page_token;
-            if request.page_token.is_empty() {
-                break;
             }
         }
         partial.persist(&file).map_err(|error| failed(error.error))?;
@@ -72,14 +67,9 @@ const BUILD_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Refuses a segment whose export would silently lack members.
 async fn check_complete(connection: &ClusterConnection, segment: &str) -> Result<(), CliError> {
-    let began = Instant::now();
-    let size = loop {
-        let size = super::sizes(connection).await?.segments.into_iter().find(|it| it.id == segment);
-        if size.as_ref().is_none_or(|size| !size.building) || began.elapsed() > BUILD_WAIT_MAX {
-            break size;
-        }
-        tokio::time::sleep(BUILD_WAIT_MAX / 50).await;
-    };
+    let fetch = || async { Ok(super::sizes(connection).await?.segments.into_iter().find(|it| it.id == segment)) };
+    let is_settled = |size: &Option<pb::SegmentSize>| size.as_ref().is_none_or(|size| !size.building);
+    let size = poll_until(BUILD_WAIT_MAX, BUILD_WAIT_MAX / 50, fetch, is_settled).await?;
     let (exit, problem, advice) = match size {
         None => (CliExit::NotFound, "does not exist", "`baton segment list` shows the segments"),
         Some(size) if size.building => (

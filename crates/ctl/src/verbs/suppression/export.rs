@@ -3,12 +3,13 @@
 use std::path::PathBuf;
 
 use baton_model::plural::counted;
-use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::spreadsheet::as_text;
 use serde_json::json;
 
 use super::{EntryFilter, OperatorArgs};
+use crate::display::format_time;
+use crate::verbs::paging::Pages;
 use crate::{CliError, ClusterConnection, CommandOutput, private_file};
 
 /// Write entries to a file.
@@ -30,29 +31,18 @@ impl SuppressionExportArgs {
         writer
             .write_record(["address", "type", "cause", "scope", "time", "id", "by", "detail"])
             .map_err(|error| failed(error.into()))?;
-        let mut filter = filter.request();
         let mut count = 0_u64;
         let mut erased = 0_u64;
-        loop {
-            let request = pb::ExportSuppressionsRequest { filter: Some(filter.clone()), by: by.clone() };
-            let page = connection
-                .client()
-                .ask(request, async |node, request| node.suppressions().export(request).await)
-                .await?;
+        let mut pages = Pages::new(connection, pb::ExportSuppressionsRequest { filter: Some(filter.request()), by });
+        while let Some(page) = pages.try_next().await? {
             for pb::Suppression { address, channel_type, cause, scope, time, id, by, detail, .. } in page.suppressions {
                 if address.is_empty() {
                     erased += 1;
                     continue;
                 }
-                let time =
-                    time.and_then(|time| instant::from_pb(time).ok()).map(|time| time.to_string()).unwrap_or_default();
-                let cells = [address, channel_type, cause, scope, time, id, by, detail].map(as_text);
+                let cells = [address, channel_type, cause, scope, format_time(time), id, by, detail].map(as_text);
                 writer.write_record(cells).map_err(|error| failed(error.into()))?;
                 count += 1;
-            }
-            filter.page_token = page.next_page_token;
-            if filter.page_token.is_empty() {
-                break;
             }
         }
         let complete = writer.into_inner().map_err(|error| failed(error.into_error()))?;

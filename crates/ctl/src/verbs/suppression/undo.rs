@@ -4,6 +4,7 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
 use super::OperatorArgs;
+use crate::verbs::paging::Pages;
 use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Undo an import.
@@ -20,7 +21,7 @@ pub struct SuppressionUndoArgs {
 
 impl SuppressionUndoArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let mut request = pb::UndoSuppressionImportRequest {
+        let request = pb::UndoSuppressionImportRequest {
             name: self.name,
             by: self.by.by,
             reason: self.reason,
@@ -28,17 +29,10 @@ impl SuppressionUndoArgs {
         };
         let mut removed = 0;
         let mut kept = 0;
-        loop {
-            let page = connection
-                .client()
-                .ask(request.clone(), async |node, request| node.suppressions().undo_import(request).await)
-                .await?;
+        let mut pages = Pages::new(connection, request);
+        while let Some(page) = pages.try_next().await? {
             removed += page.removed;
             kept += page.kept;
-            request.page_token = page.next_page_token;
-            if request.page_token.is_empty() {
-                break;
-            }
         }
         let text = if removed + kept == 0 {
             "no entry is from this import: `baton cluster audit` shows the full name, with its checksum".to_owned()

@@ -34,11 +34,11 @@ impl SendTestArgs {
 
 fn build_output(to: &str, tested: &pb::SendTestResponse) -> CommandOutput {
     let pb::SendTestResponse { outcome, answer } = tested;
-    let said = if answer.is_empty() { String::new() } else { format!(": {answer}") };
+    let detail = if answer.is_empty() { String::new() } else { format!(": {answer}") };
     let (exit, text) = match outcome.as_str() {
-        "accepted" => (CliExit::Success, format!("sent to {to}{said}")),
-        "unknown" => (CliExit::Failed, format!("may have been sent to {to}{said}")),
-        _ => (CliExit::Failed, format!("not sent to {to}{said}")),
+        "accepted" => (CliExit::Success, format!("sent to {to}{detail}")),
+        "unknown" => (CliExit::Failed, format!("may have been sent to {to}{detail}")),
+        _ => (CliExit::Failed, format!("not sent to {to}{detail}")),
     };
     CommandOutput { exit, ..CommandOutput::new(json::from_pb(tested), text) }
 }
@@ -49,8 +49,8 @@ mod tests {
 
     #[test]
     fn provider_response_is_shown() {
-        let check = |outcome: &str, said: &str, exit: CliExit, expected: &str| {
-            let tested = pb::SendTestResponse { outcome: outcome.to_owned(), answer: said.to_owned() };
+        let check = |outcome: &str, detail: &str, exit: CliExit, expected: &str| {
+            let tested = pb::SendTestResponse { outcome: outcome.to_owned(), answer: detail.to_owned() };
             let answer = build_output("me@shop.example", &tested);
             assert_eq!((answer.exit, answer.text.as_str()), (exit, expected));
         };
