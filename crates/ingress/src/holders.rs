@@ -61,7 +61,7 @@ async fn deliver(
     let events = match notice {
         CustomerNotice::TokenLost(customer, token, at) => {
             let (loser, at) = token_loser(list, calls, customer, &token, at).await?;
-            vec![event(loser, baton_customer::DEVICE_REMOVED, ("token", Value::String(token)), Some(at))]
+            vec![event(loser, baton_customer::DEVICE_REMOVED, "token", Value::String(token), Some(at))]
         }
         CustomerNotice::Lifted(address, named) => {
             let library = definitions.newest();
@@ -77,7 +77,7 @@ async fn deliver(
                 let CustomerContactState { suppressed, .. } = retry(|| calls.customer(&customer, CALL_TIMEOUT)).await?;
                 if suppressed.iter().any(|channel| channels.contains(&channel.as_str())) {
                     let channels = Value::List(channels.iter().copied().map(Value::from).collect());
-                    events.push(event(customer, LIFTED, (LIFTED_CHANNELS, channels), None));
+                    events.push(event(customer, LIFTED, LIFTED_CHANNELS, channels, None));
                 }
             }
             events
@@ -128,17 +128,12 @@ pub(crate) async fn holders(
     Ok(holders)
 }
 
-fn event(
-    customer: CustomerId,
-    name: &str,
-    (property, value): (&str, Value),
-    timestamp: Option<Timestamp>,
-) -> IngestEvent {
+fn event(customer: CustomerId, name: &str, property: &str, value: Value, timestamp: Option<Timestamp>) -> IngestEvent {
     let event = Event {
         message_id: uuid::Uuid::new_v4().to_string().parse().expect("a UUID is an id"),
         former_message_id: None,
         kind: EventKind::Track,
-        name: name.parse().expect("it is a name"),
+        name: name.parse().expect("the event name is a valid constant"),
         client_timestamp: None,
         timestamp,
         sent_at: None,

@@ -38,6 +38,7 @@ use futures::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use self::choices::{choices, default_of, is_subscribed, recipient};
+use crate::retries::{RETRY_WAIT, retry_until};
 
 pub use self::sign_up::SignUpRate;
 
@@ -49,9 +50,6 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long an opt-out waits to learn whether its customer was erased, so that the address must not be stored.
 const ERASURE_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The wait before a call to the leader is retried.
-const RETRY_WAIT: Duration = Duration::from_millis(100);
 
 /// How long a customer or their email provider is asked to wait before retrying.
 const CLIENT_RETRY_AFTER: Duration = Duration::from_secs(10);
@@ -92,13 +90,13 @@ impl PreferenceService for CustomerPreferences {
     fn change(
         &self,
         link: String,
-        wish: PreferenceChange,
+        change: PreferenceChange,
     ) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>> {
         let change = async move {
             let target = self.open_link(&link)?;
             // A call to another node may hang for longer than the customer waits.
             let end = Instant::now() + REQUEST_TIMEOUT;
-            let done = timeout_at(end, self.apply_change(&target, &wish, end)).await;
+            let done = timeout_at(end, self.apply_change(&target, &change, end)).await;
             done.unwrap_or_else(|_| Err(unavailable("the leader of the customer's shard did not respond")))
         };
         change.boxed()
@@ -168,13 +166,8 @@ impl CustomerPreferences {
         target: &UnsubscribeTarget,
         end: Instant,
     ) -> Result<CustomerContactState, PreferencesError> {
-        loop {
-            match self.calls.customer(&target.customer, CALL_TIMEOUT).await {
-                Ok(known) => return Ok(known),
-                Err(error) if Instant::now() + RETRY_WAIT >= end => return Err(unavailable(error.reason)),
-                Err(_) => sleep(RETRY_WAIT).await,
-            }
-        }
+        let read = retry_until(end - RETRY_WAIT, || self.calls.customer(&target.customer, CALL_TIMEOUT));
+        read.await.map_err(|error| unavailable(error.reason))
     }
 
     /// Applies a change by recording the missing statements until none remain.
@@ -229,7 +222,7 @@ impl CustomerPreferences {
             } else {
                 // The same statement was made and reverted at the same instant, which can happen while customer time is
                 // stopped.
-                rounds = rounds + 1;
+                rounds += 1;
                 salt = self.salt();
             }
         }
@@ -269,7 +262,7 @@ impl CustomerPreferences {
             && self.list.exists()
             && (!missing.is_empty() || stated.get(ALL_TOPICS).is_none_or(|all| all.value == Subscription::Subscribed))
         {
-            missing.push((ALL_TOPICS.parse().expect("it is an id"), Subscription::Unsubscribed));
+            missing.push((ALL_TOPICS.parse().expect("the id is valid"), Subscription::Unsubscribed));
         }
         missing
     }
@@ -352,10 +345,10 @@ fn subscription_event(
 
 fn event(id: &str, name: &str, properties: &[(&str, &str)]) -> Event {
     Event {
-        message_id: id.parse().expect("it is shorter than ids may be, and made of such"),
+        message_id: id.parse().expect("the id is short enough and has only valid characters"),
         former_message_id: None,
         kind: EventKind::Track,
-        name: name.parse().expect("it is a name"),
+        name: name.parse().expect("the event name is a valid constant"),
         client_timestamp: None,
         timestamp: None,
         sent_at: None,

@@ -56,7 +56,14 @@ fn advance_sent_at(mut event: IngestEvent, waited: Duration) -> IngestEvent {
 pub(crate) async fn retry<T, F: Future<Output = Result<T, InternalCallError>>>(
     call: impl Fn() -> F,
 ) -> Result<T, InternalCallError> {
-    let end = Instant::now() + WAIT_MAX;
+    retry_until(Instant::now() + WAIT_MAX, call).await
+}
+
+/// Repeats a call until it succeeds, or fails at or after `end`.
+pub(crate) async fn retry_until<T, E, F: Future<Output = Result<T, E>>>(
+    end: Instant,
+    call: impl Fn() -> F,
+) -> Result<T, E> {
     loop {
         match call().await {
             Err(_) if Instant::now() < end => {}

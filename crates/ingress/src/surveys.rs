@@ -49,7 +49,7 @@ impl SurveyService for SurveyAnswers {
                 let Some(question) = question_of(&self.definitions, message).await? else {
                     return Ok(SubmissionOutcome::TooLate);
                 };
-                record(&self.calls, &customer, message, &question, (answer, comment.trim()), None).await
+                record(&self.calls, &customer, message, &question, answer, comment.trim(), None).await
             };
             taken.await.map_err(|InternalCallError { reason }| PreferencesError::Unavailable {
                 reason,
@@ -64,7 +64,8 @@ impl SurveyService for SurveyAnswers {
 /// the reply is stored. A provider's retry can then complete it, while a reply that is stored already cannot answer a
 /// later question. Returns whether the reply is nothing but that answer.
 pub(crate) async fn record_reply(
-    (definitions, calls): (&DefinitionStore, &InternalClient),
+    definitions: &DefinitionStore,
+    calls: &InternalClient,
     customer: &CustomerId,
     message: &SentMessage,
     reply: &Event,
@@ -73,9 +74,9 @@ pub(crate) async fn record_reply(
     let reply = reply.properties.text("text").unwrap_or_default();
     if reply.trim_start().starts_with(|first: char| first.is_ascii_digit())
         && let Some(question) = question_of(definitions, message).await?
-        && let Some(answer) = question.parse_answer(reply)
+        && let Some((answer, comment)) = question.parse_answer(reply)
     {
-        record(calls, customer, message, &question, answer, Some(id.clone())).await?;
+        record(calls, customer, message, &question, answer, comment, Some(id.clone())).await?;
         return Ok(!reply.contains(char::is_alphabetic));
     }
     Ok(false)
@@ -97,7 +98,8 @@ async fn record(
     customer: &CustomerId,
     message: &SentMessage,
     question: &SurveyQuestion,
-    (answer, comment): (u8, &str),
+    answer: u8,
+    comment: &str,
     reply: Option<MessageId>,
 ) -> Result<SubmissionOutcome, InternalCallError> {
     let texts = [
@@ -113,7 +115,7 @@ async fn record(
         message_id: answer_id(message.id),
         former_message_id: reply,
         kind: EventKind::Track,
-        name: SURVEY_ANSWERED.parse().expect("it is a name"),
+        name: SURVEY_ANSWERED.parse().expect("the event name is a valid constant"),
         client_timestamp: None,
         timestamp: None,
         sent_at: None,

@@ -137,7 +137,7 @@ impl ProviderCallbacks {
         last: Option<SentMessage>,
     ) -> Result<bool, InternalCallError> {
         if let Some(last) = last.as_ref().filter(|_| kind != ChannelKind::Email)
-            && surveys::record_reply((&self.definitions, &self.calls), &customer, last, &event).await?
+            && surveys::record_reply(&self.definitions, &self.calls, &customer, last, &event).await?
         {
             event.properties = event.properties.with(SURVEY_ANSWER, Value::Bool(true));
         }
@@ -210,10 +210,12 @@ fn event(provider: &str, kind: ChannelKind, reply: &InboundReply, keyword: Optio
         ("keyword", keyword.map(|keyword| keyword.name().to_owned())),
     ];
     Event {
-        message_id: format!("reply {}", reply.id).parse().expect("it is short, and made of letters"),
+        message_id: format!("reply {}", reply.id)
+            .parse()
+            .expect("the id is short enough and has only valid characters"),
         former_message_id: None,
         kind: EventKind::Track,
-        name: MESSAGE_RECEIVED.parse().expect("it is a name"),
+        name: MESSAGE_RECEIVED.parse().expect("the event name is a valid constant"),
         client_timestamp: None,
         timestamp: reply.at,
         sent_at: None,

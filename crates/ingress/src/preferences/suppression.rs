@@ -98,7 +98,7 @@ impl CustomerPreferences {
         let Some(address) = address else { return Ok(()) };
         let actions = match change {
             PreferenceChange::OneClick | PreferenceChange::Unsubscribe => {
-                vec![action(&(target.topic.clone(), Subscription::Unsubscribed))]
+                vec![SuppressionAction::from_subscription(&target.topic, Subscription::Unsubscribed)]
             }
             PreferenceChange::UnsubscribeFromAll => {
                 vec![SuppressionAction::Suppress(SuppressionCause::Unsubscribe, SuppressionScope::Marketing)]
@@ -106,7 +106,7 @@ impl CustomerPreferences {
             PreferenceChange::Choose(_) => {
                 let library = self.definitions.newest();
                 let topics = &library.current().taxonomy.topics;
-                differing.iter().filter(|(id, _)| topics.contains_key(id)).map(action).collect()
+                actions_for(differing, |id| topics.contains_key(id))
             }
         };
         self.write_actions(&address, actions, source(change), is_gone).await
@@ -122,7 +122,7 @@ impl CustomerPreferences {
         let library = self.definitions.newest();
         for address in self.addresses(target, known) {
             let ids = channel_topics(&library.current().taxonomy, address.kind);
-            let actions = differing.iter().filter(|(id, _)| ids.contains(id)).map(action).collect();
+            let actions = actions_for(differing, |id| ids.contains(id));
             self.write_actions(&address, actions, BY_PAGE, known.id.is_none()).await?;
         }
         Ok(())
@@ -167,8 +167,13 @@ impl CustomerPreferences {
     }
 }
 
-fn action((topic, value): &(TopicId, Subscription)) -> SuppressionAction {
-    SuppressionAction::from_subscription(topic, *value)
+/// Returns the actions that record the subscriptions of the selected topics.
+fn actions_for(
+    subscriptions: &[(TopicId, Subscription)],
+    is_selected: impl Fn(&TopicId) -> bool,
+) -> Vec<SuppressionAction> {
+    let selected = subscriptions.iter().filter(|(topic, _)| is_selected(topic));
+    selected.map(|(topic, value)| SuppressionAction::from_subscription(topic, *value)).collect()
 }
 
 fn unsubscribed(entry: &SuppressionEntry) -> StatedFact<Subscription> {

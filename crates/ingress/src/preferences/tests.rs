@@ -57,8 +57,8 @@ fn only_missing_statements_are_recorded() {
     for (before, change, expected) in table {
         let missing = missing_statements(&topic("offers"), &change, &stated(before), &definitions());
         let sign = |value| if value == Subscription::Subscribed { '+' } else { '-' };
-        let said: Vec<String> = missing.into_iter().map(|(id, value)| format!("{id}{}", sign(value))).collect();
-        assert_eq!(said.join(" "), expected, "{before} {change:?}");
+        let actual: Vec<String> = missing.into_iter().map(|(id, value)| format!("{id}{}", sign(value))).collect();
+        assert_eq!(actual.join(" "), expected, "{before} {change:?}");
     }
     let gone = missing_statements(
         &topic("gone"),
