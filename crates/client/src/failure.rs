@@ -78,13 +78,14 @@ mod tests {
     fn server_errors_are_distinguished_from_transport_errors() {
         let check = |status: Status, expected| assert_eq!(CallFailure::from_status(&status), expected, "{status:?}");
         let after = Duration::from_millis(250);
-        let said = |code| Status::with_error_details(code, "said", ErrorDetails::with_retry_info(Some(after)));
-        check(said(Code::Unavailable), CallFailure::NotApplied { after });
-        check(said(Code::ResourceExhausted), CallFailure::NotApplied { after });
-        check(said(Code::Unknown), CallFailure::Unknown { after });
-        check(said(Code::DeadlineExceeded), CallFailure::Unknown { after });
-        check(said(Code::Internal), CallFailure::Permanent);
-        check(said(Code::InvalidArgument), CallFailure::Permanent);
+        let with_retry_info =
+            |code| Status::with_error_details(code, "said", ErrorDetails::with_retry_info(Some(after)));
+        check(with_retry_info(Code::Unavailable), CallFailure::NotApplied { after });
+        check(with_retry_info(Code::ResourceExhausted), CallFailure::NotApplied { after });
+        check(with_retry_info(Code::Unknown), CallFailure::Unknown { after });
+        check(with_retry_info(Code::DeadlineExceeded), CallFailure::Unknown { after });
+        check(with_retry_info(Code::Internal), CallFailure::Permanent);
+        check(with_retry_info(Code::InvalidArgument), CallFailure::Permanent);
         for code in [Code::Unavailable, Code::Unknown, Code::Internal, Code::Cancelled, Code::DeadlineExceeded] {
             check(Status::new(code, "transport error"), CallFailure::ConnectionLost);
         }

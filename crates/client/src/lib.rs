@@ -10,7 +10,7 @@
 //!   your closure a [`Node`], which provides the gRPC service clients.
 //!
 //! ```text
-//! events ─▶ delivery (pure: batching, retries, deadlines) ─▶ a few concurrent calls ─▶ nodes
+//! events ─▶ planner (pure: batching, retries, deadlines) ──▶ a few concurrent calls ─▶ nodes
 //!               ▲                                                     │
 //!               └── responses ◀───────────────────────────────────────┤
 //!           routes (pure: shard leaders, suspect nodes) ◀─────────────┘ hints, GetCluster

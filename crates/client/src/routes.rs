@@ -182,7 +182,7 @@ impl ClientRoutes {
         match failure {
             CallFailure::NotSent | CallFailure::ConnectionLost => self.avoid(address, now),
             CallFailure::NotApplied { .. } | CallFailure::Unknown { .. } | CallFailure::Permanent => {
-                self.mark_reachable(address)
+                self.mark_reachable(address);
             }
         }
     }

@@ -239,7 +239,8 @@ impl IngestPlanner {
                 self.settle(*event, Answer::Unanswered("overtaken".to_owned()));
                 continue;
             }
-            (outcome.has_failed, outcome.after) = (true, outcome.after.max(after));
+            outcome.has_failed = true;
+            outcome.after = outcome.after.max(after);
             self.customers[number].reason = reason;
         }
     }

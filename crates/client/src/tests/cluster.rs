@@ -40,7 +40,7 @@ impl FakeClusterState {
     pub(super) fn lead_everything(&mut self, node: u64) {
         for (leader, epoch) in &mut self.leaders {
             *leader = node;
-            *epoch = *epoch + 1;
+            *epoch += 1;
         }
     }
 }

@@ -14,16 +14,6 @@ pub(super) enum FaultMode {
     Any,
 }
 
-/// A deterministic pseudo-random number generator.
-pub(super) struct TestRng(pub(super) u64);
-
-impl TestRng {
-    pub(super) fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % bound
-    }
-}
-
 /// The events that the simulated nodes have accepted.
 #[derive(Default)]
 pub(super) struct FlakyCluster {
@@ -41,11 +31,11 @@ impl FlakyCluster {
         owners: &[usize],
         faults: FaultMode,
         is_healed: bool,
-        rng: &mut TestRng,
+        rng: &mut fastrand::Rng,
     ) -> IngestCallOutcome {
-        if !is_healed && rng.below(4) == 0 {
+        if !is_healed && rng.u64(..4) == 0 {
             // The connection breaks, before or after the node did its work.
-            if rng.below(2) == 0 {
+            if rng.u64(..2) == 0 {
                 self.process_events(call, owners, faults, is_healed, rng);
             }
             return IngestCallOutcome::Failed { reason: "broken".to_owned(), after: Duration::ZERO };
@@ -65,16 +55,16 @@ impl FlakyCluster {
         owners: &[usize],
         faults: FaultMode,
         is_healed: bool,
-        rng: &mut TestRng,
+        rng: &mut fastrand::Rng,
     ) -> Vec<pb::EventResult> {
         let mut held_back = BTreeSet::new();
         let answer = |event: &usize| {
             let customer = owners[*event];
             let accepted = self.accepted.entry(customer).or_default();
             let is_refused = faults == FaultMode::Allowed && held_back.contains(&customer);
-            let result = match if is_healed { 9 } else { rng.below(10) } {
+            let result = match if is_healed { 9 } else { rng.u64(..10) } {
                 _ if is_refused => retry("predecessor", 0),
-                0 => retry("no_leader", rng.below(3_000)),
+                0 => retry("no_leader", rng.u64(..3_000)),
                 1 => Answered::Unknown(pb::Unknown {}),
                 2 if !accepted.contains(event) => {
                     accepted.push(*event);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use baton_wire::limits::BATCH_EVENTS_MAX;
 use proptest::prelude::*;
 
-use super::flaky_cluster::{FaultMode, FlakyCluster, TestRng};
+use super::flaky_cluster::{FaultMode, FlakyCluster};
 use super::*;
 
 /// When faults stop, in runs in which the cluster recovers.
@@ -22,17 +22,16 @@ struct Simulation {
     sizes: Vec<usize>,
     calls: Vec<PlannedCall>,
     cluster: FlakyCluster,
-    rng: TestRng,
+    rng: fastrand::Rng,
     now: Duration,
 }
 
 impl Simulation {
-    fn new(seed: u64, events: usize, customers: u64) -> Self {
-        let mut rng = TestRng(seed);
-        let large = REQUEST_BYTES_MAX as u64;
-        let size = |rng: &mut TestRng| if rng.below(50) == 0 { rng.below(large) + 1 } else { 100 };
-        let sizes: Vec<usize> = (0..events).map(|_| usize::try_from(size(&mut rng)).unwrap()).collect();
-        let owners: Vec<usize> = (0..events).map(|_| usize::try_from(rng.below(customers)).unwrap()).collect();
+    fn new(seed: u64, events: usize, customers: usize) -> Self {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let size = |_| if rng.u64(..50) == 0 { rng.usize(1..=REQUEST_BYTES_MAX) } else { 100 };
+        let sizes: Vec<usize> = (0..events).map(size).collect();
+        let owners: Vec<usize> = (0..events).map(|_| rng.usize(..customers)).collect();
         let names: Vec<String> = owners.iter().map(|owner| format!("customer-{owner}")).collect();
         let planner = IngestPlanner::new(names.iter().map(String::as_str).zip(sizes.iter().copied()), limits());
         Self { planner, owners, sizes, calls: Vec::new(), cluster: FlakyCluster::default(), rng, now: Duration::ZERO }
@@ -41,7 +40,7 @@ impl Simulation {
     /// Runs to the end and checks each step.
     fn check(mut self, faults: FaultMode, heals: bool) {
         for step in 0.. {
-            assert!(step < STEPS_MAX, "the delivery does not end");
+            assert!(step < STEPS_MAX, "the planner never finishes");
             self.plan();
             if self.planner.is_done() {
                 break;
@@ -53,8 +52,8 @@ impl Simulation {
     }
 
     fn plan(&mut self) {
-        let rng = self.rng.below(3);
-        let planned = self.planner.plan(self.now, |customer| node(&format!("n{}", (customer.len() as u64 + rng) % 3)));
+        let shift = self.rng.usize(..3);
+        let planned = self.planner.plan(self.now, |customer| node(&format!("n{}", (customer.len() + shift) % 3)));
         for call in planned {
             self.check_call(&call);
             self.calls.push(call);
@@ -84,41 +83,41 @@ impl Simulation {
 
     /// Completes a call or advances time. A call that reaches its timeout fails.
     fn step(&mut self, faults: FaultMode, is_healed: bool) {
-        if self.calls.is_empty() || self.rng.below(3) == 0 {
-            let soon = self.now + Duration::from_millis(1 + self.rng.below(400));
+        if self.calls.is_empty() || self.rng.u64(..3) == 0 {
+            let soon = self.now + Duration::from_millis(1 + self.rng.u64(..400));
             let next = self.planner.next_plan(self.now);
             self.now = if self.calls.is_empty() { next } else { next.min(soon) };
             return;
         }
-        let last = self.calls.len() as u64;
-        let call = self.calls.remove(usize::try_from(self.rng.below(last)).unwrap());
-        let end = if !is_healed && self.rng.below(30) == 0 {
+        let call = self.calls.remove(self.rng.usize(..self.calls.len()));
+        let end = if !is_healed && self.rng.u64(..30) == 0 {
             self.now = (self.now + call.timeout).min(limits().give_up_at);
             IngestCallOutcome::Failed { reason: "timeout".to_owned(), after: Duration::ZERO }
         } else {
             self.cluster.complete_call(&call, &self.owners, faults, is_healed, &mut self.rng)
         };
-        let rng = self.rng.below(1_000);
-        self.planner.complete_call(call.id, end, self.now, rng.into());
+        let jitter = self.rng.u128(..1_000);
+        self.planner.complete_call(call.id, end, self.now, jitter);
     }
 
     fn check_answers(self, must_be_accepted: bool) {
         let answers = self.planner.into_answers();
         assert_eq!(answers.len(), self.owners.len());
         for (event, answer) in answers.iter().enumerate() {
-            let taken = self.cluster.accepted.get(&self.owners[event]).is_some_and(|taken| taken.contains(&event));
+            let accepted =
+                self.cluster.accepted.get(&self.owners[event]).is_some_and(|accepted| accepted.contains(&event));
             match answer {
-                Answer::Accepted(_) | Answer::Duplicate => assert!(taken, "event {event} was never taken"),
+                Answer::Accepted(_) | Answer::Duplicate => assert!(accepted, "event {event} was never accepted"),
                 Answer::Unanswered(reason) => {
                     assert!(!must_be_accepted, "event {event} is unanswered: {reason}");
-                    assert!(!reason.is_empty(), "event {event} does not say why");
+                    assert!(!reason.is_empty(), "event {event} is unanswered without a reason");
                 }
                 Answer::Rejected(_) | Answer::Refused(_) => panic!("event {event}: {answer:?}"),
             }
         }
         if must_be_accepted {
-            for (customer, taken) in &self.cluster.accepted {
-                assert!(taken.is_sorted(), "customer {customer} was decided out of order: {taken:?}");
+            for (customer, accepted) in &self.cluster.accepted {
+                assert!(accepted.is_sorted(), "customer {customer} was decided out of order: {accepted:?}");
             }
         }
     }
@@ -128,17 +127,17 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn recovering_cluster_accepts_all_events_in_order(seed: u64, events in 0_usize..400, customers in 1_u64..40) {
+    fn recovering_cluster_accepts_all_events_in_order(seed: u64, events in 0_usize..400, customers in 1_usize..40) {
         Simulation::new(seed, events, customers).check(FaultMode::Allowed, true);
     }
 
     #[test]
-    fn ingest_ends_by_the_deadline_if_the_cluster_never_recovers(seed: u64, events in 0_usize..400, customers in 1_u64..40) {
+    fn ingest_ends_by_the_deadline_if_the_cluster_never_recovers(seed: u64, events in 0_usize..400, customers in 1_usize..40) {
         Simulation::new(seed, events, customers).check(FaultMode::Allowed, false);
     }
 
     #[test]
-    fn order_is_preserved_for_any_responses(seed: u64, events in 0_usize..400, customers in 1_u64..10) {
+    fn order_is_preserved_for_any_responses(seed: u64, events in 0_usize..400, customers in 1_usize..10) {
         Simulation::new(seed, events, customers).check(FaultMode::Any, false);
     }
 }
