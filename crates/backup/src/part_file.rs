@@ -153,7 +153,9 @@ impl StoreDirectory {
                 Some(_) => identities.decrypt(self.blocks(file), damaged.clone()),
                 None => self.blocks(file),
             };
-            stream::try_unfold((blocks, BytesMut::new()), move |state| next_piece(state, damaged.clone()))
+            stream::try_unfold((blocks, BytesMut::new()), move |(blocks, rest)| {
+                next_piece(blocks, rest, damaged.clone())
+            })
         };
         stream::iter(files).flat_map(read).boxed_local()
     }
@@ -178,7 +180,8 @@ impl StoreDirectory {
 }
 
 async fn next_piece(
-    (mut blocks, mut rest): (PieceStream<'_>, BytesMut),
+    mut blocks: PieceStream<'_>,
+    mut rest: BytesMut,
     damaged: BackupError,
 ) -> Result<Option<(Bytes, (PieceStream<'_>, BytesMut))>, BackupError> {
     loop {

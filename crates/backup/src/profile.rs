@@ -81,13 +81,13 @@ fn parse_sections(text: &str) -> Sections {
     let mut section = String::new();
     let mut above = String::new();
     for line in text.lines() {
-        let said = line.split(" #").next().unwrap_or_default().trim();
-        if let Some(name) = said.strip_prefix('[').and_then(|rest| rest.split(']').next()) {
+        let content = line.split(" #").next().unwrap_or_default().trim();
+        if let Some(name) = content.strip_prefix('[').and_then(|rest| rest.split(']').next()) {
             let name = name.trim();
             name.strip_prefix("profile ").unwrap_or(name).trim().trim_matches('"').clone_into(&mut section);
             above.clear();
             sections.entry(section.clone()).or_default();
-        } else if let Some((key, value)) = said.split_once('=').filter(|_| !said.starts_with(['#', ';'])) {
+        } else if let Some((key, value)) = content.split_once('=').filter(|_| !content.starts_with(['#', ';'])) {
             let mut key = key.trim().to_lowercase();
             let value = value.trim().to_owned();
             if line.starts_with([' ', '\t']) && !above.is_empty() {

@@ -153,14 +153,14 @@ fn settings(config: &Config, secrets: &[(&[&str], &str)]) -> anyhow::Result<Tabl
     let all = Table::try_from(config).context("cannot serialise the configuration")?;
     // The launcher assigns each node's addresses and directories itself.
     let sections = ["actors", "clock", "delivery", "sources", "telemetry"];
-    let mut settings: Table = all.iter().filter(|(name, _)| sections.contains(&name.as_str())).map(pair).collect();
+    let mut settings = select(&all, &sections);
     let shared = ["merge", "history_days", "records_days", "dedup_days", "trigger_max_age_hours", "fallback_zone"];
     if let Some(url) = &config.public.url {
         let url = Table::from_iter([("url".to_owned(), Value::String(url.clone()))]);
         settings.insert("public".to_owned(), Value::Table(url));
     }
     if let Some(Value::Table(cluster)) = all.get("cluster") {
-        let kept = cluster.iter().filter(|(name, _)| shared.contains(&name.as_str())).map(pair).collect();
+        let kept = select(cluster, &shared);
         settings.insert("cluster".to_owned(), Value::Table(kept));
     }
     let of_sources = config.sources.secrets();
@@ -174,8 +174,9 @@ fn settings(config: &Config, secrets: &[(&[&str], &str)]) -> anyhow::Result<Tabl
     Ok(settings)
 }
 
-fn pair((name, value): (&String, &Value)) -> (String, Value) {
-    (name.clone(), value.clone())
+/// Copies the entries of `table` that have one of the `names`.
+fn select(table: &Table, names: &[&str]) -> Table {
+    table.clone().into_iter().filter(|(name, _)| names.contains(&name.as_str())).collect()
 }
 
 /// Creates a directory that is deleted when it is dropped.

@@ -209,7 +209,7 @@ pub(crate) async fn perform(
             api.customers().pause(pb::PauseCustomerRequest { workspace, customer_id, by, reason, until }).await?;
         }
         FormAction::Resume => {
-            drop(api.customers().resume(pb::ResumeCustomerRequest { workspace, customer_id, by }).await?)
+            drop(api.customers().resume(pb::ResumeCustomerRequest { workspace, customer_id, by }).await?);
         }
         FormAction::Conversation(action) => {
             return Box::pin(conversations::perform(PageContext { visitor, page: &back }, form, action)).await;
@@ -248,11 +248,11 @@ pub(crate) async fn perform(
         FormAction::Approve | FormAction::Reject => decide_approval(visitor, form, act == FormAction::Approve).await?,
         FormAction::Publish => return Box::pin(publish::submit(PageContext { visitor, page: &back }, form)).await,
         FormAction::ApproveProposal | FormAction::RejectProposal | FormAction::Review => {
-            Box::pin(review(visitor, form, act)).await?
+            Box::pin(review(visitor, form, act)).await?;
         }
         FormAction::Fit | FormAction::RestoreFit => Box::pin(learning::perform(visitor, form, act)).await?,
         FormAction::EnableKillSwitch | FormAction::DisableKillSwitch => {
-            set_kill_switch(visitor, form, act == FormAction::DisableKillSwitch).await?
+            set_kill_switch(visitor, form, act == FormAction::DisableKillSwitch).await?;
         }
         FormAction::ApplyPlan => {
             api.cluster().apply_plan(admin::ApplyPlanRequest { version: form.number("id"), by }).await?;

@@ -201,7 +201,7 @@ fn with_day_order<T>(
     read: impl Fn(Option<DayOrder>) -> Result<T, CellTimeError>,
 ) -> Result<T, CellTimeError> {
     match read(order) {
-        Err(CellTimeError::Order) => read((column.evidence)().order()),
+        Err(CellTimeError::AmbiguousOrder) => read((column.evidence)().order()),
         found => found,
     }
 }
@@ -209,12 +209,12 @@ fn with_day_order<T>(
 fn time_error_message(error: &CellTimeError, cell_type: &str, column: &ColumnContext<'_>) -> String {
     let name = column.name;
     match error {
-        CellTimeError::Order => format!(
+        CellTimeError::AmbiguousOrder => format!(
             "is an ambiguous date: use `{name}:{cell_type}-dmy` if the day comes first in this column, or \
              `{name}:{cell_type}-mdy` if the month does"
         ),
-        CellTimeError::Place => "has no time zone: add --timezone, such as `--timezone Europe/Berlin`".to_owned(),
-        CellTimeError::Day => "is a date that does not exist".to_owned(),
+        CellTimeError::MissingZone => "has no time zone: add --timezone, such as `--timezone Europe/Berlin`".to_owned(),
+        CellTimeError::InvalidDate => "is a date that does not exist".to_owned(),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Lists of contacts, as other products export them. The command line and the console both import through this module.
 //!
 //! ```text
-//! file ─▶ ContactFile (a Field for each column) ─▶ rows ─▶ ContactImport (combines, batches) ─▶ API ─▶ Report
+//! file ─▶ ContactFile (a field per column) ─▶ rows ─▶ ContactImport (combines, batches) ─▶ API ─▶ report
 //! ```
 //!
 //! What each product calls its columns and statuses is data, in `contacts/mappings`.

@@ -16,10 +16,10 @@ pub enum StartError {
     #[error(transparent)]
     Identity(#[from] IdentityError),
     /// A directory cannot be used.
-    #[error("cannot use the directory {}", folder.display())]
+    #[error("cannot use the directory {}", path.display())]
     Directory {
         /// The path of the directory.
-        folder: PathBuf,
+        path: PathBuf,
         /// The I/O error.
         #[source]
         source: io::Error,
@@ -131,7 +131,7 @@ impl From<BootstrapError> for StartError {
     /// Problems with the disk get the same advice whenever they occur.
     fn from(error: BootstrapError) -> Self {
         match error {
-            BootstrapError::Directory { folder, source } => Self::Directory { folder, source },
+            BootstrapError::Directory { folder, source } => Self::Directory { path: folder, source },
             BootstrapError::Identity(error) => Self::Identity(error),
             BootstrapError::InvalidConfig { .. } | BootstrapError::Refused { .. } => Self::Join(error),
         }

@@ -129,7 +129,7 @@ impl From<CustomerEvent> for pb::Event {
 
 impl CustomerEvent {
     /// Parses a message for a cluster in which visitors do or do not have their own ids.
-    #[expect(clippy::needless_pass_by_value, reason = "the signature is released")]
+    #[expect(clippy::needless_pass_by_value, reason = "the signature is part of the public API")]
     pub fn parse(message: pb::Event, has_visitors: bool) -> Result<Self, EventError> {
         RawEvent::from_pb(&message).validate(has_visitors)
     }
@@ -137,7 +137,7 @@ impl CustomerEvent {
     /// The message for another node. Its objects are JSON text, because a `Struct` takes up to 80 times the memory.
     pub fn into_forwarded(self) -> pb::Event {
         self.into_pb(|object| {
-            let text = || serde_json::to_string(object).expect("fields have strings as their names");
+            let text = || serde_json::to_string(object).expect("field names are strings");
             (None, if object.is_empty() { String::new() } else { text() })
         })
     }

@@ -72,7 +72,7 @@ fn from_dynamic(message: &DynamicMessage) -> Value {
 pub(crate) fn dynamic<M: Message + Name>(message: &M) -> DynamicMessage {
     let descriptor = DESCRIPTORS.get_message_by_name(&M::full_name()).expect("the contract has all generated messages");
     DynamicMessage::decode(descriptor, message.encode_to_vec().as_slice())
-        .expect("what a message encodes its descriptor decodes")
+        .expect("a message decodes with its own descriptor")
 }
 
 fn to_standard_json(message: &DynamicMessage) -> Value {

@@ -42,7 +42,9 @@ pub fn members_csv(request: &pb::ListMembersRequest, members: &[pb::Member]) -> 
     // Quotes keep a cell whole in spreadsheets that also split lines at semicolons or tabs.
     let mut writer = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::NonNumeric).from_writer(Vec::new());
     for row in heading.into_iter().chain(members.iter().map(json::from_pb).map(row)) {
-        writer.write_record(row.into_iter().map(cell)).expect("all rows are equally long, and memory takes them");
+        writer
+            .write_record(row.into_iter().map(cell))
+            .expect("all rows are equally long, and writing to memory cannot fail");
     }
     writer.into_inner().unwrap_or_default()
 }
@@ -79,7 +81,7 @@ pub fn csv<M: Message + Name + Default>(rows: &[M]) -> String {
         rows.iter().map(|row| columns.iter().map(|column| row.get(column).map_or("", String::as_str)).collect());
     let mut writer = csv::Writer::from_writer(Vec::new());
     for line in [heading].into_iter().chain(lines) {
-        writer.write_record(line).expect("all lines are equally long, and memory takes them");
+        writer.write_record(line).expect("all lines are equally long, and writing to memory cannot fail");
     }
     String::from_utf8_lossy(&writer.into_inner().unwrap_or_default()).into_owned()
 }

@@ -26,14 +26,14 @@ pub use model::model_state;
 /// Summarises an event, as in `track Order Completed: order_id=o-7, total=59.9`. If it set traits, they are shown
 /// instead of its properties.
 pub fn event(event: &StoredEvent, traits: &Fields) -> String {
-    let said = match event.kind {
+    let headline = match event.kind {
         EventKind::Track | EventKind::Page | EventKind::Screen => format!("{} {}", event.kind.name(), event.name),
         EventKind::Identify | EventKind::Group | EventKind::Alias => event.kind.name().to_owned(),
     };
     let properties = event_values(event, traits);
     let about = if properties.is_empty() { String::new() } else { format!(": {properties}") };
     let historical = if event.historical { " (historical: triggers nothing)" } else { "" };
-    format!("{said}{historical}{about}")
+    format!("{headline}{historical}{about}")
 }
 
 /// Formats the most informative traits or properties of an event.

@@ -37,5 +37,5 @@ pub(super) async fn run(harness: &BenchHarness, load: &AgedLoad) -> anyhow::Resu
     clients.stream().end_at(load.customers * (load.history + 1));
     let phase = measure(harness, "on disk", clients.saturate(NO_END)).await?;
     let proof = verify_run(harness, &clients).await?;
-    Ok(BenchReport::new("aged", harness, (load.calls.batch, load.customers), vec![phase], proof))
+    Ok(BenchReport::new("aged", harness, load.calls.batch, load.customers, vec![phase], proof))
 }

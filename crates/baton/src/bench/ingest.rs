@@ -35,7 +35,7 @@ pub(super) async fn run(harness: &BenchHarness, load: &IngestLoad) -> anyhow::Re
     print_progress(&format!("measuring latency at {rate:.0} events per second"));
     phases.push(measure(harness, name, run_and_drain(harness, &clients, clients.pace(rate, took))).await?);
     let proof = verify_run(harness, &clients).await?;
-    Ok(BenchReport::new("ingest", harness, (load.calls.batch, load.customers), phases, proof))
+    Ok(BenchReport::new("ingest", harness, load.calls.batch, load.customers, phases, proof))
 }
 
 /// Runs a load until its messages have arrived, so that a phase pays for all its work and leaves no backlog to the

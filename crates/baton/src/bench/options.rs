@@ -39,7 +39,7 @@ impl BenchWorkload {
     }
 }
 
-/// What is loaded, and where it is drawn.
+/// The cluster to benchmark, and where to write the chart.
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct BenchTarget {
     /// Number of nodes in a temporary cluster, which is used even if `--endpoint` is set

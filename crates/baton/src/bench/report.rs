@@ -43,7 +43,8 @@ impl BenchReport {
     pub(super) fn new(
         workload: &'static str,
         harness: &BenchHarness,
-        (events_per_call, customers): (u32, u64),
+        events_per_call: u32,
+        customers: u64,
         phases: Vec<PhaseStats>,
         proof: RunVerification,
     ) -> Self {

@@ -77,7 +77,7 @@ pub(super) async fn run(harness: &BenchHarness, load: &SoakLoad) -> anyhow::Resu
     });
     phases.push(soak.await?);
     let proof = verify_run(harness, &clients).await?;
-    Ok(BenchReport::new("soak", harness, (load.calls.batch, load.customers), phases, proof))
+    Ok(BenchReport::new("soak", harness, load.calls.batch, load.customers, phases, proof))
 }
 
 /// Prints progress periodically. Never returns.

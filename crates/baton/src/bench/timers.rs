@@ -79,7 +79,7 @@ pub(super) async fn run(harness: &BenchHarness, load: &TimerLoad, crash: CrashMo
     let firing = firing.await?;
     let proof = verify_run(harness, &clients).await?;
     let workload = if crash == CrashMode::Never { "timers" } else { "recovery" };
-    let report = BenchReport::new(workload, harness, (load.calls.batch, load.timers), vec![arming, firing], proof);
+    let report = BenchReport::new(workload, harness, load.calls.batch, load.timers, vec![arming, firing], proof);
     let report = report.with_metric("memory for each timer, its customer included", memory_per_timer, "B");
     let report = report.with_metric("fired before all were armed", float(early), "timers");
     Ok(match serving_after {

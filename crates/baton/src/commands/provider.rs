@@ -100,7 +100,7 @@ impl TestProviderArgs {
         };
         let ProviderTrialResult { exchange, own_tracking } =
             trial.run(&loaded.config).await.map_err(|error| refused(&error))?;
-        let (said, exit) = match &exchange.outcome {
+        let (explanation, exit) = match &exchange.outcome {
             ProviderOutcome::Accepted { provider_message_id } => {
                 (provider_message_id.as_deref().unwrap_or_default(), CliExit::Success)
             }
@@ -117,9 +117,9 @@ impl TestProviderArgs {
         let outcome = exchange.outcome.name();
         let tracking =
             own_tracking.as_ref().map(|what| format!("the recipe cannot turn off the provider's own tracking: {what}"));
-        let verdict = if said.is_empty() { outcome.to_owned() } else { format!("{outcome}: {said}") };
+        let verdict = if explanation.is_empty() { outcome.to_owned() } else { format!("{outcome}: {explanation}") };
         let parts = [marked(">", &exchange.request), marked("<", &exchange.response), tracking, Some(verdict)];
-        let value = json!({"request": exchange.request, "answer": exchange.response, "outcome": outcome, "said": said, "own_tracking": own_tracking});
+        let value = json!({"request": exchange.request, "answer": exchange.response, "outcome": outcome, "said": explanation, "own_tracking": own_tracking});
         let mut answer = CommandOutput::new(value, parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n"));
         answer.exit = exit;
         Ok(answer)

@@ -36,9 +36,9 @@ impl ServeArgs {
         let _exporter = super::start_traces(&loaded.config)?;
         loaded.log_warnings();
         super::ignore_file_size_signal()?;
-        let birth = if self.init { BootstrapMode::SingleNode } else { BootstrapMode::AsConfigured };
+        let bootstrap_mode = if self.init { BootstrapMode::SingleNode } else { BootstrapMode::AsConfigured };
         let started = tokio::select! {
-            started = RunningNode::start(loaded.config, birth) => started,
+            started = RunningNode::start(loaded.config, bootstrap_mode) => started,
             // Starting may take indefinitely, while the node waits to be initialised or to join a cluster.
             signalled = super::wait_for_stop_signal() => return signalled.map(|()| CliExit::Success),
         };

@@ -27,7 +27,7 @@ const BETWEEN_ORDERS: SignedDuration = SignedDuration::from_mins(20);
 /// Returns the time of a purchase. The file has only the date, so the time is derived from the customer and the date.
 pub(super) fn instant(order: &DemoOrder, shopper: &Shopper) -> Timestamp {
     let chance = xxh3_64(format!("{} {}", shopper.id, order.date).as_bytes()) % BUYING_SECONDS;
-    let seconds = i64::try_from(chance).expect("half a day has few seconds");
+    let seconds = i64::try_from(chance).expect("the seconds of half a day fit the type");
     let opening = morning(order.date, shopper.zone.unwrap_or(DEFAULT_ZONE));
     let later = SignedDuration::from_secs(seconds) + BETWEEN_ORDERS * i32::try_from(order.number_of_day).unwrap_or(0);
     opening + later

@@ -193,12 +193,12 @@ impl CustomerDecisions {
     /// Picks an accepted send, and one that was not sent for a more interesting reason than missing consent.
     fn example(&self, customer: &str) -> Option<ExampleCustomer> {
         let find = |wanted: fn(&LastSendOutcome) -> bool| {
-            self.outcomes.iter().find(|(_, fate)| wanted(fate)).map(|(send, _)| send.clone())
+            self.outcomes.iter().find(|(_, outcome)| wanted(outcome)).map(|(send, _)| send.clone())
         };
-        let sent = find(|fate| fate.state == "accepted")?;
-        let not_sent = find(|fate| {
-            matches!(fate.state.as_str(), "dropped" | "cancelled" | "expired" | "guard_false")
-                && fate.reason != "consent"
+        let sent = find(|outcome| outcome.state == "accepted")?;
+        let not_sent = find(|outcome| {
+            matches!(outcome.state.as_str(), "dropped" | "cancelled" | "expired" | "guard_false")
+                && outcome.reason != "consent"
         })?;
         Some(ExampleCustomer { customer: customer.to_owned(), sent, not_sent })
     }

@@ -161,7 +161,7 @@ fn batches(orders: &[DemoOrder], shoppers: &Shoppers) -> BTreeMap<Timestamp, Vec
 fn next_batch_time(at: Timestamp) -> Timestamp {
     let each = BATCH_INTERVAL.as_secs();
     let seconds = at.as_second().div_euclid(each) * each;
-    let last = Timestamp::from_second(seconds).expect("it is within a day of an instant of the purchases");
+    let last = Timestamp::from_second(seconds).expect("a time within a day of a purchase is in range");
     if last == at { last } else { last + BATCH_INTERVAL }
 }
 

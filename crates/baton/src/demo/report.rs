@@ -155,7 +155,7 @@ fn lateness(ascending: &[i64]) -> Lateness {
     Lateness { p50: rank(50), p99: rank(99), max: rank(100) }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a rate for people")]
+#[expect(clippy::cast_precision_loss, reason = "the rate is only displayed")]
 fn rate(events: usize, seconds: f64) -> f64 {
     if seconds > 0.0 { events as f64 / seconds } else { 0.0 }
 }

@@ -11,14 +11,14 @@ const CONTEXT: usize = 3;
 /// After this time the diff is still correct, but may not be minimal.
 const DIFF_TIMEOUT: Duration = Duration::from_millis(50);
 
-/// Renders the diff. Each side is `(heading, text)`.
-pub(crate) fn side_by_side(old: (&str, &str), new: (&str, &str)) -> Markup {
-    let [old_lines, new_lines] = [old.1, new.1].map(|text| text.lines().collect::<Vec<_>>());
+/// Renders the differences between two texts in two columns.
+pub(crate) fn side_by_side(old_heading: &str, old: &str, new_heading: &str, new: &str) -> Markup {
+    let [old_lines, new_lines] = [old, new].map(|text| text.lines().collect::<Vec<_>>());
     let groups = TextDiff::configure().timeout(DIFF_TIMEOUT).diff_slices(&old_lines, &new_lines).grouped_ops(CONTEXT);
     html! {
         @if groups.is_empty() { p.soft { "No line differs." } } @else {
             table.diff {
-                thead { tr { th scope="col" { (old.0) } th scope="col" { (new.0) } } }
+                thead { tr { th scope="col" { (old_heading) } th scope="col" { (new_heading) } } }
                 @for group in groups { tbody { @for (tag, olds, news) in group.iter().map(similar::DiffOp::as_tag_tuple) {
                     @for line in 0..olds.len().max(news.len()) {
                         @let (before, after) = (olds.clone().nth(line), news.clone().nth(line));

@@ -54,7 +54,7 @@ pub(super) async fn show(api: &ConsoleApi, editor: &Editor) -> Markup {
                 }
             @for pb::DocumentChange { name, text, published, .. } in changes { section.sheet {
                 h2 { a href=(editor.address(name, "")) { bdi { (name) } } @if published.is_none() { " " span.pill.good { "new" } } }
-                @if let Some(published) = published { (side_by_side((&format!("Version {}", published.version), &published.text), ("This draft", text))) }
+                @if let Some(published) = published { (side_by_side(&format!("Version {}", published.version), &published.text, "This draft", text)) }
                 @else { p.typed { code { (text) } } }
             } }
         }

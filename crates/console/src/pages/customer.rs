@@ -76,7 +76,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                 (view.render(&timeline.entries))
                 @if !timeline.next_page_token.is_empty() { a.button href=(here.with("before", &timeline.next_page_token)) { "Earlier" } }
             }
-            (sidebar::show(context, &customer, &clock, [&journeys, &segments]))
+            (sidebar::show(context, &customer, &clock, &journeys, &segments))
         }
     };
     Ok(tab_page(page, &customer, body).live())

@@ -48,7 +48,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             } }
             @for change in &details.changes { section.sheet {
                 h2 { "What changes in " bdi { (change.name) } }
-                (side_by_side(("Published", change.published.as_ref().map_or("", |it| &it.text)), ("Proposed", &change.text)))
+                (side_by_side("Published", change.published.as_ref().map_or("", |it| &it.text), "Proposed", &change.text))
                 details.before.onward { summary { "The complete YAML" } p.letter.typed { code { (change.text) } } }
             } }
             @if !proposal.is_note || !details.insights.is_empty() { section.sheet {

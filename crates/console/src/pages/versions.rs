@@ -52,7 +52,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                 }
                 button { "Compare" }
             }
-            (side_by_side((&format!("Version {old}"), &before.text), (&format!("Version {new}"), &after.text)))
+            (side_by_side(&format!("Version {old}"), &before.text, &format!("Version {new}"), &after.text))
         }
     } else {
         html! { div.empty {

@@ -102,12 +102,14 @@ impl CellDate {
             return Ok(date);
         }
         if let Some(order) = order.or_else(|| self.implied_order()) {
-            return self.in_order(order).ok_or(CellTimeError::Day);
+            return self.in_order(order).ok_or(CellTimeError::InvalidDate);
         }
         match (self, self.in_order(DayOrder::DayFirst), self.in_order(DayOrder::MonthFirst)) {
-            (_, None, None) => Err(CellTimeError::Day),
-            (Self::Numbers { is_short: false, .. }, one, other) if one == other => one.ok_or(CellTimeError::Day),
-            _ => Err(CellTimeError::Order),
+            (_, None, None) => Err(CellTimeError::InvalidDate),
+            (Self::Numbers { is_short: false, .. }, one, other) if one == other => {
+                one.ok_or(CellTimeError::InvalidDate)
+            }
+            _ => Err(CellTimeError::AmbiguousOrder),
         }
     }
 

@@ -23,11 +23,11 @@ pub(super) enum CellTime {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum CellTimeError {
     /// The order of day and month is ambiguous.
-    Order,
+    AmbiguousOrder,
     /// The time zone is unknown.
-    Place,
+    MissingZone,
     /// There is no such day.
-    Day,
+    InvalidDate,
 }
 
 /// Words that are ignored within a time.
@@ -93,10 +93,10 @@ impl CellTime {
             Self::Instant(instant) => Ok(*instant),
             Self::Local { day, time, zone: place } => {
                 let local = DateTime::from_parts(day.date(order)?, time.unwrap_or(Time::midnight()));
-                let zone = place.as_ref().or(zone).ok_or(CellTimeError::Place)?;
+                let zone = place.as_ref().or(zone).ok_or(CellTimeError::MissingZone)?;
                 // At a daylight saving change, a repeated time means its first occurrence, and a skipped time moves
                 // forward.
-                zone.to_timestamp(local).map_err(|_| CellTimeError::Day)
+                zone.to_timestamp(local).map_err(|_| CellTimeError::InvalidDate)
             }
         }
     }
@@ -316,7 +316,7 @@ mod tests {
             ("2/2/2026", "2026-02-01T23:00:00Z"),
         ];
         for (text, expected) in cases {
-            assert_eq!(read(text, None, None), "Place", "{text}");
+            assert_eq!(read(text, None, None), "MissingZone", "{text}");
             assert_eq!(read(text, None, Some(&berlin)), expected, "{text}");
         }
     }
@@ -327,13 +327,13 @@ mod tests {
             let orders = [None, Some(DayOrder::DayFirst), Some(DayOrder::MonthFirst)];
             assert_eq!(orders.map(|order| read(text, order, Some(&TimeZone::UTC))), expected, "{text}");
         };
-        check("01/03/2026", ["Order", "2026-03-01T00:00:00Z", "2026-01-03T00:00:00Z"]);
-        check("01-03-2026 09:00", ["Order", "2026-03-01T09:00:00Z", "2026-01-03T09:00:00Z"]);
-        check("25/03/2026", ["2026-03-25T00:00:00Z", "2026-03-25T00:00:00Z", "Day"]);
+        check("01/03/2026", ["AmbiguousOrder", "2026-03-01T00:00:00Z", "2026-01-03T00:00:00Z"]);
+        check("01-03-2026 09:00", ["AmbiguousOrder", "2026-03-01T09:00:00Z", "2026-01-03T09:00:00Z"]);
+        check("25/03/2026", ["2026-03-25T00:00:00Z", "2026-03-25T00:00:00Z", "InvalidDate"]);
         // A two-digit year may come first or last.
-        check("25/03/26", ["Order", "2026-03-25T00:00:00Z", "Day"]);
-        check("3/25/26", ["2026-03-25T00:00:00Z", "Day", "2026-03-25T00:00:00Z"]);
-        check("31/02/2026", ["Day", "Day", "Day"]);
+        check("25/03/26", ["AmbiguousOrder", "2026-03-25T00:00:00Z", "InvalidDate"]);
+        check("3/25/26", ["2026-03-25T00:00:00Z", "InvalidDate", "2026-03-25T00:00:00Z"]);
+        check("31/02/2026", ["InvalidDate", "InvalidDate", "InvalidDate"]);
     }
 
     #[test]

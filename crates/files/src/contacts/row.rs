@@ -245,7 +245,7 @@ impl ContactFile {
                 contact.traits.extend(self.identifier(row, column)?.map(|phone| (name.clone(), phone.into())));
             }
             ContactField::Trait(name) => {
-                contact.traits.extend(self.value(row, column)?.map(|value| (name.clone(), value)))
+                contact.traits.extend(self.value(row, column)?.map(|value| (name.clone(), value)));
             }
             _ => {}
         }

@@ -78,7 +78,7 @@ fn convert_trigger(trigger: &Value, location: &str, report: &mut ConversionRepor
                     return (events[0].clone(), None);
                 }
                 Ok(_) => {
-                    report.note(location, "`entry` is a placeholder: any event starts the workflow, so choose one")
+                    report.note(location, "`entry` is a placeholder: any event starts the workflow, so choose one");
                 }
                 Err(what) => report.note(location, format!("`entry` is a placeholder: cannot convert {what}")),
             }

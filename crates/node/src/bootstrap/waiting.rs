@@ -34,16 +34,16 @@ pub(super) fn guard(config: &Config, certificates: Option<&Arc<NodeCertificates>
 
 /// Waits until an operator initialises the cluster on this node.
 pub(super) async fn wait_for_init(config: &Config, guard: &Arc<NodeGatekeeper>) -> Result<NodeIdentity, StartError> {
-    let (initialised, mut birth) = watch::channel(None);
-    let folder = &config.storage.dir;
-    std::fs::create_dir_all(folder).map_err(|source| StartError::Directory { folder: folder.clone(), source })?;
+    let (initialised, mut new_identity) = watch::channel(None);
+    let path = &config.storage.dir;
+    std::fs::create_dir_all(path).map_err(|source| StartError::Directory { path: path.clone(), source })?;
     let server = BootstrapServer::bind(
         config.node.grpc,
         init_handler(config.clone(), initialised),
         guard.server_access(config),
     )?;
     tracing::info!(target: LOG_TARGET, grpc = %config.node.grpc, "this node is not part of a cluster: waiting for `baton cluster init`");
-    let mut seen = birth.clone();
+    let mut seen = new_identity.clone();
     let was_founded = Box::pin(async move {
         // The wait also ends if the server has stopped.
         let _ = seen.wait_for(Option::is_some).await;
@@ -55,7 +55,7 @@ pub(super) async fn wait_for_init(config: &Config, guard: &Arc<NodeGatekeeper>) 
         server.run(was_founded).await.map_err(StartError::from)
     }))
     .await?;
-    let identity = birth.borrow_and_update().clone();
+    let identity = new_identity.borrow_and_update().clone();
     identity
         .ok_or_else(|| StartError::TaskFailed { reason: "the server stopped before cluster initialisation".to_owned() })
 }
@@ -98,10 +98,10 @@ fn init_handler(config: Config, initialised: watch::Sender<Option<NodeIdentity>>
         if let Some(cluster) = initialised.borrow().as_ref().and_then(NodeIdentity::cluster) {
             return Err(MembershipError::AlreadyInitialised { cluster });
         }
-        let (identity, founded) = super::initialise(&config, &request)
+        let (identity, response) = super::initialise(&config, &request)
             .map_err(|error| MembershipError::Unavailable { reason: error.to_string() })?;
         initialised.send_replace(Some(identity));
-        Ok(founded)
+        Ok(response)
     })
 }
 

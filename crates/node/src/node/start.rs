@@ -110,7 +110,7 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
     disk.readiness.mark_started(leadership.clone());
 
     let vitals = start_vitals(&context, &leadership, &disk.readiness, peer_watch);
-    let api = api::build(&context, (&disk, &raft), &started, vitals, credentials, archive);
+    let api = api::build(&context, &disk, &raft, &started, vitals, credentials, archive);
     let asked = Arc::downgrade(&api.vitals);
     context.metrics.set_node_state_source(move || Some(asked.upgrade()?.state()));
     let servers = servers::open(&context, &raft, &api, web)?;
@@ -158,8 +158,8 @@ fn start_vitals(
     let storage = &context.config.storage;
     let clock = context.clock();
     let (looked, disk) = watch::channel(None);
-    context.jobs.spawn(Job::continuous("disk-size", &(storage.dir.clone(), looked), |(folder, looked)| {
-        watch_disk(folder, looked)
+    context.jobs.spawn(Job::continuous("disk-size", &(storage.dir.clone(), looked), |(directory, looked)| {
+        watch_disk(directory, looked)
     }));
     let (looked, throughput) = watch::channel(Throughput::default());
     let state = (Arc::clone(&context.metrics), Arc::clone(&clock), looked);

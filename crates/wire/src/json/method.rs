@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn errors_name_the_field_and_suggest_a_fix() {
-        for (body, field, said) in [
+        for (body, field, expected) in [
             ("{", "body", "invalid JSON"),
             ("[]", "body", "expected a map"),
             (r#"{"event": []}"#, "event", "expected one of workspace, events"),
@@ -135,7 +135,7 @@ mod tests {
             ),
         ] {
             let fault = ingest(body).unwrap_err();
-            assert!(fault.field == field && fault.message.contains(said), "{body}: {fault}");
+            assert!(fault.field == field && fault.message.contains(expected), "{body}: {fault}");
         }
     }
 

@@ -36,15 +36,15 @@ fn every_profile_field_is_converted() {
 
     let customer = to_pb(&profile);
 
-    let said = |statements: &[pb::Statement]| -> Vec<String> {
+    let describe = |statements: &[pb::Statement]| -> Vec<String> {
         let one = |s: &pb::Statement| format!("{} {} {} {}", s.subject, s.value, s.source, s.time.unwrap().seconds);
         statements.iter().map(one).collect()
     };
     assert_eq!(fields::pack(customer.traits.as_ref().unwrap()).map(|packed| packed.to_fields()), Ok(profile.traits));
-    assert_eq!(said(&customer.consents), ["ads denied form 7", "news granted form 7"]);
-    assert_eq!(said(&customer.subscriptions), ["a subscribed form 7", "b unsubscribed form 7"]);
+    assert_eq!(describe(&customer.consents), ["ads denied form 7", "news granted form 7"]);
+    assert_eq!(describe(&customer.subscriptions), ["a subscribed form 7", "b unsubscribed form 7"]);
     assert_eq!(SmallMap::from_iter(subscriptions(&customer)), profile.subscriptions, "nodes ask each other");
-    assert_eq!(said(&customer.suppressed), ["sms STOP form 7"]);
+    assert_eq!(describe(&customer.suppressed), ["sms STOP form 7"]);
     assert_eq!((&*customer.tickets[0].ticket_id, &*customer.tickets[0].severity), ("t1", "high"));
     let zones: Vec<_> = customer.time_zones.iter().map(|z| format!("{}: {} is {}", z.source, z.text, z.zone)).collect();
     assert_eq!(zones, ["trait timezone: Mars/Base is ", "context.timezone: GMT+2 is +02"]);

@@ -144,10 +144,10 @@ impl<'b> Request<'b> {
             if call.event.message_id.is_empty() {
                 let Event { sent_at, anonymous_id, .. } = &mut call.event;
                 let unhashed = (std::mem::take(sent_at), std::mem::take(anonymous_id));
-                let mut said = call.event.encode_to_vec();
+                let mut hash_input = call.event.encode_to_vec();
                 (call.event.sent_at, call.event.anonymous_id) = unhashed;
-                said.extend(nonce.iter().filter(|_| call.event.timestamp.is_empty()));
-                let hash = xxh3_128(&said);
+                hash_input.extend(nonce.iter().filter(|_| call.event.timestamp.is_empty()));
+                let hash = xxh3_128(&hash_input);
                 let count = seen.entry(hash).or_default();
                 *count += 1;
                 call.event.message_id = format!("call-{hash:032x}.{count}");

@@ -129,8 +129,8 @@ fn describe_send(
         | SendStatusChange::Failed(reason)
         | SendStatusChange::RenderError(reason) => format!("Not sent: {}", why_not_sent(reason, refusals(records))),
         SendStatusChange::Dead(reason) => {
-            let said = if reason.detail.is_empty() { String::new() } else { format!(" ({})", reason.detail) };
-            format!("Not sent: every attempt failed{said}, so an operator must retry or drop the message")
+            let detail = if reason.detail.is_empty() { String::new() } else { format!(" ({})", reason.detail) };
+            format!("Not sent: every attempt failed{detail}, so an operator must retry or drop the message")
         }
         SendStatusChange::GuardFalse => {
             format!("Not sent: {}", why_not_sent(&Reason::new(ReasonCode::Guard, ""), refusals(records)))

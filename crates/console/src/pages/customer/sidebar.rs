@@ -11,12 +11,13 @@ use crate::components::message_status;
 use crate::components::text::{fields, object};
 use crate::page_url::PageUrl;
 
-/// Renders the sidebar. `published` has the ids of all journeys, then those of all segments.
+/// Renders the sidebar. `journey_ids` and `segment_ids` list all published journeys and segments.
 pub(super) fn show(
     context: PageContext<'_>,
     customer: &pb::Customer,
     clock: &TimeFormatter,
-    published: [&[String]; 2],
+    journey_ids: &[String],
+    segment_ids: &[String],
 ) -> Markup {
     let id = customer.customer_id.as_str();
     let traits = object(customer.traits.as_ref(), &customer.traits_json);
@@ -47,7 +48,7 @@ pub(super) fn show(
                     @if !customer.segments.is_empty() { p.onward { "Segments: " @for one in &customer.segments { (explain_link(id, "segment", &one.segment)) " " } } }
                 }
             }
-            (explain_forms(id, published))
+            (explain_forms(id, journey_ids, segment_ids))
             div #acts.acts data-region {
                 @if customer.pause.is_none() { (context.with_reason(FormAction::Pause, &[("customer", id)], "Pause", &for_how_long)) }
             }
@@ -144,7 +145,7 @@ pub(super) fn consents_and_subscriptions(customer: &pb::Customer, clock: &TimeFo
 
 /// Renders forms that explain any journey or segment, including those that the customer never entered and that the
 /// timeline therefore lacks.
-fn explain_forms(customer: &str, [journeys, segments]: [&[String]; 2]) -> Markup {
+fn explain_forms(customer: &str, journeys: &[String], segments: &[String]) -> Markup {
     html! {
         @if !journeys.is_empty() || !segments.is_empty() {
             section.sheet {

@@ -143,7 +143,8 @@ fn place_row(elements: &mut [Element], row: i64) {
         }) {
             before.elements.extend(block.elements.iter().map(|(id, x)| (*id, x + before.width)));
             before.weighted_left_sum += block.weighted_left_sum - before.width * block.weight;
-            (before.width, before.weight) = (before.width + block.width, before.weight + block.weight);
+            before.width += block.width;
+            before.weight += block.weight;
             block = before;
         }
         blocks.push(block);

@@ -21,7 +21,8 @@ use super::shards::StartedShards;
 
 pub(super) fn build(
     context: &StartContext,
-    (disk, raft): (&NodeStorage, &RaftRuntime),
+    disk: &NodeStorage,
+    raft: &RaftRuntime,
     started: &StartedShards,
     vitals: NodeVitals,
     credentials: Arc<SourceCredentials>,

@@ -48,7 +48,7 @@ impl NodeStorage {
         // Open the log first, because only one process can have it open.
         let log = open_log(&config.dir, context.clock(), Arc::clone(&context.metrics)).await?;
         let incarnations = begin_incarnation(context).await?;
-        let directory = |source| StartError::Directory { folder: config.dir.clone(), source };
+        let directory = |source| StartError::Directory { path: config.dir.clone(), source };
         let guard = disk_guard(config).map_err(directory)?;
         let readiness = NodeReadiness::new(log.clone(), guard, &context.jobs).map_err(directory)?;
         let ((system, system_failed), (customers, customers_failed)) = open_records(config).await?;
@@ -90,7 +90,7 @@ pub(super) fn disk_guard(config: &StorageConfig) -> std::io::Result<DiskGuard> {
 async fn open_log(directory: &Path, clock: Arc<dyn Clock>, metrics: Arc<Metrics>) -> Result<RaftLog, StartError> {
     let directory = directory.join("log");
     let open = move || {
-        let failed = |source| StartError::Directory { folder: directory.clone(), source };
+        let failed = |source| StartError::Directory { path: directory.clone(), source };
         std::fs::create_dir_all(&directory).map_err(failed)?;
         let disk = DirectoryDisk::open(&directory).map_err(failed)?;
         Ok(RaftLog::open(RaftLogConfig::default(), Arc::new(TimedDisk::new(disk, clock, metrics)))?)

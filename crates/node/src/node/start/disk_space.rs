@@ -23,7 +23,7 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// Returns once enough space is free.
 pub(super) async fn wait(config: &StorageConfig, web: &OperatorHttpServer) -> Result<(), StartError> {
-    let failed = |source| StartError::Directory { folder: config.dir.clone(), source };
+    let failed = |source| StartError::Directory { path: config.dir.clone(), source };
     let guard = Arc::new(disk_guard(config).map_err(failed)?);
     let mut has_waited = false;
     while let Some(free_bytes) = free_bytes_if_low(&guard, &config.dir).await? {
@@ -46,7 +46,7 @@ pub(super) async fn wait(config: &StorageConfig, web: &OperatorHttpServer) -> Re
 async fn free_bytes_if_low(guard: &Arc<DiskGuard>, directory: &Path) -> Result<Option<u64>, StartError> {
     let guard = Arc::clone(guard);
     let directory = directory.to_path_buf();
-    let check = move || guard.check().map_err(|source| StartError::Directory { folder: directory, source });
+    let check = move || guard.check().map_err(|source| StartError::Directory { path: directory, source });
     Ok(match blocking(check).await? {
         DiskSpace::Low { free_bytes, .. } if free_bytes < FREE_MIN_BYTES => Some(free_bytes),
         DiskSpace::Low { .. } | DiskSpace::Enough { .. } => None,

@@ -10,7 +10,9 @@ use tokio::net::TcpSocket;
 use crate::start_error::StartError;
 
 /// Ports that the system will not hand out as free ports. The servers of this process can still listen on them.
-pub(super) struct ReservedPorts(#[expect(dead_code, reason = "they are held until this is dropped")] Vec<TcpSocket>);
+pub(super) struct ReservedPorts(
+    #[expect(dead_code, reason = "the ports stay reserved until this value is dropped")] Vec<TcpSocket>,
+);
 
 /// Replaces each port 0 in the configuration with a free port, and reserves it.
 pub(super) fn reserve(config: &mut Config) -> Result<ReservedPorts, StartError> {

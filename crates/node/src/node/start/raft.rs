@@ -6,7 +6,7 @@
 use std::io;
 use std::sync::Arc;
 
-use baton_consensus::config::ConsensusConfig as GroupConfig;
+use baton_consensus::config::ConsensusConfig;
 use baton_consensus::group::groups::RaftGroups;
 use baton_consensus::snapshot::local::LocalSnapshots;
 use baton_rpc::peer::channels::PeerChannels;
@@ -45,13 +45,13 @@ impl RaftRuntime {
     }
 }
 
-fn group_config(context: &StartContext) -> GroupConfig {
+fn group_config(context: &StartContext) -> ConsensusConfig {
     let raft = &context.config.raft;
     let storage = &context.config.storage;
     // A node with peers fetches what it lost from them.
     let alone = context.identity.founding.as_ref().is_some_and(|founding| founding.nodes == 1);
     let local_snapshots = alone.then(|| LocalSnapshots::new(storage.dir.join("snapshots"), SNAPSHOT_LOG_BYTES_MIN));
-    GroupConfig {
+    ConsensusConfig {
         heartbeat_ms: raft.heartbeat_ms,
         election_timeout_min_ms: raft.election_min_ms,
         election_timeout_max_ms: raft.election_max_ms,
@@ -61,7 +61,7 @@ fn group_config(context: &StartContext) -> GroupConfig {
         incoming_snapshots: storage.dir.join("incoming"),
         snapshot_bytes_per_second: raft.snapshot_mib_per_second << 20,
         local_snapshots,
-        ..GroupConfig::default()
+        ..ConsensusConfig::default()
     }
 }
 

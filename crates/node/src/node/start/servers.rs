@@ -15,7 +15,7 @@ use baton_ingress::surveys::SurveyAnswers;
 use baton_ingress::tracking::LinkTracker;
 use baton_rpc::peer::server::{PeerServer, PeerServices};
 use baton_rpc::server::routes::RpcServices;
-use baton_rpc::server::{ApiServer as RpcServer, InProcessApi, RpcServerError};
+use baton_rpc::server::{ApiServer, InProcessApi, RpcServerError};
 use baton_worker::job_runner::Job;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
@@ -64,7 +64,7 @@ pub(super) fn open(
     });
     let peer = PeerServices { cluster: context.cluster(), api: services.clone(), api_runtime: Handle::current() };
     let peer = PeerServer::bind(config.peer, peer)?;
-    let rpc = RpcServer::bind(config.grpc, services)?;
+    let rpc = ApiServer::bind(config.grpc, services)?;
     let grpc = rpc.local_addr();
     let peer = raft.threads.handle().spawn(log_failure("the peer server", peer.run(Box::pin(jobs.stopped()))));
     let rpc = tokio::spawn(log_failure("the gRPC server", rpc.run(Box::pin(jobs.stopped()))));

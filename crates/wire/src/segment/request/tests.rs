@@ -20,7 +20,7 @@ fn invalid_call_does_not_affect_the_others() {
     let deep =
         format!(r#"{{"userId": "ada", "event": "E", "properties": {{"a": {}{}}}}}"#, "[".repeat(200), "]".repeat(200));
     let large = json!({"userId": "ada", "event": "E", "properties": {"a": "x".repeat(CALL_BYTES_MAX)}}).to_string();
-    for (bad, said) in [
+    for (bad, expected) in [
         (r#"{"userId": "ada", "event": "E", "properties": {"total": NaN}}"#, "such as NaN"),
         (r#"{"userId": "ada", "event": "E", "properties": {"total": -Infinity}}"#, "such as NaN"),
         (r#"{"userId": "ada", "event": "E", "properties": {"name": "cut \ud83d"}}"#, "a truncated emoji"),
@@ -31,7 +31,7 @@ fn invalid_call_does_not_affect_the_others() {
     ] {
         let read = calls("batch", &format!("\u{feff}{{\"batch\": [{good}, {bad}, {good}]}}"), 0).unwrap();
         let [Ok(before), Err(error), Ok(after)] = &read[..] else { panic!("{bad}: {read:?}") };
-        assert!(error.contains(said), "{error}");
+        assert!(error.contains(expected), "{error}");
         assert_eq!([&*before.event.name, &*after.event.name], ["NaN \" Infinity \\"; 2]);
     }
 }
@@ -40,7 +40,7 @@ fn invalid_call_does_not_affect_the_others() {
 fn error_for_an_invalid_body_suggests_a_fix() {
     let many = json!({"batch": vec![json!({}); BATCH_CALLS_MAX + 1]}).to_string();
     let multiplied = json!({"batch": vec![json!({}); 200], "context": {"a": "x".repeat(30_000)}}).to_string();
-    for (endpoint, body, said) in [
+    for (endpoint, body, expected) in [
         ("track", "", "not valid JSON"),
         ("track", "userId=ada", "not valid JSON"),
         ("track", "[]", "expected a single call"),
@@ -50,7 +50,7 @@ fn error_for_an_invalid_body_suggests_a_fix() {
         ("batch", &multiplied, "with its `context` copied into each call"),
     ] {
         let error = calls(endpoint, body, 0).unwrap_err();
-        assert!(error.contains(said), "{error}");
+        assert!(error.contains(expected), "{error}");
     }
 }
 
