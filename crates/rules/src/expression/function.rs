@@ -8,7 +8,7 @@ use super::datum::{Datum, EvaluationError, EvaluationResult};
 use super::kind::ValueKind;
 use crate::moment::from_unix_time;
 
-/// A built-in function. Error messages print the names of the variants.
+/// A built-in function.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CelFunction {
     Size,
@@ -129,10 +129,16 @@ pub(super) const SIGNATURES: &[FunctionSignature] = &[
 ];
 
 impl CelFunction {
+    /// Returns the name by which expressions call the function.
+    fn name(self) -> &'static str {
+        SIGNATURES.iter().find(|signature| signature.function == self).map_or("", |signature| signature.name)
+    }
+
     /// Calls the function for a customer in `zone`. The caller has already charged for the size of the arguments.
     pub(super) fn call<'a>(self, arguments: &[Datum<'a>], zone: &TimeZone) -> EvaluationResult<'a> {
-        let invalid =
-            || EvaluationError::InvalidOperand(format!("{self:?} cannot be applied to {}", describe(arguments)));
+        let invalid = || {
+            EvaluationError::InvalidOperand(format!("`{}` cannot be applied to {}", self.name(), describe(arguments)))
+        };
         match (self, arguments) {
             (Self::Size, [operand]) => size(operand).ok_or_else(invalid),
             (Self::Contains | Self::StartsWith | Self::EndsWith, [text, part]) => {
@@ -286,4 +292,16 @@ fn boolean(operand: &Datum<'_>) -> Option<bool> {
 fn describe(arguments: &[Datum<'_>]) -> String {
     let kinds: Vec<_> = arguments.iter().map(|argument| argument.kind().name()).collect();
     kinds.join(" and ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_name_the_function_as_expressions_spell_it() {
+        let result = CelFunction::StartsWith.call(&[Datum::owned(true), Datum::owned(true)], &TimeZone::UTC);
+        let message = result.unwrap_err().to_string();
+        assert!(message.starts_with("`startsWith` cannot be applied to "), "{message}");
+    }
 }
