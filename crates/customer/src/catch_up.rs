@@ -2,8 +2,11 @@
 //! own time. The shard only stores incoming events until the operator finishes the catch-up.
 //!
 //! It then sorts them with [`sort_by_occurrence`], and repeats [`CustomerCommand::CatchUp`] until nothing is left. Each
-//! command is one ordinary decision, so the history can be replayed, and starting over after a crash only meets
-//! duplicates. [`add_to_preview`] does the same on a copy.
+//! command is one ordinary decision, so the history can be replayed, and starting over after a crash is safe, because
+//! events that were already decided are duplicates. [`add_to_preview`] does the same on a copy.
+//!
+//! The *lost cluster* is the one that the backup was taken from. A send is *overdue* if that cluster would already have
+//! attempted it. A customer *adopts* newly published documents by moving to their version.
 
 mod kill_switches;
 mod preview;
@@ -62,7 +65,7 @@ pub fn is_behind(customer: &Customer, until: Timestamp, settings: &DecisionSetti
 }
 
 /// Whether the customer must adopt the documents that the lost cluster was rolling out. That cluster may have sent them
-/// a broadcast, which therefore has to become due before the failure.
+/// a broadcast. Adopting as of the backup makes it due before the failure, so that it can be dropped as already sent.
 fn must_adopt(customer: &Customer, settings: &DecisionSettings) -> bool {
     let sections = customer.sections();
     sections.head.version < settings.unadopted_version
@@ -81,8 +84,9 @@ pub fn visitor(customer: &CustomerId, event: &Event, settings: &DecisionSettings
     claim::refusal(customer, &crate::CustomerIdentity::default(), &visitor, &[], settings).is_none().then_some(visitor)
 }
 
-/// Until when a visitor's messages wait as for a merge, because a stored sign-in starts its merge only when it is
-/// applied. Messages from before the failure do not wait, so that they are dropped as already sent.
+/// Returns until when an anonymous visitor's messages are deferred. Another shard may have stored a sign-in that merges
+/// the visitor, but that merge starts only once the event is decided. Messages from before the failure do not wait, so
+/// that they are dropped as already sent.
 pub(crate) fn sign_in_wait_end(customer: &CustomerId, at: Timestamp, settings: &DecisionSettings) -> Option<Timestamp> {
     let catch_up = settings.catch_up.filter(|_| customer.is_visitor() && settings.merge.mode == MergeMode::On)?;
     let finish = catch_up.finish?;
@@ -111,8 +115,8 @@ pub(crate) fn resolve(
             if at >= catch_up.backup_at && must_adopt(customer, settings) {
                 return (CustomerCommand::Adopt, catch_up.backup_at);
             }
-            let rest = || (next.map_or(CustomerCommand::CatchUp { next: None }, CustomerCommand::Ingest), at);
-            next_due_command(customer, at.min(finish.at), finish, environment).unwrap_or_else(rest)
+            let event_or_end = || (next.map_or(CustomerCommand::CatchUp { next: None }, CustomerCommand::Ingest), at);
+            next_due_command(customer, at.min(finish.at), finish, environment).unwrap_or_else(event_or_end)
         }
         (CustomerCommand::SetAside { failed, dead_letter }, _)
             if matches!(*failed, CustomerCommand::CatchUp { .. }) =>
@@ -137,20 +141,20 @@ fn next_due_command(
     let overdue = |send: &OutboundMessage| {
         let drop = can_be_dropped(send, &environment.library.current().taxonomy)
             && finish.drop_before.is_some_and(|before| at < before);
-        let is_open =
+        let needs_step =
             is_in_outbox(send) && !ledger.is_resend_or_retry(send.id) && (drop || !ledger.is_overdue(send.id));
-        (is_open && at <= finish.at).then_some((CustomerCommand::Overdue { send: send.id, drop }, at))
+        (needs_step && at <= finish.at).then_some((CustomerCommand::Overdue { send: send.id, drop }, at))
     };
     let timer =
         || sections.timers.armed.values().min().filter(|due| **due <= until).map(|due| (CustomerCommand::Wake, *due));
-    // The old cluster has completed the merge and sent these, so they must become overdue as of that time.
+    // The lost cluster has completed the merge and sent these, so they must become overdue as of that time.
     let keeps_waiting = sign_in_wait_end(customer.id(), at, environment.settings).is_some();
     let merging = || (!keeps_waiting && ledger.pending().any(waits_for_merge)).then_some((CustomerCommand::Unhold, at));
     ledger.pending().find_map(overdue).or_else(merging).or_else(timer)
 }
 
 /// Whether an overdue send may be dropped as already sent. A call may not, because the journey needs its response. Nor
-/// may an inbox message, which was lost with the old cluster.
+/// may an inbox message, which existed only in the lost cluster.
 fn can_be_dropped(send: &OutboundMessage, taxonomy: &Taxonomy) -> bool {
     let channel = &send.kind.channel;
     channel.as_str() != CALL_CHANNEL
@@ -165,7 +169,7 @@ fn with_occurrence_time(mut event: Event, received_at: Timestamp, settings: &Dec
     // sender's clock.
     event.sent_at.take_if(|sent_at| (earliest..catch_up.since).contains(sent_at));
     // An event that is too old keeps its timestamp, and is rejected when it is decided.
-    let at = resolve_timing(&event, received_at, settings).map_or(event.timestamp, |placed| Some(placed.occurred_at));
+    let at = resolve_timing(&event, received_at, settings).map_or(event.timestamp, |timing| Some(timing.occurred_at));
     let historical = event.historical || at.is_some_and(|at| at < earliest);
     Event { timestamp: at, sent_at: None, historical, ..event }
 }

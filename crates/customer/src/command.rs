@@ -32,7 +32,7 @@ pub enum CustomerCommand {
     Permit {
         /// The send.
         send: SendId,
-        /// The activation of the shard in which the sender works.
+        /// The sender's epoch, which changes whenever a leader starts to serve the shard.
         epoch: Epoch,
     },
     /// Records the outcome of a delivery attempt. It is idempotent.
@@ -154,8 +154,8 @@ pub enum CustomerCommand {
     Adopt,
     /// Takes one step of a merge.
     Merge(Box<crate::MergeStep>),
-    /// Removes the customer, even a parked one, and leaves this tombstone with their opt-outs added. Repeating it
-    /// changes nothing.
+    /// Removes the customer, even a parked one, and leaves this tombstone (the record of the erasure) with their
+    /// opt-outs added. Repeating it changes nothing.
     Erase(Box<Tombstone>),
     /// Makes an erased customer accept events again.
     Allow {

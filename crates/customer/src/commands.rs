@@ -35,6 +35,7 @@ pub(crate) fn run(
     command: CustomerCommand,
     retained: Option<RetainedState>,
 ) -> Result<CommandResponse, AbortReason> {
+    // A sealed customer was merged into another, and is only an alias.
     if turn.state.identity.seal.is_some() {
         return merge::seal::run_as_alias(turn, &command);
     }
@@ -72,7 +73,7 @@ pub(crate) fn run(
             report::run(turn, send, &report::ReportArgs { status, at, detail, attempted })
         }
         CustomerCommand::Resend { send, again, carried, by, reason } => {
-            resend::run(turn, (send, again), carried, &resend::ResendArgs { by, reason })
+            resend::run(turn, send, again, carried, &resend::ResendArgs { by, reason })
         }
         CustomerCommand::EndJourney { journey, key, by, reason } => {
             end_journey::run(turn, &end_journey::EndJourneyArgs { journey, key, by, reason })
@@ -88,7 +89,7 @@ pub(crate) fn run(
         CustomerCommand::Unhold => Ok(unhold::run(turn)),
         CustomerCommand::Overdue { send, drop } => Ok(overdue::run(turn, send, drop)),
         // The last step of a catch-up after a restore. The kill switch may have been the old cluster's, or have been
-        // turned off since.
+        // turned off since. `Unknown` tells the caller that no step is left.
         CustomerCommand::CatchUp { .. } if waits_for_pause_end(&turn.state.ledger, &turn.state.enrolments) => {
             unhold::run(turn);
             Ok(CommandResponse::Unknown)

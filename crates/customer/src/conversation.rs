@@ -43,11 +43,11 @@ pub(crate) fn edit<'t>(turn: &'t mut Turn<'_>) -> &'t mut Conversation {
 pub(crate) fn receive(turn: &mut Turn<'_>, event: &StoredEvent) {
     let Some(channel_type) = channel_type_of(event).filter(|_| has_conversations(turn)) else { return };
     let properties = &event.properties;
-    let needs_answer = properties.text("keyword").is_none() && !properties.contains(SURVEY_ANSWER);
+    let needs_reply = properties.text("keyword").is_none() && !properties.contains(SURVEY_ANSWER);
     if is_automatic(properties)
         || turn.at.duration_since(event.occurred_at) > DELAY_MAX
         || turn.provenance_of(event).is_guest()
-        || !(needs_answer || turn.state.enrolments.conversation.is_some())
+        || !(needs_reply || turn.state.enrolments.conversation.is_some())
     {
         return;
     }
@@ -58,7 +58,7 @@ pub(crate) fn receive(turn: &mut Turn<'_>, event: &StoredEvent) {
     let at = event.occurred_at;
     let conversation = edit(turn);
     conversation.whatsapp = conversation.whatsapp.take().max(phone.map(|phone| (at, phone)));
-    if needs_answer {
+    if needs_reply {
         conversation.set_state(ConversationState::Open, at);
         if conversation.latest.as_ref().is_none_or(|latest| latest.at <= at) {
             conversation.latest = Some(summary(event, channel_type));
@@ -118,10 +118,10 @@ pub(crate) fn escalated_enrolments(turn: &Turn<'_>, escalation: &Escalation) -> 
 
 /// Updates the conversation at the end of a decision, for a failed reply, a completed `escalate` step, and retention.
 pub(crate) fn finish(turn: &mut Turn<'_>) {
-    let Some(known) = turn.state.enrolments.conversation.as_deref() else { return };
+    let Some(stored) = turn.state.enrolments.conversation.as_deref() else { return };
     let at = turn.at;
     let is_expired = |then| at.duration_since(then) >= turn.environment.settings.history_retention;
-    let mut next = known.clone();
+    let mut next = stored.clone();
     if next.last_reply.take_if(|id| turn.state.ledger.get(*id).is_some_and(|send| has_failed(&send))).is_some() {
         next.set_state(ConversationState::Open, at);
     }
@@ -139,7 +139,7 @@ pub(crate) fn finish(turn: &mut Turn<'_>) {
     next.whatsapp.take_if(|(then, _)| is_expired(*then));
     if next.latest.is_none() && next.escalation.is_none() && is_expired(next.since) {
         Arc::make_mut(&mut turn.state.enrolments).conversation = None;
-    } else if next != *known {
+    } else if next != *stored {
         let conversation = edit(turn);
         *conversation = Conversation { revision: conversation.revision, ..next };
     }

@@ -61,7 +61,7 @@ pub struct Customer {
     state: CustomerState,
     log: EventLog,
     /// Set from an erasure until the customer returns. The state is empty in that time.
-    absence: Option<Box<ErasureState>>,
+    erasure_state: Option<Box<ErasureState>>,
     /// The stored encoding of the state, against which storage computes the next delta.
     pub state_rows: StateRows,
 }
@@ -73,7 +73,7 @@ impl Customer {
             id,
             state: CustomerState::default(),
             log: EventLog::default(),
-            absence: None,
+            erasure_state: None,
             state_rows: StateRows::None,
         }
     }
@@ -86,7 +86,7 @@ impl Customer {
             id,
             log,
             state: CustomerState::from_sections(stored.sections),
-            absence: None,
+            erasure_state: None,
             state_rows: StateRows::None,
         }
     }
@@ -142,8 +142,8 @@ impl Customer {
         self.state.sections()
     }
 
-    /// Returns the details if failed decisions under `version` have parked the customer. Commands that need a decision,
-    /// except [`CustomerCommand::Resume`], then get [`CommandResponse::Parked`].
+    /// Returns the details if failed decisions under `version` have parked (suspended) the customer. Commands that need
+    /// a decision, except [`CustomerCommand::Resume`], then get [`CommandResponse::Parked`].
     pub fn parked(&self, version: DefinitionsVersion) -> Option<&ParkedState> {
         self.state.failures.parked_under(version)
     }
@@ -209,20 +209,25 @@ impl Customer {
         if let Some(decision) = self.decide_erasure(&command, environment) {
             return decision;
         }
-        let kept = self.absence.as_deref().map(|absence| absence.retained().clone());
+        let retained = self.erasure_state.as_deref().map(|erasure_state| erasure_state.retained().clone());
         let is_catch_up = matches!(command, CustomerCommand::CatchUp { .. });
         let (command, at) = catch_up::resolve(self, command, environment);
         let is_last_step = matches!(command, CustomerCommand::CatchUp { .. });
-        let then = is_catch_up.then(|| catch_up::settings_at(environment.settings, at.max(self.state.head.at)));
-        let environment =
-            &DecisionEnvironment { at, settings: then.as_ref().unwrap_or(environment.settings), ..*environment };
+        let past_settings =
+            is_catch_up.then(|| catch_up::settings_at(environment.settings, at.max(self.state.head.at)));
+        let environment = &DecisionEnvironment {
+            at,
+            settings: past_settings.as_ref().unwrap_or(environment.settings),
+            ..*environment
+        };
         let first_new = self.state.head.next_input;
         let mut turn = self.begin_turn(environment);
         turn.is_catch_up = is_catch_up;
         if is_sliced {
             turn.log.rules.limit_to_slice();
         }
-        let decided = commands::run(&mut turn, command, kept).and_then(|response| Ok((response, finish(&mut turn)?)));
+        let decided =
+            commands::run(&mut turn, command, retained).and_then(|response| Ok((response, finish(&mut turn)?)));
         let decided = if turn.log.rules.is_unfinished() { Err(AbortReason::Unfinished) } else { decided };
         let decided = if turn.log.take_missed() { Err(AbortReason::EventsNeeded) } else { decided };
         match decided {
@@ -231,17 +236,19 @@ impl Customer {
                 let work = budget.spent();
                 let format = environment.settings.format;
                 if self.is_no_op_adoption(&state, &output, &finished) {
-                    // The next decision should not have to read the history again.
-                    let sections = self.log.save_rules((&self.state.head, &self.state.head), false, format);
+                    // The state of new rules is still saved, so that the next decision need not rebuild it from the
+                    // history.
+                    let sections = self.log.save_rules(&self.state.head, &self.state.head, false, format);
                     return Decision { sections, ..empty_decision(at, response, work) };
                 }
-                self.commit(state, output, DecisionParts { answer: response, finished, at, work, format })
+                self.commit(state, output, DecisionParts { response, finished, at, work, format })
             }
             Err(abort) => {
                 let at = turn.at;
                 let work = turn.budget.spent();
                 self.log.roll_back(first_new);
-                // A catch-up ends even if its last step changes nothing.
+                // `Unknown` tells the caller that the catch-up after a restore is complete, even if its last step
+                // changes nothing.
                 let abort =
                     if is_last_step && matches!(abort, AbortReason::NoChange) { AbortReason::Unknown } else { abort };
                 empty_decision(at, abort_response(abort), work)
@@ -316,17 +323,18 @@ impl Customer {
     }
 
     /// Replaces the customer's state with the turn's, and builds the decision.
-    fn commit(&mut self, mut state: CustomerState, output: TurnOutput, written: DecisionParts) -> Decision {
-        let DecisionParts { answer: response, finished, at, work, format } = written;
+    fn commit(&mut self, mut state: CustomerState, output: TurnOutput, parts: DecisionParts) -> Decision {
+        let DecisionParts { response, finished, at, work, format } = parts;
         let is_silent = format >= DataFormat::ERASURES && !output.rows.iter().any(|row| row.input.is_activity());
-        let last_active = Some(self.state.head.last_active()).filter(|then| Timestamp::MIN < *then && *then < at);
+        let last_active =
+            Some(self.state.head.last_active()).filter(|active_at| Timestamp::MIN < *active_at && *active_at < at);
         state.head.silent_since = last_active.filter(|_| is_silent);
         let FinishOutput { removed, timers, wake_violations, too_expensive } = finished;
         if !removed.history.is_empty() {
             self.log.rules.remove_before(state.head.first_input);
             self.log.remove_before(state.head.first_input);
         }
-        let rules = self.log.save_rules((&self.state.head, &state.head), removed.affects_rules, format);
+        let rules = self.log.save_rules(&self.state.head, &state.head, removed.affects_rules, format);
         let sections = state.changed_since(&self.state).with(rules);
         let approvals = state.enrolments.approvals_since(&self.state.enrolments);
         let queue = state.enrolments.queue_change_since(&self.state.enrolments);
@@ -337,10 +345,10 @@ impl Customer {
         };
         let requests = merge::claim::requests(&self.id, &self.state.identity, &state.identity);
         self.state = state;
-        self.absence = None;
+        self.erasure_state = None;
         self.log.dedup_index.remove_oldest(removed.dedup_entries.len());
-        for seen in &removed.new_dedup_entries {
-            self.log.dedup_index.insert(seen.clone());
+        for entry in &removed.new_dedup_entries {
+            self.log.dedup_index.insert(entry.clone());
         }
         Decision {
             at,
@@ -372,7 +380,7 @@ impl Customer {
 
 /// The parts of a decision other than the new state and its rows.
 struct DecisionParts {
-    answer: CommandResponse,
+    response: CommandResponse,
     finished: FinishOutput,
     at: Timestamp,
     work: u64,

@@ -1,4 +1,7 @@
 //! The result of one command: the rows to write, and the effects that the shard must carry out.
+//!
+//! An *input* is a numbered row of the customer's history, and a *send* is one message on one channel. The *outbox*
+//! lists the sends that are *released*, which means ready for delivery.
 
 use std::ops::Range;
 
@@ -39,7 +42,7 @@ pub struct Decision {
     pub sends_expired: Vec<SendId>,
     /// Index rows of segment members to add and remove.
     pub memberships: Vec<SegmentMemberChange>,
-    /// Index rows of enrolments that wait for a person to add and remove.
+    /// Changes to the index of enrolments that wait for an approval.
     pub approvals: Vec<ApprovalChange>,
     /// The index row of the conversation to replace.
     pub queue: Option<Box<ConversationRowChange>>,
@@ -177,7 +180,7 @@ impl SectionSet {
     pub const FAILURES: Self = Self(1 << 7);
     /// The incremental state of rules.
     pub const RULES: Self = Self(1 << 8);
-    /// The newest event that this state accounts for.
+    /// The newest event that the state of rules accounts for.
     pub const RULES_POSITION: Self = Self(1 << 9);
     /// Other ids of the same person.
     pub const IDENTITY: Self = Self(1 << 10);

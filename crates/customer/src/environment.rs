@@ -17,11 +17,11 @@ use jiff::{SignedDuration, Timestamp};
 /// The documents, settings and time under which a decision is made.
 #[derive(Debug, Clone, Copy)]
 pub struct DecisionEnvironment<'a> {
-    /// The published documents that are in use.
+    /// The versions of the published documents (journeys, segments, policies and so on) that are in use.
     pub library: &'a DefinitionsLibrary,
     /// The cluster; part of every send id, unless there is a [`DecisionSettings::lineage`].
     pub cluster: ClusterId,
-    /// The current activation of the shard.
+    /// The current epoch, which changes whenever a leader starts to serve the shard.
     pub epoch: Epoch,
     /// The cluster-wide settings.
     pub settings: &'a DecisionSettings,
@@ -55,7 +55,8 @@ pub struct DecisionSettings {
     pub lifted_kill_switches: Vec<LiftedSwitch>,
     /// The cluster whose send ids this one continues, if it was restored.
     pub lineage: Option<ClusterId>,
-    /// The version that customers adopt during a catch-up, because the lost cluster was still rolling it out.
+    /// The version that customers adopt during a catch-up, because the cluster that was backed up was still rolling it
+    /// out.
     pub unadopted_version: DefinitionsVersion,
     /// The catch-up, which decides stored events and overdue timers after a restore, if there was one.
     pub catch_up: Option<CatchUpPhase>,

@@ -53,7 +53,8 @@ static EMPTY_HISTORY: LazyLock<EventHistory> = LazyLock::new(EventHistory::defau
 /// How many of the newest events stay in memory after an eviction. Duplicates usually arrive soon after the original.
 const KEPT_AFTER_EVICTION: usize = 2;
 
-/// The most events in memory before an eviction. With the next event, they fill the smallest allocation of their queue.
+/// The most events in memory before an eviction. One more makes four, which is the smallest capacity that their queue
+/// allocates.
 const IN_MEMORY_MAX: usize = 3;
 
 impl HistorySource for EventLog {
@@ -91,10 +92,15 @@ impl EventLog {
     }
 
     /// Builds the log from stored rows, which must be in input order.
-    pub fn from_rows(on_disk: EventsOnDisk, events: Vec<EventEntry>, seen: Vec<DedupEntry>, rules: RuleState) -> Self {
+    pub fn from_rows(
+        on_disk: EventsOnDisk,
+        events: Vec<EventEntry>,
+        dedup_entries: Vec<DedupEntry>,
+        rules: RuleState,
+    ) -> Self {
         let mut log = Self { on_disk, rules, ..Self::default() };
-        for seen in seen {
-            log.dedup_index.insert(seen);
+        for entry in dedup_entries {
+            log.dedup_index.insert(entry);
         }
         for event in events {
             log.push(event);
@@ -184,7 +190,7 @@ impl EventLog {
     fn push(&mut self, event: EventEntry) {
         let summary = EventSummary::from(&event);
         let newest = self.in_memory.iter().next_back();
-        debug_assert!(newest.is_none_or(|(newest, _)| newest.number < summary.number), "{summary:?} comes late");
+        debug_assert!(newest.is_none_or(|(newest, _)| newest.number < summary.number), "{summary:?} is out of order");
         if let EventContent::OnDisk = event.event {
             // Evicted events are always the oldest, so evict everything before this one.
             self.evict(self.in_memory.len());
@@ -232,7 +238,8 @@ impl EventLog {
     }
 
     /// Whether an event is a duplicate. An earlier event must have its message id (or its former one), and either have
-    /// arrived within `dedup_retention`, or have the same client timestamp and be within `history_retention`.
+    /// arrived within `dedup_retention`, or have the same client timestamp and be within `history_retention`. Survey
+    /// answers and confirmations need no matching timestamp.
     pub fn is_duplicate(&self, event: &Event, at: Timestamp, settings: &DecisionSettings) -> bool {
         let mut ids = std::iter::once(&event.message_id).chain(&event.former_message_id);
         ids.any(|id| self.is_duplicate_by_id(id, event, at, settings))
@@ -257,19 +264,19 @@ impl EventLog {
         if !self.on_disk.is_empty() {
             self.miss();
         }
-        let counted = self
+        let visible = self
             .in_memory
             .iter()
             .filter(|(summary, _)| summary.is_visible_to_rules)
             .map(|(_, event)| event.read(|_| {}));
-        let mut events: Vec<_> = counted.filter(|event| !crate::unsigned::was_unsigned(event)).cloned().collect();
+        let mut events: Vec<_> = visible.filter(|event| !crate::unsigned::was_unsigned(event)).cloned().collect();
         events.sort_by_key(|event| event.occurred_at);
         events
     }
 
     fn is_duplicate_by_id(&self, id: &MessageId, event: &Event, at: Timestamp, settings: &DecisionSettings) -> bool {
-        let seen = self.dedup_index.received_at(id);
-        if seen.is_some_and(|received_at| at.duration_since(received_at) <= settings.dedup_retention) {
+        let removed_event_time = self.dedup_index.received_at(id);
+        if removed_event_time.is_some_and(|received_at| at.duration_since(received_at) <= settings.dedup_retention) {
             return true;
         }
         let hash = EventEntry::hash(id.as_str());

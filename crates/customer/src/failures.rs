@@ -13,7 +13,7 @@ use crate::{HistoryInput, HistoryRow};
 /// The number of failures that parks a customer. One may be an unusual event, and two its retry under another id.
 const FAILURES_MAX: usize = 3;
 
-/// Only failures within this period of customer time count. Rare ones do no harm.
+/// Only failures within this period count. Rare ones do no harm.
 const FAILURE_WINDOW: SignedDuration = SignedDuration::from_mins(1);
 
 /// A customer's recent failed decisions.
@@ -30,7 +30,7 @@ pub struct DecisionFailures {
 pub struct DecisionFailure {
     /// When it failed.
     pub at: Timestamp,
-    /// The documents of that decision.
+    /// The version of the published documents that the decision used.
     pub version: DefinitionsVersion,
 }
 
@@ -55,7 +55,7 @@ impl DecisionFailures {
         }
     }
 
-    /// Whether the customer is parked while those documents are the current ones.
+    /// Returns the details if the customer is parked under this version of the published documents.
     pub(crate) fn parked_under(&self, version: DefinitionsVersion) -> Option<&ParkedState> {
         self.parked.as_ref().filter(|parked| parked.version == version)
     }

@@ -23,7 +23,7 @@ use crate::{ModelChoice, TimerKey};
 pub struct HistoryRow {
     /// The key of the row. Inputs are numbered from 1 without gaps.
     pub number: InputNumber,
-    /// Customer time at which it was decided.
+    /// When it was decided, on the clock that rules and timers use.
     pub at: Timestamp,
     /// The documents it was decided under.
     pub version: DefinitionsVersion,
@@ -59,7 +59,7 @@ pub enum HistoryInput {
     Permit {
         /// The send.
         send: SendId,
-        /// The activation of the shard in which the sender worked.
+        /// The sender's epoch, which changes whenever a leader starts to serve the shard.
         epoch: Epoch,
     },
     /// A delivery attempt ended.

@@ -4,12 +4,13 @@
 //! I/O), total (a refusal is part of the decision) and atomic (a failed decision leaves the customer unchanged).
 //!
 //! ```text
-//!  Command ──▶ timers due ─▶ repeats ─▶ profile, history, segments ─▶ enrolments ─▶ entries ─▶ steps ⇄ governance ──▶ Decision
-//!                 └───────────── separate inputs, in this order, all at the same instant ───────────┘
+//! CustomerCommand ─▶ due timers ─▶ duplicates ─▶ profile, history, segments ─▶ enrolments ─▶ entries
+//!                 ─▶ steps ⇄ governance (consent and policy checks) ─▶ Decision
 //! ```
 //!
-//! The state is divided into [`CustomerSections`], so that a decision writes only the sections that it changed. Inputs
-//! ([`HistoryRow`]) and decision records are append-only rows. The oldest are deleted when their retention ends.
+//! Due timers and the command are separate inputs, decided in that order at the same instant. The state is divided into
+//! [`CustomerSections`], so that a decision writes only the sections that it changed. Inputs ([`HistoryRow`]) and
+//! decision records are append-only rows. The oldest are deleted when their retention ends.
 //!
 //! The crate must not depend on storage, networking or an async runtime. It returns effects as data, and
 //! `baton-actors` performs them.
@@ -64,10 +65,10 @@ pub use event_log::rule_state::CHECKPOINT_INPUTS;
 pub use failures::{DecisionFailure, DecisionFailures, ParkedState};
 pub use history_row::{HistoryInput, HistoryRow, MessageReport};
 pub use merge::{CrossCustomerRequest, CrossCustomerTask, MergeBatch, MergeStep, explain_merge_refusal};
-pub use phases::goals::worth as goal_value;
-pub use profile::device::{REMOVED as DEVICE_REMOVED, registered_device, token_in};
+pub use phases::goals::goal_value;
+pub use profile::device::{DEVICE_REMOVED, registered_device, token_in};
 pub use profile::imported::ImportedConsent;
-pub use profile::statement as statement_of;
+pub use profile::statement_of;
 pub use render_inputs::RenderInputs;
 pub use response::{
     CommandResponse, DeliveryPermit, DeliveryPlan, EventRejection, HttpCall, IngestVerdict, PermitResponse,

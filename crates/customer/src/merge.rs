@@ -70,7 +70,8 @@ pub struct MergeBatch {
     pub is_first: bool,
     /// Events with the traits that they set, oldest first.
     pub events: Vec<(Arc<StoredEvent>, Fields)>,
-    /// What sends were rendered from. No decision reads these, so the shard writes them.
+    /// The data that the secondary's messages were rendered from. It is not part of a customer's state, so the decision
+    /// ignores it, and the primary's shard copies it straight to storage.
     pub rendered: Vec<(SendId, RenderInputs)>,
     /// The secondary's state, in the last batch only.
     pub state: Option<Arc<MergeHandover>>,
@@ -93,13 +94,15 @@ pub struct CrossCustomerRequest {
 pub enum CrossCustomerTask {
     /// Seal and absorb the other customer.
     Merge(MergeClaim),
-    /// After a restore: the other customer is sealed, but this one may not have the claim.
+    /// Complete the merge of the other customer, who is already sealed. This repairs a restore in which this customer's
+    /// copy is older, and possibly lacks the claim.
     Resume(MergeClaim),
-    /// After a restore: the other customer has absorbed this one, which may not be sealed.
+    /// Seal this customer, whom the other has already absorbed. This repairs a restore in which this customer's copy is
+    /// older, and possibly lacks the seal.
     Seal(MergeClaim),
     /// Erase the other id, because this customer was erased.
     Forget {
-        /// This customer's tombstone, without its addresses.
+        /// The record of this customer's erasure, without its addresses.
         tombstone: Arc<Tombstone>,
         /// Whether the merge was still in progress, so that the id may turn out to be another customer's alias.
         is_open: bool,
@@ -109,7 +112,7 @@ pub enum CrossCustomerTask {
 impl MergeStep {
     /// The secondary's state, if this is the step that completes a merge.
     pub fn absorbed_state(&self) -> Option<&MergeHandover> {
-        if let Self::Absorb(piece) = self { piece.state.as_deref() } else { None }
+        if let Self::Absorb(batch) = self { batch.state.as_deref() } else { None }
     }
 }
 
@@ -125,7 +128,7 @@ impl CrossCustomerRequest {
     }
 }
 
-/// Explains a reason for which a merge can be refused.
+/// Explains a reason for which a merge can be refused. A *visitor* is a customer with only an anonymous id.
 pub fn explain_merge_refusal(reason: ReasonCode) -> &'static str {
     match reason {
         ReasonCode::IllegalId => "one of the ids is blocked, or the id to merge into is a visitor's",
@@ -142,7 +145,8 @@ pub(crate) fn run(turn: &mut Turn<'_>, step: MergeStep) -> Result<CommandRespons
         MergeStep::Claim { secondary, cause } => claim::run(turn, secondary, cause),
         MergeStep::Refuse { secondary, claim, reason } => claim::close(turn, secondary, claim, reason),
         MergeStep::Seal { into, claim, is_forced } => seal::run(turn, into, claim, is_forced),
-        MergeStep::Absorb(piece) => absorb::run(turn, piece),
+        MergeStep::Absorb(batch) => absorb::run(turn, batch),
+        // Only a sealed customer has a merge to confirm.
         MergeStep::Confirm => Err(AbortReason::Unknown),
     }
 }

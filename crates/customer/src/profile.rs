@@ -47,24 +47,24 @@ pub(crate) fn after_event(
     times: EventTimes,
     log: &EventLog,
 ) -> Result<Option<Profile>, EventRejection> {
-    let statement = statement(event, times.occurred_at)?;
+    let statement = statement_of(event, times.occurred_at)?;
     let change = reserved_handler(event).filter(|_| !is_unsigned(event));
-    let joins = event.kind == EventKind::Group;
+    let is_group_event = event.kind == EventKind::Group;
     let stated_at = times.occurred_at;
     let trusted_locale =
         (profile.unsigned.locale && !is_unsigned(event)).then(|| event.context.text("locale")).flatten();
-    let context = event.context.contains(device::FIELD) || last_seen::differs(profile, &event.context);
+    let has_context_data = event.context.contains(device::FIELD) || last_seen::differs(profile, &event.context);
     let imported = ImportedConsent::from_event(event);
-    let states = imported.is_some()
+    let has_profile_data = imported.is_some()
         || statement.is_some()
         || change.is_some()
         || device::is_removal(event)
         || trusted_locale.is_some();
-    if !states && event.traits.is_empty() && !context && !joins {
+    if !has_profile_data && event.traits.is_empty() && !has_context_data && !is_group_event {
         return Ok(None);
     }
     let mut next = profile.clone();
-    if joins {
+    if is_group_event {
         group::join(&mut next, event, stated_at);
     } else {
         next.update_traits(&event.traits, stated_at);
@@ -115,7 +115,7 @@ pub(crate) fn is_statement(event: &Event) -> bool {
 /// # Errors
 ///
 /// If the event has the name of a statement, but not its properties.
-pub fn statement(event: &Event, at: Timestamp) -> Result<Option<PreferenceStatement>, EventRejection> {
+pub fn statement_of(event: &Event, at: Timestamp) -> Result<Option<PreferenceStatement>, EventRejection> {
     if !is_statement(event) || is_unsigned(event) {
         return Ok(None);
     }
@@ -159,6 +159,7 @@ pub(crate) fn record(turn: &mut Turn<'_>, statement: PreferenceStatement) -> boo
     let is_opt_out = statement.value.is_opt_out();
     let mut profile = Profile::clone(&turn.state.profile);
     profile.record(statement);
+    // Senders can invent unpublished ids, so opt-outs from those are limited to twice the usual size.
     let has_room = fits(&turn.state.profile, &profile)
         || (is_opt_out && (is_published || profile.weight() <= 2 * Profile::WEIGHT_MAX));
     if has_room && profile != *turn.state.profile {

@@ -25,7 +25,7 @@ use crate::{Enrolment, HistoryInput, profile};
 /// Each enrolment of a guest has a copy of their traits. Above this many bytes, it has only their addresses.
 const GUEST_TRAITS_WEIGHT_MAX: usize = 4 * 1024;
 
-/// How long the events of a browser are a guest's after they gave their address. A checkout takes less.
+/// How long a browser's events are attributed to a guest after the guest has given an address. A checkout takes less.
 const GUEST_SESSION: SignedDuration = SignedDuration::from_hours(24);
 
 /// Returns the provenance of a client's event. Call it before the event changes the profile.

@@ -43,15 +43,15 @@ pub struct RenderInputs {
     pub captured: Fields,
     /// The variables of the step, with their catalog items.
     pub vars: Fields,
-    /// The catalog items were not read, because the message was dropped in a catch-up.
+    /// The catalog items were not read, because the message was dropped as already sent after a restore.
     pub lacks_items: bool,
     /// The request of a `call` step.
     pub call: Option<HttpCall>,
 }
 
 impl DeliveryPermit {
-    /// A sensitive property whose placeholder the recipient would get in place of its value. Inbox messages are meant
-    /// to keep it.
+    /// Returns the name of a sensitive property whose value is missing, so that the recipient would see its
+    /// placeholder. Inbox messages are exempt, because they are stored and always keep placeholders.
     pub fn missing_sensitive_value<'l>(
         &self,
         library: &'l DefinitionsLibrary,
@@ -131,26 +131,27 @@ impl RenderInputs {
         let step = |version| library.message_step(version, &failed.journey, &failed.step);
         let current = library.current().version;
         // If the step no longer exists, another check refuses the retry.
-        let Some(now) = step(current) else { return true };
+        let Some(current_step) = step(current) else { return true };
         let stored = event_reads(step(failed.version), &reads(failed.version, &failed.template));
-        let mut both = event_reads(Some(now), &reads(current, &now.template));
+        let mut both = event_reads(Some(current_step), &reads(current, &current_step.template));
         both.0.merge(&stored.0);
         both.1.merge(&stored.1);
         both == stored
     }
 
-    /// Whether `whole` is the event of which some fields were stored.
-    pub fn matches_event(&self, whole: &StoredEvent) -> bool {
+    /// Whether `full_event` is the event of which some fields were stored.
+    pub fn matches_event(&self, full_event: &StoredEvent) -> bool {
         self.event
             .as_ref()
-            .is_some_and(|stored| (whole.number, &whole.message_id) == (stored.number, &stored.message_id))
+            .is_some_and(|stored| (full_event.number, &full_event.message_id) == (stored.number, &stored.message_id))
     }
 
-    /// Rebuilds the enrolment's event and context. `whole` is [its event](Self::matches_event) with all fields, if that
+    /// Rebuilds the enrolment's event and context. `full_event` is [its event](Self::matches_event) with all fields, if that
     /// is still stored.
-    pub fn carried(&self, whole: Option<Arc<StoredEvent>>) -> Option<EnrolmentData> {
+    pub fn carried(&self, full_event: Option<Arc<StoredEvent>>) -> Option<EnrolmentData> {
         let stored = self.event.as_ref()?;
-        let event = whole.map_or_else(|| Arc::clone(stored), |whole| Provenance::from_event(stored).attach(&whole));
+        let event = full_event
+            .map_or_else(|| Arc::clone(stored), |full_event| Provenance::from_event(stored).attach(&full_event));
         let context = (!self.captured.is_empty()).then(|| {
             let mut context = event.properties.to_fields();
             context.extend(self.captured.clone());

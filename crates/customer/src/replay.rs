@@ -105,7 +105,7 @@ struct OriginalRun {
     fired: BTreeSet<(TimerKey, Timestamp)>,
     /// When a sender last worked on each message.
     attempted: BTreeMap<SendId, Timestamp>,
-    /// The activations of the shard, by when they were first seen.
+    /// The time and epoch of each permit request. The epoch changes whenever a leader starts to serve the shard.
     epochs: Vec<(Timestamp, Epoch)>,
     /// The merges that events began, by their time and visitor.
     claims: BTreeSet<(Timestamp, CustomerId)>,
@@ -247,8 +247,8 @@ impl HistoryReplayer {
             // Under other documents the message was sent when it was released.
             HistoryInput::Overdue { .. } if self.original_versions.is_none() => return Ok(CommandResponse::Done),
             HistoryInput::Overdue { send, drop } => CustomerCommand::Overdue { send, drop },
-            HistoryInput::Returned(kept) => {
-                self.customer.prepare_return(kept);
+            HistoryInput::Returned(retained) => {
+                self.customer.prepare_return(retained);
                 return Ok(CommandResponse::Done);
             }
             HistoryInput::Absorbed { event, traits } => {
@@ -281,8 +281,8 @@ impl HistoryReplayer {
         Ok(response)
     }
 
-    /// An event begins a merge only if it did so originally. It must begin it itself, because its messages wait for
-    /// that merge.
+    /// Returns the command for an event, and enables merging only if the event originally began a merge. Replaying the
+    /// recorded claim afterwards would be too late, because the event's own messages must wait for the merge.
     fn ingest(&mut self, event: Event) -> CustomerCommand {
         let has_claimed =
             claim::visitor_in(&event).is_some_and(|visitor| self.original.claims.contains(&(self.at, visitor)));
@@ -293,9 +293,9 @@ impl HistoryReplayer {
     /// Rebuilds the command for a merge step. With other documents, the merged customer brings only their events,
     /// profile and aliases.
     fn merge(&mut self, mut step: MergeStep) -> CustomerCommand {
-        if let MergeStep::Absorb(piece) = &mut step {
-            piece.events = std::mem::take(&mut self.absorbed);
-            if let Some(state) = piece.state.as_mut().filter(|_| self.original_versions.is_none()) {
+        if let MergeStep::Absorb(batch) = &mut step {
+            batch.events = std::mem::take(&mut self.absorbed);
+            if let Some(state) = batch.state.as_mut().filter(|_| self.original_versions.is_none()) {
                 let profile = state.profile.clone();
                 let aliases = state.aliases.clone();
                 *state = Arc::new(MergeHandover { profile, aliases, ..MergeHandover::default() });

@@ -36,8 +36,8 @@ pub enum CommandResponse {
     /// The customer's state was erased, and the shard must store this tombstone. An event that gets this response is
     /// rejected, and only its opt-out is kept.
     Erased(Box<Tombstone>),
-    /// The customer was merged into this one, so the command must go there. An event is instead rejected as `merged`,
-    /// with the id as the detail.
+    /// The customer was merged into the one with this id, so the command must go there. An event is instead rejected as
+    /// `merged`, with the id as the detail.
     Moved(baton_model::text_id::CustomerId),
     /// The customer refuses to be merged into another.
     NotMerged(ReasonCode),
@@ -53,7 +53,8 @@ pub enum CommandResponse {
     /// The customer's decisions are suspended, and nothing was written. See
     /// [`Customer::parked`](crate::Customer::parked).
     Parked,
-    /// The command refers to something that the customer does not have, such as an expired send.
+    /// The command refers to something that the customer does not have, such as an expired send. For a `CatchUp`
+    /// command, it means that no step is left.
     Unknown,
     /// New rules need more than one slice of work to read the history. Nothing was changed, but the progress is kept:
     /// yield to other customers, then repeat the command.
@@ -168,7 +169,7 @@ pub struct DeliveryPermit {
     pub charge: Option<baton_model::budget::BudgetCharge>,
     /// The sensitive values, for rendering only. All other fields have placeholders instead.
     pub revealed: Option<Box<RevealedFields>>,
-    /// Customer time of the permit.
+    /// When the permit was given, on the clock that rules and timers use.
     pub at: Timestamp,
 }
 
@@ -201,7 +202,7 @@ impl DeliveryPermit {
 
 impl fmt::Debug for DeliveryPermit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Permitted")
+        f.debug_struct("DeliveryPermit")
             .field("send", &self.send)
             .field("attempt", &self.attempt)
             .field("journey", &self.journey)

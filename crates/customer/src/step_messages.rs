@@ -7,7 +7,7 @@ use baton_journey::journey::Journey;
 use baton_journey::library::DefinitionsLibrary;
 use baton_journey::step::StepKind;
 use baton_journey::step::call::CallStep;
-use baton_journey::step::message::OnNotSent as StepRefusal;
+use baton_journey::step::message::OnNotSent;
 use baton_model::budget::Budget;
 use baton_model::conversation::AGENT_REPLY_ID;
 use baton_model::ids::DefinitionsVersion;
@@ -15,11 +15,12 @@ use baton_model::send::{Category, SendAttributes};
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{JourneyId, StepId, TemplateId};
 
-static REPLY_TEMPLATE: LazyLock<TemplateId> = LazyLock::new(|| AGENT_REPLY_ID.parse().expect("it is a valid id"));
+static REPLY_TEMPLATE: LazyLock<TemplateId> =
+    LazyLock::new(|| AGENT_REPLY_ID.parse().expect("the constant is a valid id"));
 
 /// How long an agent's reply may be deferred. It equals `WhatsApp`'s reply window, so that a reply there can expire
 /// with it.
-static REPLY_WAIT_MAX: LazyLock<CalendarSpan> = LazyLock::new(|| "24h".parse().expect("it is a duration"));
+static REPLY_WAIT_MAX: LazyLock<CalendarSpan> = LazyLock::new(|| "24h".parse().expect("`24h` is a valid duration"));
 
 /// The message steps of the versions in use.
 #[derive(Debug, Clone, Copy)]
@@ -101,10 +102,10 @@ fn unconditional<'a>(template: &'a TemplateId, max_defer: &'a CalendarSpan) -> M
 
 /// Maps a step's handling of a refusal to its effect on the send. The step itself decides where the enrolment goes
 /// after a drop.
-fn refusal(refusal: StepRefusal) -> RefusalAction {
+fn refusal(refusal: OnNotSent) -> RefusalAction {
     match refusal {
-        StepRefusal::Defer => RefusalAction::Defer,
-        StepRefusal::Alternate => RefusalAction::Alternate,
-        StepRefusal::Drop | StepRefusal::Exit | StepRefusal::Goto(_) => RefusalAction::Drop,
+        OnNotSent::Defer => RefusalAction::Defer,
+        OnNotSent::Alternate => RefusalAction::Alternate,
+        OnNotSent::Drop | OnNotSent::Exit | OnNotSent::Goto(_) => RefusalAction::Drop,
     }
 }

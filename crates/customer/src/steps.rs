@@ -33,6 +33,9 @@ use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 use crate::{StepPosition, WaitState};
 
+/// Precedes the error message in the label of the edge by which an enrolment leaves a failed step.
+pub(crate) const ERROR_EDGE_PREFIX: &str = "error: ";
+
 /// The result of running a step.
 #[derive(Debug, Clone)]
 pub(crate) enum StepOutcome {
@@ -142,8 +145,8 @@ pub(crate) fn retry_step(turn: &mut Turn<'_>, id: EnrolmentId) {
 
 /// Returns the transition after a deadline. The next step counts from that deadline, so that lateness does not
 /// accumulate, but never from before this step's base.
-pub(crate) fn elapsed(step_visit: StepVisit<'_>, by: &str, deadline: Timestamp) -> Transition {
-    Transition::to(step_visit.step.next, by, deadline.max(step_visit.position.base))
+pub(crate) fn elapsed(step_visit: StepVisit<'_>, edge: &str, deadline: Timestamp) -> Transition {
+    Transition::to(step_visit.step.next, edge, deadline.max(step_visit.position.base))
 }
 
 /// Whether a deadline has passed on arrival: it is not after `base`, or is before the current time `due`. At exactly
@@ -166,10 +169,10 @@ fn on_error(turn: &Turn<'_>, step_visit: StepVisit<'_>, why: &str) -> StepOutcom
     let position = step_visit.position;
     match &step.on_error {
         OnStepError::Continue => {
-            StepOutcome::Advance(Transition::to(step.next, format!("error: {why}"), position.base))
+            StepOutcome::Advance(Transition::to(step.next, format!("{ERROR_EDGE_PREFIX}{why}"), position.base))
         }
         OnStepError::Goto(target) => {
-            StepOutcome::Advance(Transition::to(*target, format!("error: {why}"), position.base))
+            StepOutcome::Advance(Transition::to(*target, format!("{ERROR_EDGE_PREFIX}{why}"), position.base))
         }
         OnStepError::Retry(retry) if position.tries < retry.max => {
             let deadline = saturating_add(turn.at, backoff(retry, position.tries));

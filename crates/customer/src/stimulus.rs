@@ -23,7 +23,8 @@ pub(crate) enum Stimulus {
     },
     /// The facts in [`ChangedFacts`](crate::phases::pass::changed_facts::ChangedFacts) have changed.
     Fact,
-    /// Historical events have changed facts. Rules are evaluated again, but `edge: new` branches do not fire.
+    /// Historical events have changed facts. Rules are evaluated again, but branches that wait for a rule to become
+    /// true (`edge: new`) do not fire.
     Historical,
 }
 

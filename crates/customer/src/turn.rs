@@ -1,7 +1,8 @@
 //! A *turn* is a decision in progress: a draft of the customer's next state, and the rows to write. An aborted turn is
 //! dropped, and leaves the state unchanged.
 //!
-//! One turn can handle several *inputs*, such as due timers and then an event. Each becomes a row of the history.
+//! One turn can handle several *inputs*, such as due timers and then an event. Each becomes a row of the history. The
+//! *documents* are the published journeys, segments and policies, which are compiled into `Definitions`.
 
 pub(crate) mod evaluate;
 pub(crate) mod governance;
@@ -117,12 +118,11 @@ pub(crate) enum AbortReason {
 
 impl Turn<'_> {
     /// Adds the next input to the history. Later decision records refer to it, until another input is opened.
-    pub fn open_input(&mut self, cause: DecisionCause, input: impl FnOnce(InputNumber) -> HistoryInput) {
+    pub fn open_input(&mut self, cause: DecisionCause, input: HistoryInput) {
         let number = self.state.head.next_input;
         self.state.head.next_input = InputNumber(number.0 + 1);
         self.input = number;
         self.cause = cause;
-        let input = input(number);
         let row = HistoryRow { number, at: self.at, version: self.current.version, input };
         DecisionFailures::observe_input(&mut self.state.failures, &row);
         self.output.rows.push(row);
@@ -144,7 +144,7 @@ impl Turn<'_> {
         Arc::make_mut(&mut self.state.enrolments).live.get_mut(&id)
     }
 
-    /// Whether failed decisions have parked the customer.
+    /// Whether failed decisions have parked the customer, which suspends their decisions.
     pub fn is_parked(&self) -> bool {
         self.state.failures.parked_under(self.current.version).is_some()
     }

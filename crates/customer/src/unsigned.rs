@@ -33,8 +33,8 @@ const RESERVED: [&str; 15] = [
     ticket::OPENED,
     ticket::REOPENED,
     ticket::RESOLVED,
-    device::REMOVED,
-    device::DELETED,
+    device::DEVICE_REMOVED,
+    device::DEVICE_DELETED,
     inbox::DISMISSED,
     MESSAGE_RECEIVED,
     JOURNEY_STARTED,
@@ -50,8 +50,8 @@ const GUARDED_TRAITS: [&str; 2] = ["preferred_channel", LISTS_TRAIT];
 const COUNTRY_TRAITS: [(&str, &[&str]); 3] = [("address", &["country"]), ("country", &[]), ("locale", &[])];
 
 /// The prefix of the message id. It keeps a stranger from making a service's event a duplicate by using its id first.
-/// It also marks the event wherever it goes: to another node, into the backlog of a parked customer, and into the
-/// history that is replayed.
+/// It also marks the event wherever it goes: to another node, into the events that are stored for a later decision, and
+/// into the history that is replayed.
 const ID_PREFIX: &str = "unsigned:";
 
 /// One channel of each type whose address is known without a document. These addresses are protected before a channel

@@ -18,8 +18,8 @@ const SPECIAL: [(&str, &str); 8] = [
     ("ticketopened", ticket::OPENED),
     ("ticketreopened", ticket::REOPENED),
     ("ticketresolved", ticket::RESOLVED),
-    ("deviceremoved", device::REMOVED),
-    ("devicedeleted", device::DELETED),
+    ("deviceremoved", device::DEVICE_REMOVED),
+    ("devicedeleted", device::DEVICE_DELETED),
     ("journeystarted", JOURNEY_STARTED),
 ];
 
@@ -39,7 +39,7 @@ pub fn warnings(event: &Event, taxonomy: &Taxonomy) -> Vec<EventWarning> {
                     .text("topic")
                     .is_some_and(|id| id == baton_model::profile::ALL_TOPICS || taxonomy.is_topic_on_channel(id)) => {}
             subscription::CHANGED => warnings.extend(unpublished(&event.properties, "topic", taxonomy.topics.keys())),
-            device::REMOVED | device::DELETED => warnings.extend(no_token(event)),
+            device::DEVICE_REMOVED | device::DEVICE_DELETED => warnings.extend(no_token(event)),
             _ => {}
         }
     }
@@ -65,8 +65,9 @@ fn near_special_name(name: &str) -> Option<EventWarning> {
     }
     let mut folded = name.to_ascii_lowercase();
     folded.retain(|c| c.is_ascii_alphanumeric());
-    let meant = synonym(&folded).or_else(|| misspelt(&folded))?;
-    let message = format!("`{name}` is treated as a custom event with no built-in effect: did you mean `{meant}`?");
+    let suggestion = synonym(&folded).or_else(|| misspelt(&folded))?;
+    let message =
+        format!("`{name}` is treated as a custom event with no built-in effect: did you mean `{suggestion}`?");
     Some(EventWarning::new("near_special_event", "name", message))
 }
 
@@ -114,7 +115,7 @@ fn unpublished<'a, Id: Display + 'a>(
         return None;
     }
     let advice = match closest_name(&id, &known) {
-        Some(meant) => format!("did you mean `{meant}`?"),
+        Some(suggestion) => format!("did you mean `{suggestion}`?"),
         None if known.is_empty() => format!("no {property}s are published"),
         None => format!("expected one of {}", known.join(", ")),
     };

@@ -71,10 +71,11 @@ fn the_next_local_time_saturates_at_the_maximum_timestamp() {
     assert_eq!(actual, Timestamp::MAX);
 }
 
-/// Asserts when a daily window next opens, as seen from `at`. `closed` lists dates on which it stays closed. `expected`
-/// is a timestamp, or `open` if the window is open at `at`.
+/// Asserts when a daily window next opens, as seen from `at`. `hours` has its start and end. `closed` lists dates on
+/// which it stays closed. `expected` is a timestamp, or `open` if the window is open at `at`.
 #[track_caller]
-fn check_window(zone: &str, (from, to): (&str, &str), weekdays: &[Weekday], closed: &[&str], at: &str, expected: &str) {
+fn check_window(zone: &str, hours: [&str; 2], weekdays: &[Weekday], closed: &[&str], at: &str, expected: &str) {
+    let [from, to] = hours;
     let window = TimeWindowStep {
         days: days(weekdays),
         from: from.parse().unwrap(),
@@ -89,7 +90,7 @@ fn check_window(zone: &str, (from, to): (&str, &str), weekdays: &[Weekday], clos
 
 #[test]
 fn a_window_includes_its_start_and_excludes_its_end() {
-    let day = ("09:00", "17:00");
+    let day = ["09:00", "17:00"];
     check_window("UTC", day, &[], &[], "2024-03-01T08:59:59.999Z", "2024-03-01T09:00:00Z");
     check_window("UTC", day, &[], &[], "2024-03-01T09:00:00Z", "open");
     check_window("UTC", day, &[], &[], "2024-03-01T17:00:00Z", "2024-03-02T09:00:00Z");
@@ -99,7 +100,7 @@ fn a_window_includes_its_start_and_excludes_its_end() {
 
 #[test]
 fn a_window_across_midnight_belongs_to_the_day_it_starts() {
-    let night = ("22:00", "02:00");
+    let night = ["22:00", "02:00"];
     check_window("UTC", night, &[Weekday::Friday], &[], "2024-03-02T01:59:59Z", "open");
     check_window("UTC", night, &[Weekday::Friday], &[], "2024-03-01T01:00:00Z", "2024-03-01T22:00:00Z");
     check_window("UTC", night, &[Weekday::Friday], &["2024-03-01"], "2024-03-02T01:00:00Z", "2024-03-08T22:00:00Z");
@@ -107,8 +108,8 @@ fn a_window_across_midnight_belongs_to_the_day_it_starts() {
 
 #[test]
 fn a_window_skipped_by_dst_uses_the_earlier_offset() {
-    check_window("Europe/Prague", ("02:15", "02:45"), &[], &[], "2024-03-31T01:20:00Z", "open");
-    check_window("Europe/Prague", ("02:15", "02:45"), &[], &[], "2024-03-31T00:20:00Z", "2024-03-31T01:15:00Z");
+    check_window("Europe/Prague", ["02:15", "02:45"], &[], &[], "2024-03-31T01:20:00Z", "open");
+    check_window("Europe/Prague", ["02:15", "02:45"], &[], &[], "2024-03-31T00:20:00Z", "2024-03-31T01:15:00Z");
 }
 
 #[test]

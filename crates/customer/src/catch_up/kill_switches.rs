@@ -13,26 +13,30 @@ use crate::{DecisionSettings, Enrolment, Enrolments, WaitState};
 /// Returns the settings as of `at`: without kill switches that were turned on later, and with those from the backup
 /// that were on then.
 pub(crate) fn settings_at(settings: &DecisionSettings, at: Timestamp) -> DecisionSettings {
-    let mut then = settings.clone();
-    then.cluster_pause.take_if(|hold| to_millis(hold.since) > at);
-    then.journey_pauses.retain(|_, hold| to_millis(hold.since) <= at);
-    then.channel_pauses.retain(|_, hold| to_millis(hold.since) <= at);
+    let mut past_settings = settings.clone();
+    past_settings.cluster_pause.take_if(|hold| to_millis(hold.since) > at);
+    past_settings.journey_pauses.retain(|_, hold| to_millis(hold.since) <= at);
+    past_settings.channel_pauses.retain(|_, hold| to_millis(hold.since) <= at);
     for KillSwitch { scope, hold } in &settings.backed_up_kill_switches {
         if to_millis(hold.since) > at || hold.until.is_some_and(|until| until <= at) {
             continue;
         }
         match scope {
-            KillSwitchScope::Everything => then.cluster_pause = Some(hold.clone()),
-            KillSwitchScope::Journey(journey) => drop(then.journey_pauses.insert(journey.clone(), hold.clone())),
-            KillSwitchScope::Channel(channel) => drop(then.channel_pauses.insert(channel.clone(), hold.clone())),
+            KillSwitchScope::Everything => past_settings.cluster_pause = Some(hold.clone()),
+            KillSwitchScope::Journey(journey) => {
+                past_settings.journey_pauses.insert(journey.clone(), hold.clone());
+            }
+            KillSwitchScope::Channel(channel) => {
+                past_settings.channel_pauses.insert(channel.clone(), hold.clone());
+            }
         }
     }
-    then
+    past_settings
 }
 
 /// Whether a send or an enrolment waits for the end of a pause or kill switch, which may no longer exist.
 pub(crate) fn waits_for_pause_end(ledger: &SendLedger, enrolments: &Enrolments) -> bool {
-    let is_held = |send: &OutboundMessage| match &send.state {
+    let is_paused = |send: &OutboundMessage| match &send.state {
         SendState::Deferred { reason, .. }
         | SendState::Attempting { hold: Some(AttemptDeferral { reason, .. }), .. } => {
             matches!(reason.code, ReasonCode::KillSwitch | ReasonCode::Paused)
@@ -42,5 +46,5 @@ pub(crate) fn waits_for_pause_end(ledger: &SendLedger, enrolments: &Enrolments) 
     let is_stopped = |enrolment: &Enrolment| {
         enrolment.paused_departure.is_some() || enrolment.position.waiting == WaitState::Arriving
     };
-    ledger.pending().any(is_held) || enrolments.live.values().any(is_stopped)
+    ledger.pending().any(is_paused) || enrolments.live.values().any(is_stopped)
 }

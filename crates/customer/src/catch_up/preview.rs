@@ -63,7 +63,9 @@ fn catch_up(customer: &mut Customer, events: Vec<Event>, environment: &DecisionE
     for next in events.into_iter().map(|event| Some(Box::new(event))).chain([None]) {
         for _ in 0..STEPS_MAX {
             match customer.apply(CustomerCommand::CatchUp { next: next.clone() }, environment).response {
+                // The event was decided, or no step is left.
                 CommandResponse::Ingest(_) | CommandResponse::Unknown => break,
+                // A catch-up step returns a permit only for a send that it has dropped.
                 CommandResponse::Permit(PermitResponse::Given(permitted)) => dropped.push(permitted.send),
                 CommandResponse::Done => {}
                 _ => return None,

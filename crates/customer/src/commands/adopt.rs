@@ -18,7 +18,7 @@ pub(super) fn run(turn: &mut Turn<'_>) -> Result<CommandResponse, AbortReason> {
     if !fire_timers::fire_due(turn) && !turn.adopted {
         return Err(AbortReason::NoChange);
     }
-    turn.open_input(DecisionCause::Publish(version), |_| HistoryInput::Adopted(version));
+    turn.open_input(DecisionCause::Publish(version), HistoryInput::Adopted(version));
     pass::react(turn, Stimulus::Fact);
     Ok(CommandResponse::Done)
 }
@@ -68,6 +68,7 @@ pub(super) fn retry_faulted(turn: &mut Turn<'_>) {
         if let Some(enrolment) = turn.enrolment_mut(id) {
             enrolment.position.waiting = WaitState::Arriving;
             enrolment.expires_at = expires;
+            // Marks the exit rules as due for evaluation.
             enrolment.exit_flip = Some(due);
         }
     }
@@ -76,11 +77,11 @@ pub(super) fn retry_faulted(turn: &mut Turn<'_>) {
 /// Returns when an enrolment reaches `max_age`. A failed timer clears `expires_at`, so it may have to be computed
 /// again.
 fn expiry_time(turn: &Turn<'_>, enrolment: &Enrolment) -> Option<Timestamp> {
-    let of_journey = || {
+    let from_max_age = || {
         let journey = turn.journey_of(enrolment)?;
         Some(journey.limits.max_age.as_ref()?.after(enrolment.entered_at, &turn.zone_for(&journey)))
     };
-    enrolment.expires_at.or_else(of_journey)
+    enrolment.expires_at.or_else(from_max_age)
 }
 
 fn is_faulted(enrolment: &Enrolment) -> bool {

@@ -99,6 +99,7 @@ fn send_reply(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) -> Option<()> {
         step: "reply".parse().ok()?,
         visit: Visit(1),
     };
+    // A WhatsApp reply must expire with the reply window, which the customer's last message opened.
     let window = conversation::edit(turn).whatsapp.as_ref().filter(|_| channel.kind == ChannelKind::Whatsapp);
     let defer_base = window.map_or(event.occurred_at, |(opened_at, _)| *opened_at);
     let carried = EnrolmentData { event: Arc::clone(event), context: None };

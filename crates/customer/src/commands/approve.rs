@@ -36,7 +36,7 @@ pub(super) fn run(
     }
     let ApprovalResponse { approved, by, reason, choice } = response.clone();
     let cause = DecisionCause::Operator(by.as_str().to_owned());
-    turn.open_input(cause, |_| HistoryInput::Approved { enrolment, approved, by, reason, choice });
+    turn.open_input(cause, HistoryInput::Approved { enrolment, approved, by, reason, choice });
     apply_response(turn, enrolment, response);
     pass::react(turn, Stimulus::Fact);
     Ok(CommandResponse::Done)
@@ -52,8 +52,8 @@ pub(super) fn apply_response(turn: &mut Turn<'_>, id: EnrolmentId, response: &Ap
     let Some(enrolment) = turn.enrolment(id) else { return };
     let position = enrolment.position.clone();
     let journey = turn.journey_of(enrolment);
-    let found = journey.as_ref().and_then(|journey| Some((journey, journey.find(&position.step)?.1)));
-    let Some((journey, step)) = found else {
+    let journey_and_step = journey.as_ref().and_then(|journey| Some((journey, journey.find(&position.step)?.1)));
+    let Some((journey, step)) = journey_and_step else {
         return steps::mark_faulted(turn, id, "the step does not exist in the enrolment's version");
     };
     let step_visit = StepVisit { id, journey, step, position: &position };

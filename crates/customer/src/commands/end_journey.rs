@@ -34,12 +34,10 @@ pub(super) fn run(turn: &mut Turn<'_>, request: &EndJourneyArgs) -> Result<Comma
     }
     let EndJourneyArgs { journey, key, by, reason } = request.clone();
     let detail = format!("{by}: {reason}");
-    turn.open_input(DecisionCause::Operator(by.as_str().to_owned()), |_| HistoryInput::JourneyEnded {
-        journey,
-        key,
-        by,
-        reason,
-    });
+    turn.open_input(
+        DecisionCause::Operator(by.as_str().to_owned()),
+        HistoryInput::JourneyEnded { journey, key, by, reason },
+    );
     for id in &ended {
         exit(turn, *id, ending(&detail));
     }

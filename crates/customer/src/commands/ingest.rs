@@ -1,6 +1,8 @@
 //! Ingests an event: validates it, updates the profile and the history, and lets journeys react.
 //!
-//! Duplicates and rejected events write nothing.
+//! Duplicates and rejected events write nothing. A *historical* event is stored for rules to read, but triggers no
+//! journey. An *unsigned* event came from a browser, and anyone could have sent it. A *turn* is the decision in
+//! progress.
 
 mod timing;
 
@@ -56,8 +58,8 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<CommandRespon
     } else {
         pass::react(turn, Stimulus::Event(stored));
     }
-    if let Some(merge) = merge {
-        merge::claim::open_or_refuse(turn, merge, !timing.historical);
+    if let Some((visitor, refusal)) = merge {
+        merge::claim::open_or_refuse(turn, visitor, refusal, !timing.historical);
     }
     let warning = started
         .and_then(|journey| not_started_warning(&journey, &turn.output.records[earlier_records..], timing))
@@ -80,7 +82,8 @@ pub(super) fn screen(turn: &mut Turn<'_>, mut event: Event) -> Result<(), AbortR
 /// step was due.
 pub(crate) fn ingest_emitted(turn: &mut Turn<'_>, mut event: Event) -> Arc<StoredEvent> {
     let timing = EventTiming { occurred_at: turn.due, from_the_future: false, historical: false };
-    // The step has already recorded a consent or subscription change, because only the step knows its authority.
+    // The step has already recorded a consent or subscription change, because only the step knows whether it may
+    // reverse an opt-out.
     if !profile::is_statement(&event)
         && let Err(AbortReason::Rejected(rejection)) = update_profile(turn, &mut event, timing, &Provenance::default())
     {
@@ -89,9 +92,10 @@ pub(crate) fn ingest_emitted(turn: &mut Turn<'_>, mut event: Event) -> Arc<Store
     }
     turn.log.share_name(&mut event.name);
     let stored = Arc::new(to_stored_event(event, timing, turn.state.head.next_input, turn.at));
-    turn.open_input(DecisionCause::Event(stored.message_id.clone()), |_| HistoryInput::Emitted {
-        event: Arc::clone(&stored),
-    });
+    turn.open_input(
+        DecisionCause::Event(stored.message_id.clone()),
+        HistoryInput::Emitted { event: Arc::clone(&stored) },
+    );
     turn.log.insert(Arc::clone(&stored));
     turn.changed_facts.events.push(stored.name.clone());
     stored
@@ -107,9 +111,9 @@ fn check_started(turn: &Turn<'_>, event: &Event) -> Result<Option<JourneyId>, Ab
         return Ok(None);
     }
     let journey = baton_journey::journey::journey_started_by(&event.name, &event.properties);
-    let known =
+    let has_api_entry =
         journey.as_ref().is_some_and(|id| !turn.current.entered_by(&EntryTrigger::Started(id.clone())).is_empty());
-    if known {
+    if has_api_entry {
         return Ok(journey);
     }
     let detail = match journey {
@@ -120,8 +124,8 @@ fn check_started(turn: &Turn<'_>, event: &Event) -> Result<Option<JourneyId>, Ab
     Err(AbortReason::Rejected(EventRejection { reason: ReasonCode::InvalidEvent, field, detail }))
 }
 
-/// The warning about a start that did not lead to an entry. It omits the details of the reason, because nodes count
-/// equal warnings.
+/// The warning about a start that did not lead to an entry. It omits the details of the reason, so that nodes can count
+/// identical warnings together.
 fn not_started_warning(journey: &JourneyId, records: &[DecisionRecord], timing: EventTiming) -> Option<EventWarning> {
     let refusal = records.iter().find_map(|record| match &record.verdict {
         DecisionOutcome::Entered(enrolled) if enrolled.journey == *journey => Some(None),
@@ -146,7 +150,7 @@ fn no_effect_warning(turn: &Turn<'_>, event: &Event, provenance: &Provenance) ->
         let message = "the address is not that of the customer who signed in under this anonymous id, so it is used only for the guest's transactional messages: reset the anonymous id at sign-out";
         return Some(EventWarning::new("guest", "traits", message.to_owned()));
     }
-    let preference = profile::statement(event, turn.at).ok()??.value;
+    let preference = profile::statement_of(event, turn.at).ok()??.value;
     (!preference.is_opt_out() && turn.state.profile.has_opted_out(&preference)).then(EventWarning::opt_out_kept)
 }
 
@@ -167,25 +171,26 @@ fn update_profile(
     timing: EventTiming,
     provenance: &Provenance,
 ) -> Result<(), AbortReason> {
-    let moment = EventTimes { received_at: turn.at, occurred_at: timing.occurred_at };
+    let times = EventTimes { received_at: turn.at, occurred_at: timing.occurred_at };
     let after = if is_unsigned(event) {
-        unsigned::profile_after(turn, event, moment)
+        unsigned::profile_after(turn, event, times)
     } else if provenance.is_guest() {
         if profile::is_statement(event) {
             return record_opt_out(turn, event, timing).map(drop);
         }
         let mut event = event.clone();
         event.traits.retain(|name, _| !turn.state.profile.traits.contains_key(name));
-        merge::profile::after_visitor_event(turn, event, moment)
+        merge::profile::after_visitor_event(turn, event, times)
     } else if provenance.trust == EventTrust::Browser {
-        merge::profile::after_visitor_event(turn, event.clone(), moment)
+        merge::profile::after_visitor_event(turn, event.clone(), times)
     } else {
         dismiss(turn, event);
-        profile::after_event(&turn.state.profile, event, moment, turn.log)
+        profile::after_event(&turn.state.profile, event, times, turn.log)
     };
     let Some(profile) = after.map_err(AbortReason::Rejected)? else {
         return Ok(());
     };
+    // A full profile must not prevent an opt-out, so such an event is accepted without its traits.
     if !profile::fits(&turn.state.profile, &profile) {
         if record_opt_out(turn, event, timing)? {
             event.traits.clear();
@@ -203,7 +208,7 @@ fn update_profile(
 
 /// Records an event's opt-out and nothing else. Returns whether it did.
 fn record_opt_out(turn: &mut Turn<'_>, event: &Event, timing: EventTiming) -> Result<bool, AbortReason> {
-    let statement = profile::statement(event, timing.occurred_at).map_err(AbortReason::Rejected)?;
+    let statement = profile::statement_of(event, timing.occurred_at).map_err(AbortReason::Rejected)?;
     Ok(statement.is_some_and(|statement| statement.value.is_opt_out() && profile::record(turn, statement)))
 }
 
@@ -212,11 +217,10 @@ pub(super) fn store(turn: &mut Turn<'_>, mut event: Event, timing: EventTiming) 
     let traits = std::mem::take(&mut event.traits);
     turn.log.share_name(&mut event.name);
     let stored = Arc::new(to_stored_event(event, timing, turn.state.head.next_input, turn.at));
-    turn.open_input(DecisionCause::Event(stored.message_id.clone()), |_| HistoryInput::Event {
-        event: Arc::clone(&stored),
-        traits,
-        from_the_future: timing.from_the_future,
-    });
+    turn.open_input(
+        DecisionCause::Event(stored.message_id.clone()),
+        HistoryInput::Event { event: Arc::clone(&stored), traits, from_the_future: timing.from_the_future },
+    );
     turn.log.insert(Arc::clone(&stored));
     stored
 }

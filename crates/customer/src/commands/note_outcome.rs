@@ -31,8 +31,8 @@ pub(super) fn run(
     let decided = turn
         .govern(|ledger, policy_context, _| baton_governance::settle(send, outcome.clone(), ledger, policy_context));
     turn.record_send_decisions(decided);
-    if let AttemptOutcome::Responded(answer) = outcome {
-        call::on_response(turn, send, answer);
+    if let AttemptOutcome::Responded(response) = outcome {
+        call::on_response(turn, send, response);
     }
     fault_waiting_enrolment(turn, send, matches!(outcome, AttemptOutcome::Responded(_)));
     Ok(CommandResponse::Done)

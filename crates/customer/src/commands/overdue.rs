@@ -18,22 +18,23 @@ use crate::{CommandResponse, HistoryInput, PermitResponse, WaitState};
 /// that the message can be shown later.
 pub(super) fn run(turn: &mut Turn<'_>, send: SendId, drop: bool) -> CommandResponse {
     fire_timers::fire_due(turn);
-    turn.open_input(DecisionCause::Operator("catch-up".to_owned()), |_| HistoryInput::Overdue { send, drop });
+    turn.open_input(DecisionCause::Operator("catch-up".to_owned()), HistoryInput::Overdue { send, drop });
     let carried = permit::enrolment_data(turn, send);
     let permitted = if drop { permit::preview_permit(turn, send) } else { None };
     let decided = turn.govern(|ledger, policy_context, budget| {
         baton_governance::resolve_overdue(send, drop, carried, ledger, policy_context, budget)
     });
     turn.record_send_decisions(decided);
-    let known = turn.state.ledger.get(send);
-    if let Some(call) = known.as_ref().filter(|known| known.kind.channel.as_str() == CALL_CHANNEL)
+    let message = turn.state.ledger.get(send);
+    // The call is made only after the catch-up, so it must not time out before then.
+    if let Some(call) = message.as_ref().filter(|message| message.kind.channel.as_str() == CALL_CHANNEL)
         && let Some(enrolment) = turn.enrolment_mut(call.enrolment)
         && let WaitState::Sends { deadline } = &mut enrolment.position.waiting
     {
         *deadline = None;
     }
     pass::react(turn, Stimulus::Fact);
-    let dropped = permitted.filter(|_| known.is_some_and(|known| known.counted_at().is_some()));
+    let dropped = permitted.filter(|_| message.is_some_and(|message| message.counted_at().is_some()));
     dropped
         .map_or(CommandResponse::Done, |permitted| CommandResponse::Permit(PermitResponse::Given(Box::new(permitted))))
 }

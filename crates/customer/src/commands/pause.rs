@@ -12,7 +12,7 @@ use crate::{CommandResponse, HistoryInput};
 pub(super) fn run(turn: &mut Turn<'_>, pause: SendingPause) -> CommandResponse {
     fire_timers::fire_due(turn);
     let pause = SendingPause { since: turn.at, ..pause };
-    turn.open_input(DecisionCause::Operator(pause.by.as_str().to_owned()), |_| HistoryInput::Paused(pause.clone()));
+    turn.open_input(DecisionCause::Operator(pause.by.as_str().to_owned()), HistoryInput::Paused(pause.clone()));
     let reason = format!("{}: {}", pause.by, pause.reason);
     turn.record(DecisionOutcome::Paused { held: true, reason }, Vec::new(), pause.until);
     let mut profile = Profile::clone(&turn.state.profile);

@@ -5,7 +5,7 @@ pub(crate) mod correction;
 
 use std::sync::Arc;
 
-use baton_governance::{AttemptId, EnrolmentData, PermitVerdict as Governed, Provenance, StepValues};
+use baton_governance::{AttemptId, EnrolmentData, PermitVerdict, Provenance, StepValues};
 use baton_journey::definitions::Definitions;
 use baton_journey::recommender::RecommenderDefinition;
 use baton_journey::step::StepKind;
@@ -41,22 +41,24 @@ use crate::{
     PermitResponse,
 };
 
-/// Grants or refuses a permit. Requests from another epoch (activation of the shard) are ignored.
+/// Grants or refuses a permit. Requests from another epoch (one leader's period of serving the shard) are ignored.
 pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<CommandResponse, AbortReason> {
     if epoch != turn.environment.epoch || turn.state.ledger.get(send).is_none() {
         return Err(AbortReason::Unknown);
     }
     fire_timers::fire_due(turn);
-    turn.open_input(DecisionCause::Permit(send), |_| HistoryInput::Permit { send, epoch });
+    turn.open_input(DecisionCause::Permit(send), HistoryInput::Permit { send, epoch });
     if turn.state.enrolments.has_stale_rules && turn.environment.settings.format < DataFormat::RULE_STATE {
-        // These formats do not store which segments have no value, and a guard or a policy may read one.
+        // Earlier data formats do not store which segments were too expensive to evaluate, and a guard or a policy may
+        // read one.
         segments::update(turn);
     }
     correction::apply(turn, send);
     let outdated =
         turn.state.ledger.pending().find(|pending| pending.id == send && pending.kind.version < turn.current.version);
     if let Some(name) = outdated.and_then(|pending| deleted_document(turn, pending)) {
-        // A deletion does not wait for dead letters, nor for enrolments and retries that begin while it runs.
+        // A send can outlive a document that it uses, because deleting one does not wait for dead letters, nor for
+        // enrolments and retries that begin meanwhile.
         let reason = Reason::new(ReasonCode::WorkflowChanged, format!("it uses {name}, which was deleted"));
         cancel(turn, send, &reason);
         pass::react(turn, Stimulus::Fact);
@@ -77,9 +79,9 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
     });
     let failures = turn.budget.failures();
     let mut response = match permit.verdict {
-        Governed::Granted { attempt, record_first } => grant(turn, send, carried.as_ref(), attempt, record_first),
-        Governed::Refused { reason, .. } => PermitResponse::Refused(reason),
-        Governed::Gone => PermitResponse::Gone,
+        PermitVerdict::Granted { attempt, record_first } => grant(turn, send, carried.as_ref(), attempt, record_first),
+        PermitVerdict::Refused { reason, .. } => PermitResponse::Refused(reason),
+        PermitVerdict::Gone => PermitResponse::Gone,
     };
     if let (PermitResponse::Given(permitted), Some(carried)) = (&mut response, &carried) {
         permitted.revealed = revealed_fields(turn, permitted, carried);
@@ -120,10 +122,10 @@ fn revealed_fields(
         event: Arc::new(event),
         context: carried.context.as_ref().map(|context| values.reveal(context)),
     };
-    let PermitResponse::Given(whole) = grant(turn, permitted.send, Some(&carried), permitted.attempt, false) else {
+    let PermitResponse::Given(revealed) = grant(turn, permitted.send, Some(&carried), permitted.attempt, false) else {
         return None;
     };
-    Some(Box::new(RevealedFields { values, event: whole.event, context: whole.context, vars: whole.vars }))
+    Some(Box::new(RevealedFields { values, event: revealed.event, context: revealed.context, vars: revealed.vars }))
 }
 
 /// What a permit would contain, if the checks of its step need that.
@@ -184,7 +186,7 @@ pub(crate) fn preview_permit(turn: &mut Turn<'_>, send: SendId) -> Option<Delive
     }
 }
 
-/// The plan for a send; `None` if it certainly gets no permit now.
+/// Returns a send's route and deadline, or `None` if it certainly gets no permit now.
 pub(crate) fn plan(turn: &mut Turn<'_>, id: SendId) -> Option<DeliveryPlan> {
     correction::apply(turn, id);
     let send = turn.state.ledger.get(id).filter(|_| !turn.is_parked())?;
@@ -343,7 +345,7 @@ fn build_permit(
     provenance: Provenance,
 ) -> DeliveryPermit {
     let kind = &*send.kind;
-    let is_own = kind.is_to_customer();
+    let is_to_customer = kind.is_to_customer();
     let topic = kind.topic.clone().filter(|_| !provenance.is_guest());
     let recipient = addresses::recipient(&turn.state.profile, provenance);
     DeliveryPermit {
@@ -361,11 +363,11 @@ fn build_permit(
         category: kind.category,
         role: kind.role.clone(),
         topic,
-        country_traits: if is_own { recipient.country_traits() } else { Fields::new() },
-        profile: (kind.category != Category::Transactional && is_own).then(|| Arc::clone(&turn.state.profile)),
+        country_traits: if is_to_customer { recipient.country_traits() } else { Fields::new() },
+        profile: (kind.category != Category::Transactional && is_to_customer).then(|| Arc::clone(&turn.state.profile)),
         providers: contents.providers,
         customer: recipient.traits.clone(),
-        language: Language::from_profile(&recipient).filter(|_| is_own),
+        language: Language::from_profile(&recipient).filter(|_| is_to_customer),
         event: contents.carried.as_ref().map(|carried| event_fields(&carried.event)).unwrap_or_default(),
         context: contents.carried.as_ref().map(|carried| carried.context().to_fields()).unwrap_or_default(),
         carried: contents.carried,
@@ -399,7 +401,8 @@ pub(crate) fn defaults(template: &Template) -> Fields {
     variables.filter_map(|(name, variable)| Some((name.clone(), variable.default.clone()?))).collect()
 }
 
-/// Gives the customer's items to each variable with a recommender that has no items from the step.
+/// Fills each recommendation variable that the step has left empty with the items in the customer's events, on which
+/// the recommender bases its picks.
 pub(crate) fn add_own_items(turn: &Turn<'_>, definitions: &Definitions, template: &Template, vars: &mut Fields) {
     for (name, (id, _)) in template.recommendations() {
         let is_given =

@@ -18,7 +18,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, retry: bool, by: Owner) -> 
     }
     fire_timers::fire_due(turn);
     let operator = by.as_str().to_owned();
-    turn.open_input(DecisionCause::Operator(operator.clone()), |_| HistoryInput::Redelivered { send, retry, by });
+    turn.open_input(DecisionCause::Operator(operator.clone()), HistoryInput::Redelivered { send, retry, by });
     if retry {
         readdress(turn, send);
     }

@@ -52,7 +52,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Res
     let status = report.status;
     let at = report.at.min(turn.at);
     let detail = report.detail.clone();
-    turn.open_input(DecisionCause::Outcome(send), |_| HistoryInput::Report { send, status, reported_at: at, detail });
+    turn.open_input(DecisionCause::Outcome(send), HistoryInput::Report { send, status, reported_at: at, detail });
     let source = if report.detail.is_empty() { "report" } else { &report.detail };
     apply_status(turn, send, &StatusChange { status, at, source, all_channels_of_kind: false });
     if status == MessageStatus::Clicked {
@@ -100,9 +100,9 @@ fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
         }
         match status {
             MessageStatus::Bounced | MessageStatus::Complained if reported.changed => {
-                suppress_address(turn, &send, change)
+                suppress_address(turn, &send, change);
             }
-            // The same link can be used again after a new subscription.
+            // This applies even to a repeated report, because the customer may have subscribed again in between.
             MessageStatus::Unsubscribed => unsubscribe(turn, &send, change),
             _ => {}
         }
@@ -140,7 +140,7 @@ fn unsubscribe(turn: &mut Turn<'_>, send: &OutboundMessage, change: &StatusChang
 /// Extends the time until which a former address counts as the customer's. An opt-out through their own message is
 /// theirs, even if they have changed address since.
 fn reclaim_address(turn: &mut Turn<'_>, send: &OutboundMessage) {
-    /// The suppression list has dated its entry by another node's clock.
+    /// A margin, because the opt-out's entry in the suppression list is dated by another node's clock.
     const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_secs(1);
     let mut addresses = turn.state.profile.former_addresses.iter();
     if let Some(former) = addresses.find(|former| send.went_to == Some(AddressHash::new(&former.address))) {
@@ -154,9 +154,9 @@ fn reclaim_address(turn: &mut Turn<'_>, send: &OutboundMessage) {
 fn suppress_address(turn: &mut Turn<'_>, send: &OutboundMessage, change: &StatusChange<'_>) {
     let current = Arc::clone(&turn.current);
     let Some(channel) = turn.environment.library.channel(&send.kind.channel, send.kind.version) else { return };
-    let StatusChange { status, at, source, all_channels_of_kind: everywhere } = *change;
-    // A deleted channel may have been renamed.
-    let everywhere = everywhere || !current.taxonomy.channels.contains_key(&channel.id);
+    let StatusChange { status, at, source, all_channels_of_kind } = *change;
+    // A deleted channel may exist under a new name, so all channels of its kind are suppressed.
+    let all_channels_of_kind = all_channels_of_kind || !current.taxonomy.channels.contains_key(&channel.id);
     let mut profile = Profile::clone(&turn.state.profile);
     let current_address = address_hash(channel, &profile);
     let Some(address) = send.went_to.or(current_address) else { return };
@@ -168,15 +168,15 @@ fn suppress_address(turn: &mut Turn<'_>, send: &OutboundMessage, change: &Status
     };
     let stated = StatedFact::new(cause.to_owned(), at, source);
     if is_unregistered {
-        let is_it = |token: &String| AddressHash::new(token) == address;
-        if profile.devices.iter().any(|(token, device)| is_it(token) && device.seen_at > at) {
+        let is_reported_token = |token: &String| AddressHash::new(token) == address;
+        if profile.devices.iter().any(|(token, device)| is_reported_token(token) && device.seen_at > at) {
             // The app has registered the token again since.
             return;
         }
-        profile.devices.retain(|token, _| !is_it(token));
+        profile.devices.retain(|token, _| !is_reported_token(token));
     }
-    let is_concerned = |one: &&Channel| one.id == channel.id || (everywhere && one.kind == channel.kind);
-    for channel in current.taxonomy.channels.values().filter(is_concerned) {
+    let is_affected = |other: &&Channel| other.id == channel.id || (all_channels_of_kind && other.kind == channel.kind);
+    for channel in current.taxonomy.channels.values().filter(is_affected) {
         let channel = channel.id.clone();
         let stated = stated.clone();
         if is_unregistered || current_address != Some(address) {

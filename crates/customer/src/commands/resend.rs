@@ -34,7 +34,8 @@ pub(crate) struct ResendArgs {
 /// Sends a copy of `send` with the id `again`, which is a retry if that id is [`SendId::retry`]. It is idempotent.
 pub(super) fn run(
     turn: &mut Turn<'_>,
-    (send, again): (SendId, SendId),
+    send: SendId,
+    again: SendId,
     carried: Option<EnrolmentData>,
     request: &ResendArgs,
 ) -> Result<CommandResponse, AbortReason> {
@@ -61,8 +62,9 @@ pub(super) fn run(
         return Err(AbortReason::Refused(why.to_owned()));
     };
     let journey = turn.current.journeys.get(&original.kind.journey);
-    let is_own = |name: &&str| journey.is_some_and(|journey| journey.sensitive.iter().any(|marked| marked == name));
-    if let Some(name) = placeholders(carried.context()).find(is_own) {
+    let is_sensitive =
+        |name: &&str| journey.is_some_and(|journey| journey.sensitive.iter().any(|marked| marked == name));
+    if let Some(name) = placeholders(carried.context()).find(is_sensitive) {
         let why = format!("cannot render the message again: `{name}` is sensitive and is not kept; send a new message");
         return Err(AbortReason::Refused(why));
     }
@@ -73,10 +75,10 @@ pub(super) fn run(
     fire_timers::fire_due(turn);
     let ResendArgs { by, reason } = request.clone();
     let detail = if is_retry { format!("retried by {by}") } else { format!("sent again by {by}: {reason}") };
-    turn.open_input(DecisionCause::Operator(by.as_str().to_owned()), |_| {
-        let carried = carried.clone();
-        HistoryInput::Resent { send, again, carried, by, reason }
-    });
+    turn.open_input(
+        DecisionCause::Operator(by.as_str().to_owned()),
+        HistoryInput::Resent { send, again, carried: carried.clone(), by, reason },
+    );
     let carried = EnrolmentData { event: with_corrected_address(turn, &original, &carried.event), ..carried };
     let version = turn.current.version;
     let decided = turn.govern(|ledger, policy_context, _| {
@@ -124,7 +126,7 @@ pub(super) fn with_corrected_address(
 fn check_retry(turn: &Turn<'_>, send: &OutboundMessage) -> Result<(), String> {
     let ledger = &turn.state.ledger;
     let kind = &send.kind;
-    let may_arrive = |one: &OutboundMessage| one.may_arrive() || ledger.unknown().contains_key(&one.id);
+    let may_arrive = |send: &OutboundMessage| send.may_arrive() || ledger.unknown().contains_key(&send.id);
     // A retry that a check has refused can be retried too: its cause may have been fixed since.
     let is_retry = ledger.is_resend_or_retry(send.id) && !ledger.is_resend(send.id);
     if may_arrive(send) || !(send.state.is_failure() || send.state.is_suppressed() || is_retry) {

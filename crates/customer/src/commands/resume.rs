@@ -13,20 +13,20 @@ use crate::{CommandResponse, HistoryInput};
 
 /// Ends the pause, unparks the customer, and retries faulted enrolments.
 pub(super) fn run(turn: &mut Turn<'_>, by: Owner, reason: String) -> Result<CommandResponse, AbortReason> {
-    let parked = turn.is_parked() || adopt::is_any_faulted(turn);
-    if turn.state.profile.pause.is_none() && !parked {
+    let has_failures = turn.is_parked() || adopt::is_any_faulted(turn);
+    if turn.state.profile.pause.is_none() && !has_failures {
         return Err(AbortReason::Unknown);
     }
     fire_timers::fire_due(turn);
     let detail = format!("{by}: {reason}");
-    turn.open_input(DecisionCause::Operator(by.as_str().to_owned()), |_| HistoryInput::Resumed { by, reason });
+    turn.open_input(DecisionCause::Operator(by.as_str().to_owned()), HistoryInput::Resumed { by, reason });
     turn.record(DecisionOutcome::Paused { held: false, reason: detail }, Vec::new(), None);
     let mut profile = Profile::clone(&turn.state.profile);
     profile.pause = None;
     turn.state.set_profile(profile);
     adopt::retry_faulted(turn);
-    // A failed timer was discarded, so all rules are evaluated again to restore it.
-    turn.changed_facts.all |= parked;
+    // A timer whose decision failed was discarded. Evaluating all rules arms it again.
+    turn.changed_facts.all |= has_failures;
     pass::react(turn, Stimulus::Fact);
     Ok(CommandResponse::Done)
 }

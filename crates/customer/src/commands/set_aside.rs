@@ -27,7 +27,7 @@ pub(super) fn run(turn: &mut Turn<'_>, failed: CustomerCommand, dead_letter: &st
     };
     let cause =
         event.as_ref().map_or(DecisionCause::Timer(turn.at), |event| DecisionCause::Event(event.message_id.clone()));
-    turn.open_input(cause, |_| HistoryInput::SetAside { event: event.clone(), dead_letter: dead_letter.to_owned() });
+    turn.open_input(cause, HistoryInput::SetAside { event: event.clone(), dead_letter: dead_letter.to_owned() });
     let parked = turn.is_parked();
     let detail = if parked { format!("{dead_letter}; the customer is parked") } else { dead_letter.to_owned() };
     turn.record_limit_reached(Reason::new(ReasonCode::Internal, detail));

@@ -29,8 +29,8 @@ pub(super) fn run(
         .govern(|ledger, policy_context, _| baton_governance::settle(send, outcome.clone(), ledger, policy_context));
     turn.record_send_decisions(decided);
     report::bounce_if_unreachable(turn, send, outcome);
-    if let AttemptOutcome::Responded(answer) = outcome {
-        call::on_response(turn, send, answer);
+    if let AttemptOutcome::Responded(response) = outcome {
+        call::on_response(turn, send, response);
     }
     pass::react(turn, Stimulus::Fact);
     Ok(CommandResponse::Done)
@@ -46,15 +46,14 @@ pub(super) fn record_input(
     only_noted: bool,
 ) {
     let format = turn.environment.settings.format;
-    turn.open_input(DecisionCause::Outcome(send), |_| {
-        if format >= DataFormat::ATTEMPT_RESPONSES && provider_reply != ProviderReply::default() {
-            HistoryInput::Attempted { send, outcome, asked: provider_reply, only_noted }
-        } else if format >= DataFormat::NOTED_OUTCOMES && only_noted {
-            HistoryInput::OutcomeNoted { send, outcome }
-        } else {
-            HistoryInput::Outcome { send, outcome }
-        }
-    });
+    let input = if format >= DataFormat::ATTEMPT_RESPONSES && provider_reply != ProviderReply::default() {
+        HistoryInput::Attempted { send, outcome, asked: provider_reply, only_noted }
+    } else if format >= DataFormat::NOTED_OUTCOMES && only_noted {
+        HistoryInput::OutcomeNoted { send, outcome }
+    } else {
+        HistoryInput::Outcome { send, outcome }
+    };
+    turn.open_input(DecisionCause::Outcome(send), input);
 }
 
 /// Whether the send exists, and this outcome of the attempt has not been recorded yet.

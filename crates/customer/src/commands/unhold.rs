@@ -10,7 +10,7 @@ use crate::{CommandResponse, HistoryInput};
 /// Re-evaluates the sends and enrolments that the kill switch may have paused.
 pub(super) fn run(turn: &mut Turn<'_>) -> CommandResponse {
     fire_timers::fire_due(turn);
-    turn.open_input(DecisionCause::Operator("kill switch".to_owned()), |_| HistoryInput::Unheld);
+    turn.open_input(DecisionCause::Operator("kill switch".to_owned()), HistoryInput::Unheld);
     pass::react(turn, Stimulus::Fact);
     CommandResponse::Done
 }

@@ -22,7 +22,7 @@ impl EmptySections {
                 id: id.clone(),
                 state: self.0.clone(),
                 log: EventLog::default(),
-                absence: None,
+                erasure_state: None,
                 state_rows: StateRows::None,
             };
         };

@@ -47,7 +47,8 @@ pub fn opt_outs_in<'e>(events: impl IntoIterator<Item = (&'e Event, Timestamp)>)
     let mut stated = Profile::default();
     for (event, received_at) in events {
         // An invalid event states nothing.
-        if let Ok(Some(statement)) = profile::statement(event, event.timestamp.unwrap_or(received_at).min(received_at))
+        if let Ok(Some(statement)) =
+            profile::statement_of(event, event.timestamp.unwrap_or(received_at).min(received_at))
         {
             stated.record(statement);
         }
@@ -56,9 +57,9 @@ pub fn opt_outs_in<'e>(events: impl IntoIterator<Item = (&'e Event, Timestamp)>)
 }
 
 impl Customer {
-    /// A customer who has that tombstone and no rows.
+    /// Creates an erased customer, who has only a tombstone.
     pub fn erased(id: CustomerId, tombstone: Tombstone) -> Self {
-        Self { absence: Some(Box::new(ErasureState::Erased(Box::new(tombstone)))), ..Self::new(id) }
+        Self { erasure_state: Some(Box::new(ErasureState::Erased(Box::new(tombstone)))), ..Self::new(id) }
     }
 
     /// The opt-outs in the profile, or in the one that an alias has handed over.
@@ -68,18 +69,18 @@ impl Customer {
 
     /// Whether the customer was erased and has not returned.
     pub fn is_erased(&self) -> bool {
-        self.absence.is_some()
+        self.erasure_state.is_some()
     }
 
-    /// Whether retention must leave the customer alone for now, however long they have been silent.
+    /// Whether retention must leave the customer alone for now, however long they have been inactive.
     pub fn is_exempt_from_expiry(&self, version: DefinitionsVersion, at: Timestamp) -> bool {
         let is_paused = self.state.profile.pause.as_ref().is_some_and(|pause| pause.until.is_none_or(|end| at < end));
         is_paused || !self.state.identity.claims.is_empty() || self.parked(version).is_some()
     }
 
-    /// In a replay: the next input is the first one after an erasure.
+    /// Makes a replay treat the next input as the first one after an erasure.
     pub(crate) fn prepare_return(&mut self, kept: RetainedState) {
-        self.absence = Some(Box::new(ErasureState::Returning(kept)));
+        self.erasure_state = Some(Box::new(ErasureState::Returning(kept)));
     }
 
     /// Decides an erasure, or a command for an erased customer. Returns `None` if the command needs a normal decision.
@@ -88,13 +89,14 @@ impl Customer {
         command: &CustomerCommand,
         environment: &DecisionEnvironment<'_>,
     ) -> Option<Decision> {
-        let tombstone = match (command, self.absence.as_deref()) {
+        let tombstone = match (command, self.erasure_state.as_deref()) {
             (CustomerCommand::Erase(tombstone), _) => {
+                // An erasure for inactivity is declined if the customer has been active since its cut-off.
                 let is_active = tombstone.expiry.is_some_and(|expiry| expiry.cutoff <= self.state.head.last_active());
                 let declined = is_active.then(|| empty_decision(environment.at, CommandResponse::Done, 0));
                 return declined.or_else(|| Some(self.erase(Tombstone::clone(tombstone), environment)));
             }
-            // An id that has expired is treated like a new one.
+            // An id that retention has erased for inactivity is treated like a new one.
             (_, Some(ErasureState::Erased(tombstone))) if tombstone.expiry.is_some() && creates_customer(command) => {
                 return None;
             }
@@ -149,10 +151,11 @@ impl Customer {
         if let Some(handover) = state.identity.handover() {
             tombstone.kept.add(&opt_outs(&handover.profile));
         }
-        if let Some(absence) = &self.absence {
-            tombstone.kept.add(absence.retained());
+        if let Some(erasure_state) = &self.erasure_state {
+            tombstone.kept.add(erasure_state.retained());
         }
-        // Without its first input a customer does not exist. One who was already erased has no rows to remove.
+        // Removing input 1 is enough to make the customer count as absent. A customer who was already erased has no
+        // rows to remove.
         let history_removed = if self.is_erased() { 0..0 } else { 1..2 };
         *self = Self::erased(self.id.clone(), tombstone.clone());
         // These records are counted in the statistics, and not stored.

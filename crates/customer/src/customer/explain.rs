@@ -99,8 +99,8 @@ impl Customer {
         permit::preview_permit(&mut turn, send)
     }
 
-    /// What a sender must know before it asks for a permit; `None` if the send certainly gets none now. Changes
-    /// nothing.
+    /// Returns the route and deadline that a sender needs before it requests a permit, or `None` if the send certainly
+    /// gets none now. Changes nothing.
     pub fn plan(&mut self, send: SendId, environment: &DecisionEnvironment<'_>) -> Option<DeliveryPlan> {
         permit::plan(&mut self.begin_turn(environment), send)
     }
@@ -110,12 +110,13 @@ impl Customer {
     /// items are.
     pub fn item_request(&mut self, send: SendId, environment: &DecisionEnvironment<'_>) -> Option<DeliveryPermit> {
         let mut turn = self.begin_turn(environment);
-        // Only a permit stores a correction, which would discard the items that are read before it.
+        // The send is about to move to a newer template. Only a permit stores that move, and it would discard any items
+        // that were fetched before it.
         if permit::correction::apply(&mut turn, send).is_some() {
             return None;
         }
-        // After an attempt, only the outcome of a permit counts. Items are missing then if a correction has discarded
-        // them.
+        // Once a send has been attempted, an outcome is accepted only under a permit. Items that a move to a newer
+        // template has discarded must therefore be fetched under one.
         if matches!(turn.state.ledger.get(send)?.state, SendState::Attempting { attempts: 1.., .. }) {
             return None;
         }

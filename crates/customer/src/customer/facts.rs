@@ -28,7 +28,7 @@ use crate::{
 /// The parts of a customer's state before a decision that statistics compare.
 #[derive(Debug, Clone, Default)]
 pub struct StatsBaseline {
-    is_known: bool,
+    existed: bool,
     enrolments: Arc<Enrolments>,
     ledger: Arc<SendLedger>,
     failures: Arc<DecisionFailures>,
@@ -62,7 +62,7 @@ impl Customer {
     pub fn stats_baseline(&self) -> StatsBaseline {
         let state = &self.state;
         StatsBaseline {
-            is_known: state.head.at != CustomerHead::default().at && !self.is_alias(),
+            existed: state.head.at != CustomerHead::default().at && !self.is_alias(),
             enrolments: Arc::clone(&state.enrolments),
             ledger: Arc::clone(&state.ledger),
             failures: Arc::clone(&state.failures),
@@ -79,11 +79,11 @@ impl Customer {
         let mut facts = FactCollector { customer: &self.id, library, all: decision.counted.clone() };
         for SegmentMemberChange { segment, entered } in &decision.memberships {
             let subject = StatsSubject::unversioned(StatsScope::Segment(segment.clone()));
-            let figure = CounterKey::new(if *entered { CounterKind::Joined } else { CounterKind::Departed });
+            let counter_key = CounterKey::new(if *entered { CounterKind::Joined } else { CounterKind::Departed });
             facts.all.push(CounterDelta {
                 subject,
                 at: Some(decision.at),
-                key: figure,
+                key: counter_key,
                 amount: CounterValue::from_count(1),
             });
         }
@@ -126,13 +126,15 @@ impl Customer {
         if changed.contains(SectionSet::LEDGER) || !has_same_assignments {
             messages::count_gauges(
                 facts,
-                (&before.ledger, &before.enrolments),
+                &before.ledger,
+                &before.enrolments,
                 has_same_assignments.then_some(&state.ledger),
                 -1,
             );
             messages::count_gauges(
                 facts,
-                (&state.ledger, &state.enrolments),
+                &state.ledger,
+                &state.enrolments,
                 has_same_assignments.then_some(&before.ledger),
                 1,
             );
@@ -144,8 +146,9 @@ impl Customer {
                 }
             }
         }
-        if before.is_known == (self.is_erased() || self.is_alias()) {
-            facts.count_customers(DefinitionsVersion(0), CounterKind::Customers, if before.is_known { -1 } else { 1 });
+        // The customer has just been created, or has just been erased or merged into another.
+        if before.existed == (self.is_erased() || self.is_alias()) {
+            facts.count_customers(DefinitionsVersion(0), CounterKind::Customers, if before.existed { -1 } else { 1 });
         }
     }
 }
@@ -223,7 +226,7 @@ impl Turn<'_> {
 }
 
 impl FactCollector<'_> {
-    /// Counts one occurrence at `at`, with this customer as its example.
+    /// Counts one occurrence at `at`, and offers this customer as an example that operators can look up.
     fn count_occurrence(&mut self, dimensions: FactDimensions<'_>, at: Timestamp, measure: CounterKind, value: f64) {
         self.add(
             dimensions,
@@ -243,9 +246,9 @@ impl FactCollector<'_> {
         let subject = self.subject(dimensions.journey, dimensions.version);
         let (segments, channel) =
             if measure.is_gauge() { (&[][..], None) } else { (dimensions.segments, dimensions.channel) };
-        let figure =
+        let counter_key =
             CounterKey { step: dimensions.step.cloned(), channel: channel.cloned(), ..CounterKey::new(measure) };
-        let fact = CounterDelta { subject, at, key: figure, amount };
+        let fact = CounterDelta { subject, at, key: counter_key, amount };
         for segment in segments {
             let mut copy = fact.clone();
             copy.key.segment = Some(segment.clone());
@@ -268,7 +271,7 @@ impl FactCollector<'_> {
 
     fn count_customers(&mut self, version: DefinitionsVersion, measure: CounterKind, count: i64) {
         let subject = StatsSubject { scope: StatsScope::Customers, version };
-        let figure = CounterKey::new(measure);
-        self.all.push(CounterDelta { subject, at: None, key: figure, amount: CounterValue::from_count(count) });
+        let counter_key = CounterKey::new(measure);
+        self.all.push(CounterDelta { subject, at: None, key: counter_key, amount: CounterValue::from_count(count) });
     }
 }

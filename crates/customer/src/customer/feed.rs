@@ -1,6 +1,8 @@
 //! What a decision adds to the change feed, and the snapshot with which a consumer starts.
 //!
 //! States are compared before and after the decision, so no command or step can forget to report a change.
+//!
+//! An *alias* is the id of a customer who was merged into another. A *sync* copies customers to an external system.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -51,7 +53,8 @@ pub enum FeedItem {
     MergedInto,
     /// The customer was erased.
     Erased,
-    /// Something else has changed that syncs depend on, such as whether the customer is parked.
+    /// Something else has changed that syncs depend on, such as whether failures have suspended the customer's
+    /// decisions.
     Eligibility,
     /// The conversation has changed, by the event of this input if there is one.
     Conversation(Option<InputNumber>),
@@ -162,13 +165,13 @@ impl Customer {
             }
         }
         if state.enrolments.conversation != before.enrolments.conversation {
-            let is_part = |event: &StoredEvent| {
+            let is_conversation_event = |event: &StoredEvent| {
                 channel_type_of(event).is_some() || AgentAction::from_event(&event.name, &event.context).is_some()
             };
             let cause = decision
                 .history
                 .iter()
-                .find(|row| matches!(&row.input, HistoryInput::Event { event, .. } if is_part(event)));
+                .find(|row| matches!(&row.input, HistoryInput::Event { event, .. } if is_conversation_event(event)));
             items.push(FeedItem::Conversation(cause.map(|row| row.number)));
         }
         if has_changed(SectionSet::LEDGER) {

@@ -25,12 +25,13 @@ pub struct CustomerForecast {
     method: ForecastMethod,
 }
 
+/// How the outcome is predicted.
 #[derive(Debug)]
 enum ForecastMethod {
     /// The time of the entry is known, so the real decisions are made up to then and beyond.
     Simulated(ForecastSimulation),
     /// The customer is assumed to reach the step now, without an event. Each channel has an attempt.
-    Assumed { prospect: PredictedOutcome, attempts: Vec<DeliveryPermit>, refusal: Option<String> },
+    Assumed { predicted: PredictedOutcome, attempts: Vec<DeliveryPermit>, refusal: Option<String> },
 }
 
 impl CustomerForecast {
@@ -45,10 +46,10 @@ impl CustomerForecast {
         let assumed = step.or_else(|| Some(journey.messages().next()?.0)).and_then(|id| journey.find(id));
         let method = if let Some((_, step)) = assumed.filter(|_| !Self::is_simulated(journey)) {
             customer.apply(CustomerCommand::Adopt, environment);
-            let prospect = customer.predict_outcome(journey, step, environment);
-            let is_sent = matches!(prospect, PredictedOutcome::Sent | PredictedOutcome::Deferred(_));
+            let predicted = customer.predict_outcome(journey, step, environment);
+            let is_sent = matches!(predicted, PredictedOutcome::Sent | PredictedOutcome::Deferred(_));
             let attempts = if is_sent { customer.preview_permits(journey, step, environment) } else { Vec::new() };
-            ForecastMethod::Assumed { prospect, attempts, refusal: None }
+            ForecastMethod::Assumed { predicted, attempts, refusal: None }
         } else {
             ForecastMethod::Simulated(ForecastSimulation::new(&mut customer, journey, step, environment))
         };
@@ -84,7 +85,7 @@ impl CustomerForecast {
     pub fn settle(&mut self, attempt: &DeliveryPermit, outcome: AttemptOutcome, environment: &DecisionEnvironment<'_>) {
         match &mut self.method {
             ForecastMethod::Simulated(simulation) => {
-                simulation.settle(&mut self.customer, attempt, outcome, environment)
+                simulation.settle(&mut self.customer, attempt, outcome, environment);
             }
             ForecastMethod::Assumed { attempts, refusal, .. } => match outcome {
                 AttemptOutcome::Refused(reason) => {
@@ -112,8 +113,8 @@ impl CustomerForecast {
     pub fn result(&self) -> PredictedOutcome {
         match &self.method {
             ForecastMethod::Simulated(simulation) => simulation.result(&self.customer),
-            ForecastMethod::Assumed { prospect, refusal, .. } => {
-                refusal.clone().map_or_else(|| prospect.clone(), PredictedOutcome::NotSent)
+            ForecastMethod::Assumed { predicted, refusal, .. } => {
+                refusal.clone().map_or_else(|| predicted.clone(), PredictedOutcome::NotSent)
             }
         }
     }

@@ -65,12 +65,12 @@ impl Customer {
         else {
             return Vec::new();
         };
-        let outlook = |channel| {
+        let permit_for_channel = |channel| {
             let kind = Arc::new(SendAttributes { channel, ..SendAttributes::clone(&send.kind) });
             Arc::make_mut(&mut turn.state.ledger).put(OutboundMessage { kind, ..send.clone() });
             permit::preview_permit(&mut turn, send.id)
         };
-        channels.into_iter().filter_map(outlook).collect()
+        channels.into_iter().filter_map(permit_for_channel).collect()
     }
 
     /// Predicts the outcome of a message step under the newest documents. With several channels, returns the best

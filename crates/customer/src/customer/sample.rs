@@ -91,8 +91,8 @@ impl Customer {
         let mut vars = current.templates.get(template).map(defaults).unwrap_or_default();
         let mut to = None;
         if let Some((journey, _, message)) = sender {
-            let packed = EncodedFields::from(&context);
-            let view = EvaluationView { journey: Some(journey), context: Some(&packed), ..EvaluationView::default() };
+            let encoded = EncodedFields::from(&context);
+            let view = EvaluationView { journey: Some(journey), context: Some(&encoded), ..EvaluationView::default() };
             vars.extend(variables(&mut turn, message, view));
             to = other_recipient(&mut turn, message, view);
         }

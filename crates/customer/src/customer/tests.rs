@@ -197,7 +197,7 @@ fn enrol_until_full(fixture: &mut Fixture, bytes: usize) -> usize {
             return count;
         }
     }
-    unreachable!("letters without end")
+    unreachable!("the loop ends only by returning")
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn the_provider_reply_is_stored_only_if_the_data_format_supports_it() {
         (
             DataFormat::ATTEMPT_RESPONSES,
             "Attempted { send: _, outcome: Accepted, \
-             asked: Asked { provider: \"relay\", answer: \"250 OK\", extra_parts: 0 }, only_noted: false }",
+             asked: ProviderReply { provider: \"relay\", response: \"250 OK\", extra_parts: 0 }, only_noted: false }",
         ),
     ] {
         let mut fixture = Fixture::new();
@@ -245,7 +245,7 @@ fn the_provider_reply_is_stored_only_if_the_data_format_supports_it() {
         fixture.apply(CustomerCommand::Ingest(Box::new(letter)));
         fixture.now += SignedDuration::from_hours(25);
         let OutboxChange::Release(send) = fixture.apply(CustomerCommand::Wake).outbox[0] else {
-            panic!("nothing is sent")
+            panic!("expected a released send")
         };
         fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) });
         let history = fixture.apply(settle_as_accepted(send)).history;
@@ -278,15 +278,16 @@ fn duplicates_are_detected_by_their_former_message_id() {
     let mut is_accepted = |id: &str, former: Option<&str>, timestamp: &str| {
         let mut event = event(id, EventKind::Track, "Seen");
         event.former_message_id = former.map(|id| MessageId::new(id).unwrap());
-        (event.timestamp, event.client_timestamp) = (timestamp.parse().ok(), Some(timestamp.to_owned()));
-        let answer = fixture.apply(CustomerCommand::Ingest(Box::new(event))).response;
+        event.timestamp = timestamp.parse().ok();
+        event.client_timestamp = Some(timestamp.to_owned());
+        let response = fixture.apply(CustomerCommand::Ingest(Box::new(event))).response;
         fixture.now += SignedDuration::from_hours(4 * 24);
-        answer == CommandResponse::Ingest(IngestVerdict::Accepted)
+        response == CommandResponse::Ingest(IngestVerdict::Accepted)
     };
     let instant = "2026-03-01T09:00:00Z";
     assert!(is_accepted("old", None, instant));
     assert!(!is_accepted("new", Some("old"), instant));
-    assert!(!is_accepted("new", Some("old"), instant), "after eight days its timestamp is known, too");
+    assert!(!is_accepted("new", Some("old"), instant), "after seven days, the same id and timestamp are a duplicate");
     assert!(is_accepted("new", Some("other"), instant));
     assert!(!is_accepted("new", None, instant));
 }

@@ -60,6 +60,7 @@ impl EventsInMemory {
 
     /// Returns the events whose message ids have this hash.
     pub fn with_hash(&self, hash: u64) -> impl Iterator<Item = &Arc<StoredEvent>> {
+        // Usually no hash matches, which a scan of the hashes alone finds faster.
         let searched = if self.hashes.contains(&hash) { self.events.len() } else { 0 };
         let known = self.events.iter().zip(&self.hashes).take(searched).filter(move |(_, known)| **known == hash);
         known.map(|((_, event), _)| event.read(|_| {}))
@@ -96,10 +97,10 @@ impl EventsInMemory {
         &mut self,
         predicate: impl Fn(&EventSummary) -> bool,
     ) -> Option<(EventSummary, EventInMemory)> {
-        let oldest = self.events.pop_front_if(|(summary, _)| predicate(summary))?;
+        let (summary, event) = self.events.pop_front_if(|(summary, _)| predicate(summary))?;
         self.hashes.pop_front();
-        self.subtract_weight(&oldest);
-        Some(oldest)
+        self.subtract_weight(summary, &event);
+        Some((summary, event))
     }
 
     /// Removes the newest event if it satisfies `predicate`.
@@ -107,13 +108,13 @@ impl EventsInMemory {
         &mut self,
         predicate: impl Fn(&EventSummary) -> bool,
     ) -> Option<(EventSummary, EventInMemory)> {
-        let newest = self.events.pop_back_if(|(summary, _)| predicate(summary))?;
+        let (summary, event) = self.events.pop_back_if(|(summary, _)| predicate(summary))?;
         self.hashes.pop_back();
-        self.subtract_weight(&newest);
-        Some(newest)
+        self.subtract_weight(summary, &event);
+        Some((summary, event))
     }
 
-    fn subtract_weight(&mut self, (summary, event): &(EventSummary, EventInMemory)) {
+    fn subtract_weight(&mut self, summary: EventSummary, event: &EventInMemory) {
         self.weight -= summary.weight();
         self.saved -= event.saved_bytes();
     }

@@ -218,10 +218,10 @@ impl Chunk {
         let len = usize::from(self.len);
         let start = usize::from(self.deltas_len);
         let end = start + delta.len();
-        let (Some(place), Some(room)) = (self.hashes.get_mut(len), self.deltas.get_mut(start..end)) else {
+        let (Some(hash_slot), Some(room)) = (self.hashes.get_mut(len), self.deltas.get_mut(start..end)) else {
             return false;
         };
-        *place = hash;
+        *hash_slot = hash;
         room.copy_from_slice(delta);
         self.len += 1;
         self.deltas_len = u8::try_from(end).unwrap_or(u8::MAX);
@@ -282,16 +282,17 @@ mod tests {
     proptest! {
         #[test]
         fn entries_survive_encoding_and_removal(events in vec((1..u64::from(u32::MAX), any::<i32>(), any::<u32>(), any::<bool>()), 0..80), shift in 0..16u32, until in 0..100usize) {
-            let (mut on_disk, mut number) = (EventsOnDisk::default(), 0);
+            let mut on_disk = EventsOnDisk::default();
+            let mut number = 0;
             let mut expected = Vec::new();
-            for (distance, received_at, fields_weight, counts) in events {
+            for (distance, received_at, fields_weight, is_visible_to_rules) in events {
                 number += (distance >> shift).max(1);
                 let event = EventEntry {
                     number: InputNumber(number),
                     message_id_hash: number.reverse_bits(),
                     received_at: from_millis(i64::from(received_at) << shift),
                     fields_weight: fields_weight as usize,
-                    is_visible_to_rules: counts,
+                    is_visible_to_rules,
                     event: EventContent::OnDisk,
                 };
                 on_disk.push(&event);
@@ -300,7 +301,8 @@ mod tests {
             assert_eq!(summaries(&on_disk.iter().collect::<Vec<_>>()), summaries(&expected));
             on_disk = EventsOnDisk::default();
             for events in expected.chunks(32).chain([&[][..]]) {
-                let (mut page, mut bytes) = (EventsOnDisk::default(), Vec::new());
+                let mut page = EventsOnDisk::default();
+                let mut bytes = Vec::new();
                 for event in events {
                     page.push(event);
                 }

@@ -6,8 +6,8 @@ use jiff::Timestamp;
 use super::EventLog;
 use super::dedup::DedupEntry;
 
-/// The approximate limit on the bytes of a customer's events. It matches the maximum number of ordinary events, so that
-/// a few large ones cannot fill a node's memory. The oldest are removed first.
+/// The approximate limit on the bytes of a customer's events. It is about the size of a full history of ordinary
+/// events, and keeps large events from filling a node's memory. The oldest are removed first.
 const WEIGHT_MAX: usize = 8 * 1024 * 1024;
 
 impl EventLog {

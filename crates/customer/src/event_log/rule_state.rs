@@ -59,14 +59,16 @@ impl EventLog {
     /// data derived from expired events must be removed from disk too.
     pub fn save_rules(
         &mut self,
-        (before, after): (&CustomerHead, &CustomerHead),
+        before: &CustomerHead,
+        after: &CustomerHead,
         has_expired_events: bool,
         format: DataFormat,
     ) -> SectionSet {
-        let has_base = format >= DataFormat::BASE_ROWS;
-        let interval = if has_base { FREQUENT_CHECKPOINT_INPUTS } else { CHECKPOINT_INPUTS };
-        let passes = |interval| before.next_input.0 / interval != after.next_input.0 / interval;
-        let is_due = passes(CHECKPOINT_INPUTS) || (passes(interval) && self.rules.memory() <= SMALL_STATE_BYTES);
+        let has_base_rows = format >= DataFormat::BASE_ROWS;
+        let interval = if has_base_rows { FREQUENT_CHECKPOINT_INPUTS } else { CHECKPOINT_INPUTS };
+        let crosses_multiple_of = |interval| before.next_input.0 / interval != after.next_input.0 / interval;
+        let is_due = crosses_multiple_of(CHECKPOINT_INPUTS)
+            || (crosses_multiple_of(interval) && self.rules.memory() <= SMALL_STATE_BYTES);
         if after.next_input.0 < interval || !(is_due || has_expired_events || self.rules.is_urgent()) {
             return SectionSet::default();
         }
@@ -74,7 +76,7 @@ impl EventLog {
         if format < DataFormat::RULE_STATE {
             return SectionSet::default();
         }
-        let checkpoint = if is_due && has_base { SectionSet::CHECKPOINT } else { SectionSet::default() };
+        let checkpoint = if is_due && has_base_rows { SectionSet::CHECKPOINT } else { SectionSet::default() };
         checkpoint.with(match self.rules.save() {
             RuleStateWrite::Nothing => SectionSet::default(),
             RuleStateWrite::Position => SectionSet::RULES_POSITION,

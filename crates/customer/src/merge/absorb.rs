@@ -36,14 +36,14 @@ pub(super) fn run(turn: &mut Turn<'_>, batch: MergeBatch) -> Result<CommandRespo
             dropped += 1;
         }
     }
-    let noted = MergeBatch {
+    let recorded = MergeBatch {
         secondary,
         is_first,
         events: Vec::new(),
         rendered: Vec::new(),
         state: state.as_ref().map(seal::without_sensitive),
     };
-    claim::record_step(turn, MergeStep::Absorb(noted));
+    claim::record_step(turn, MergeStep::Absorb(recorded));
     if dropped > 0 {
         let detail = format!("the history is too long, so older events of {} were dropped: {dropped}", claim.secondary);
         turn.record_limit_reached(Reason::new(ReasonCode::CustomerTooLarge, detail));
@@ -70,10 +70,10 @@ fn append(turn: &mut Turn<'_>, secondary: &CustomerId, event: &StoredEvent, trai
     event.occurred_at = event.occurred_at.min(turn.at);
     turn.log.share_name(&mut event.name);
     let event = Arc::new(event);
-    turn.open_input(DecisionCause::Event(event.message_id.clone()), |_| HistoryInput::Absorbed {
-        event: Arc::clone(&event),
-        traits,
-    });
+    turn.open_input(
+        DecisionCause::Event(event.message_id.clone()),
+        HistoryInput::Absorbed { event: Arc::clone(&event), traits },
+    );
     turn.log.insert(event);
 }
 
@@ -90,10 +90,11 @@ fn complete(turn: &mut Turn<'_>, claim: MergeClaim, state: &MergeHandover) {
         crate::conversation::absorb(turn, *theirs);
     }
     inherit_segments(turn, state);
-    let announced = turn.internal_inputs.len();
+    let queued_before = turn.internal_inputs.len();
     segments::update(turn);
+    // Only a merge that a current event began lets the segment changes trigger journeys.
     if !is_live {
-        turn.internal_inputs.truncate(announced);
+        turn.internal_inputs.truncate(queued_before);
     }
     enrolments::absorb(turn, &secondary, state);
     if state.version < turn.current.version {

@@ -52,14 +52,14 @@ pub(crate) fn requested_by(turn: &Turn<'_>, event: &Event) -> Option<(CustomerId
     if was_refused || visitor == *turn.id || is_claimed(identity, &visitor) {
         return None;
     }
-    let today = identity.aliases.iter().chain(&identity.claims).filter(|merge| is_recent(merge.at)).count();
-    let too_many = (today >= MERGES_PER_DAY_MAX).then_some(ReasonCode::TooManyIds);
+    let recent_merges = identity.aliases.iter().chain(&identity.claims).filter(|merge| is_recent(merge.at)).count();
+    let too_many = (recent_merges >= MERGES_PER_DAY_MAX).then_some(ReasonCode::TooManyIds);
     let refusal = refusal(turn.id, identity, &visitor, &[], turn.environment.settings).or(too_many);
     Some((visitor, refusal))
 }
 
 /// Begins or refuses the merge that [`requested_by`] has found. `is_live` means that the event is not historical.
-pub(crate) fn open_or_refuse(turn: &mut Turn<'_>, (visitor, refusal): (CustomerId, Option<ReasonCode>), is_live: bool) {
+pub(crate) fn open_or_refuse(turn: &mut Turn<'_>, visitor: CustomerId, refusal: Option<ReasonCode>, is_live: bool) {
     match refusal {
         Some(reason) => refuse(turn, visitor, None, reason),
         None => open(turn, visitor, MergeCause::Event { is_live }),
@@ -79,8 +79,8 @@ pub(crate) fn refusal(
     }
     let merges = identity.aliases.iter().chain(&identity.claims).chain(its_aliases);
     let ids = merges.map(|merge| &merge.secondary).chain([secondary]);
-    let known = ids.clone().filter(|id| !id.is_visitor()).count();
-    (ids.count() > CustomerIdentity::ALIASES_MAX || known > CustomerIdentity::KNOWN_ALIASES_MAX)
+    let identified_count = ids.clone().filter(|id| !id.is_visitor()).count();
+    (ids.count() > CustomerIdentity::ALIASES_MAX || identified_count > CustomerIdentity::KNOWN_ALIASES_MAX)
         .then_some(ReasonCode::TooManyIds)
 }
 
@@ -129,7 +129,7 @@ pub(crate) fn requests(
 
 /// Adds a step to the history.
 pub(super) fn record_step(turn: &mut Turn<'_>, step: MergeStep) {
-    turn.open_input(DecisionCause::Operator("merge".to_owned()), |_| HistoryInput::Merge(Arc::new(step)));
+    turn.open_input(DecisionCause::Operator("merge".to_owned()), HistoryInput::Merge(Arc::new(step)));
 }
 
 fn is_claimed(identity: &CustomerIdentity, id: &CustomerId) -> bool {

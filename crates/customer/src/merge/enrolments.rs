@@ -42,6 +42,7 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &MergeH
         let is_theirs = |event: &Arc<StoredEvent>| merged_from(&event.context).is_some_and(|id| ids.contains(id));
         let (their_events, our_events): (Vec<_>, Vec<_>) = turn.log.trusted_events().into_iter().partition(is_theirs);
         apply_missed_events(turn, &their_events);
+        // Swap the secondary's enrolments in for a moment, so that they see the primary's events.
         let ours = replace(turn, theirs);
         apply_missed_events(turn, &our_events);
         theirs = replace(turn, ours);
@@ -94,7 +95,7 @@ fn replace(turn: &mut Turn<'_>, enrolments: Arc<Enrolments>) -> Arc<Enrolments> 
 /// an order ends a cart journey before any reminder is decided.
 fn apply_missed_events(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>]) {
     let order = in_priority_order(turn);
-    let untouched = ChangedFacts::new(false, false);
+    let no_changes = ChangedFacts::new(false, false);
     for event in missed {
         let stimulus = Stimulus::Event(Arc::clone(event));
         let at = event.occurred_at;
@@ -104,8 +105,8 @@ fn apply_missed_events(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>]) {
             let Some(enrolment) = turn.enrolment(id).filter(began_earlier) else { continue };
             let was_on_its_step = enrolment.position.entered_at <= at;
             reached.extend(goals::check_enrolment(turn, id, GoalSignal::Event(event)));
-            if !event.historical && exits::check(turn, id, &stimulus, &untouched).is_continue() && was_on_its_step {
-                waits::check_or_exit(turn, id, &stimulus, &untouched);
+            if !event.historical && exits::check(turn, id, &stimulus, &no_changes).is_continue() && was_on_its_step {
+                waits::check_or_exit(turn, id, &stimulus, &no_changes);
             }
         }
         goals::finish(turn, event, reached, attribution::credit_missed);
@@ -137,8 +138,8 @@ fn add(turn: &mut Turn<'_>, enrolment: &Enrolment, our_runs: &RunCounts) {
 }
 
 fn find_duplicate(enrolment: &Enrolment, others: &Enrolments) -> Option<EnrolmentId> {
-    let is_rival = |other: &&Enrolment| other.journey == enrolment.journey && other.key == enrolment.key;
-    others.live.values().find(is_rival).map(|other| other.id)
+    let is_duplicate = |other: &&Enrolment| other.journey == enrolment.journey && other.key == enrolment.key;
+    others.live.values().find(is_duplicate).map(|other| other.id)
 }
 
 /// Why the journey would not have been entered, had the other side's entries been known.
@@ -157,7 +158,7 @@ fn reentry_refusal(turn: &Turn<'_>, enrolment: &Enrolment, other_runs: &RunCount
 /// Ends an enrolment that the merge makes redundant. A transactional one continues if it has a pending message, or its
 /// own context or address, because two accounts may have used the same key.
 fn end_duplicate(turn: &mut Turn<'_>, id: EnrolmentId, reason: &Reason) {
-    let is_owed = |enrolment: &Enrolment| {
+    let must_continue = |enrolment: &Enrolment| {
         let own = enrolment.provenance();
         // A site may send one order under both the visitor's and the user's id.
         let is_twin = |other: &Enrolment| {
@@ -170,7 +171,7 @@ fn end_duplicate(turn: &mut Turn<'_>, id: EnrolmentId, reason: &Reason) {
         let is_specific = !enrolment.context().is_empty() || !own.traits.is_empty();
         turn.state.ledger.has_pending_sends(id) || (is_specific && !turn.state.enrolments.live.values().any(is_twin))
     };
-    if turn.enrolment(id).is_some_and(|enrolment| is_transactional(turn, enrolment) && is_owed(enrolment)) {
+    if turn.enrolment(id).is_some_and(|enrolment| is_transactional(turn, enrolment) && must_continue(enrolment)) {
         return;
     }
     exits::exit(turn, id, EnrolmentExit::from_code(ReasonCode::MergedDuplicate, reason.to_string()));
@@ -206,8 +207,8 @@ fn merge_counts(ours: &mut Enrolments, theirs: &Enrolments) {
     ours.open_goals.extend(theirs.open_goals.iter().rev().take(room).rev().cloned());
 }
 
-/// Where both have a variant or a side of a hold-out, the primary's decides from now on. The secondary's window is
-/// still observed: buyers sign in more often than others, so leaving them out would bias the results.
+/// Where both have a variant or a side of a hold-out, the primary's decides from now on. The secondary's conversions
+/// are still counted: buyers sign in more often than others, so leaving them out would bias the results.
 fn merge_experiments(ours: &mut Enrolments, theirs: &Enrolments, secondary: &CustomerId, primary: &CustomerId) {
     for (ExposureKey { experiment, unit }, variant) in &theirs.exposures {
         if ours.exposures.len() < Enrolments::EXPOSURES_MAX {

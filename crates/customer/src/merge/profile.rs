@@ -38,7 +38,7 @@ pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
     }
     let mut shared = Cow::Borrowed(theirs);
     if is_visitor && is_stranger(turn, theirs) {
-        // Nothing that a stranger has set may become an address of the customer.
+        // The visitor may be another person, so nothing that they have set may become an address of the customer.
         let Profile { traits, unsigned, .. } = shared.to_mut();
         traits.retain(|name, _| !is_guarded(name, &current.taxonomy));
         unsigned.traits = traits.keys().cloned().collect();
@@ -68,13 +68,13 @@ pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
 pub(crate) fn after_visitor_event(
     turn: &Turn<'_>,
     mut event: Event,
-    moment: EventTimes,
+    times: EventTimes,
 ) -> Result<Option<Profile>, EventRejection> {
     if device::is_removal(&event) {
         event.traits.clear();
-        return profile::after_event(&turn.state.profile, &event, moment, turn.log);
+        return profile::after_event(&turn.state.profile, &event, times, turn.log);
     }
-    unsigned::restricted_profile_after(turn, &mut event, moment, |before, after| {
+    unsigned::restricted_profile_after(turn, &mut event, times, |before, after| {
         unsigned::mark_and_compare(turn, before, after) && before.suppressed == after.suppressed
     })
 }
@@ -117,13 +117,13 @@ fn inherited(
     if is_visitor && !is_proven {
         statement.authority = StatementBasis::Visitor;
     } else if statement.authority == StatementBasis::Live && turn.state.profile.has_opted_out(&statement.value) {
-        // The events of two ids have no order of arrival.
+        // The events of two ids have no common order of arrival, so only a later date can reverse the opt-out.
         statement.authority = StatementBasis::Dated;
     }
     (!is_for_other).then_some(statement)
 }
 
-/// Returns how many traits did not fit.
+/// Merges the secondary's traits, and returns how many did not fit.
 fn merge_traits(merged: &mut Profile, theirs: &Profile, is_visitor: bool, taxonomy: &Taxonomy) -> usize {
     let ours = merged.clone();
     let mut dropped = 0;
@@ -164,7 +164,7 @@ fn merge_devices(merged: &mut Profile, theirs: &Profile) {
     for BlockedAddress { address, stated, .. } in
         theirs.barred.iter().filter(|barred| barred.stated.value == UNREGISTERED)
     {
-        // At the same instant, the secondary has lost the token because the primary registered it.
+        // The device stays if the times are equal: the secondary then lost the token because the primary registered it.
         merged.devices.retain(|token, device| AddressHash::new(token) != *address || stated.at <= device.seen_at);
     }
 }

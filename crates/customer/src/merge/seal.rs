@@ -79,8 +79,8 @@ fn note_waiting(turn: &mut Turn<'_>, into: CustomerId) -> Result<CommandResponse
     Ok(CommandResponse::Later)
 }
 
-/// Forgets a primary that has stopped retrying. After a restore it may not know of its claim, so its erasure would
-/// leave its id here.
+/// Forgets a primary that has stopped retrying. A restore can make a primary lose its claim. Erasing that primary would
+/// then not remove its id from this customer.
 pub(crate) fn expire_claim(turn: &mut Turn<'_>) {
     if turn.state.identity.claimed_by.as_ref().is_some_and(|(_, until)| *until < turn.at) {
         Arc::make_mut(&mut turn.state.identity).claimed_by = None;
@@ -103,24 +103,24 @@ pub(crate) fn handover(state: &CustomerState, at: Timestamp) -> MergeHandover {
 
 /// Returns the handover without sensitive values, for keeping after the merge.
 pub(super) fn without_sensitive(state: &Arc<MergeHandover>) -> Arc<MergeHandover> {
-    let mut kept = Arc::clone(state);
+    let mut stripped = Arc::clone(state);
     let strip = |event: &Arc<StoredEvent>| {
         let provenance = Provenance::from_event(event);
         (!provenance.sensitive.0.is_empty()).then(|| provenance.without_sensitive().attach(event))
     };
     for (id, enrolment) in &state.enrolments.live {
         if let Some(event) = strip(&enrolment.event) {
-            Arc::make_mut(&mut kept).enrolments.live.insert(*id, Enrolment { event, ..enrolment.clone() });
+            Arc::make_mut(&mut stripped).enrolments.live.insert(*id, Enrolment { event, ..enrolment.clone() });
         }
     }
     for (send, resend) in state.ledger.detached() {
         if let Some(event) = resend.enrolment_data.as_ref().and_then(|carried| strip(&carried.event))
-            && let Some(carried) = Arc::make_mut(&mut kept).ledger.enrolment_data_mut(*send)
+            && let Some(carried) = Arc::make_mut(&mut stripped).ledger.enrolment_data_mut(*send)
         {
             carried.event = event;
         }
     }
-    kept
+    stripped
 }
 
 /// Makes the selected sends of the outbox pass their checks again, and returns their ids.
@@ -193,8 +193,8 @@ pub(crate) fn expire_state(turn: &mut Turn<'_>) -> Vec<SendId> {
 /// How long the customer keeps inputs. An alias needs its events only as long as its state, because the primary has
 /// copies.
 pub(crate) fn history_retention(turn: &Turn<'_>) -> SignedDuration {
-    let is_spent = turn.state.identity.seal.as_ref().is_some_and(|seal| seal.state.is_none());
-    if is_spent { handover_retention(turn) } else { turn.environment.settings.history_retention }
+    let has_handover_expired = turn.state.identity.seal.as_ref().is_some_and(|seal| seal.state.is_none());
+    if has_handover_expired { handover_retention(turn) } else { turn.environment.settings.history_retention }
 }
 
 fn handover_retention(turn: &Turn<'_>) -> SignedDuration {

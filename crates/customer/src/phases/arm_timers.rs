@@ -35,12 +35,12 @@ pub(super) fn due_journey_timers(turn: &Turn<'_>) -> impl Iterator<Item = (Times
 
 /// Returns all timers except those for sends and retention.
 fn journey_timers(turn: &Turn<'_>) -> impl Iterator<Item = (TimerKey, Timestamp)> {
-    let invitation = turn.state.enrolments.scheduled_entries.values().min().copied();
+    let next_entry = turn.state.enrolments.scheduled_entries.values().min().copied();
     let others = [
         (TimerKey::PauseEnd, pause_end(turn)),
         (TimerKey::Segments, turn.state.segments.flips.values().min().copied()),
         // A change of time zone can move a scheduled entry into the past. It is then due at once.
-        (TimerKey::Invitations, invitation.map(|due| due.max(saturating_add(turn.due, AFTER_DEADLINE)))),
+        (TimerKey::Invitations, next_entry.map(|due| due.max(saturating_add(turn.due, AFTER_DEADLINE)))),
     ];
     let of_enrolments = turn.state.enrolments.live.values().flat_map(enrolment_timers);
     of_enrolments.chain(others.into_iter().filter_map(|(timer, due)| Some((timer, due?))))
@@ -68,8 +68,8 @@ pub(super) fn enrolment_timers(enrolment: &Enrolment) -> impl Iterator<Item = (T
 /// Returns the next end of the customer's pause, or of a kill switch on one of their journeys.
 fn pause_end(turn: &Turn<'_>) -> Option<Timestamp> {
     let journeys = turn.state.live_journeys.iter();
-    let holds = journeys.filter_map(|journey| turn.environment.settings.journey_pauses.get(journey));
-    let ends = turn.state.profile.pause.iter().chain(holds).filter_map(|hold| hold.until);
+    let kill_switches = journeys.filter_map(|journey| turn.environment.settings.journey_pauses.get(journey));
+    let ends = turn.state.profile.pause.iter().chain(kill_switches).filter_map(|pause| pause.until);
     ends.filter(|end| *end > turn.due).min()
 }
 
@@ -78,8 +78,8 @@ fn retention_due(turn: &Turn<'_>, removed: &ExpiredRows) -> Option<Timestamp> {
     if removed.needs_follow_up() {
         return Some(saturating_add(turn.at, AFTER_DEADLINE));
     }
-    let visit = next_sweep(turn, removed);
-    seal::state_expires_at(turn).map(|expiry| visit.map_or(expiry, |visit| visit.min(expiry))).or(visit)
+    let sweep = next_sweep(turn, removed);
+    seal::state_expires_at(turn).map(|expiry| sweep.map_or(expiry, |sweep| sweep.min(expiry))).or(sweep)
 }
 
 /// Updates the armed timers, and returns the rows to remove and to add.
@@ -89,7 +89,7 @@ pub(crate) fn rearm(turn: &mut Turn<'_>, removed: &ExpiredRows) -> Vec<TimerChan
     if before.iter().map(|(timer, due)| (*timer, *due)).eq(needed.iter().copied()) {
         return Vec::new();
     }
-    // Most have one timer; without this there would be room for four.
+    // Most customers have one timer, and a growing map would allocate room for four.
     let mut after = SmallMap::<TimerKey, Timestamp>::with_capacity(needed.len());
     after.extend(needed);
     let gone = before.iter().filter(|(timer, due)| after.get(timer) != Some(due));

@@ -1,5 +1,8 @@
 //! Attribution: an event that reaches goals credits the messages of those enrolments. It counts once, however many
 //! journeys it converts.
+//!
+//! A *touch* is a message that was sent before the event. The first-touch, last-touch and equal-shares models are all
+//! counted.
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
@@ -51,6 +54,7 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[Rea
         |&(_, send, value): &(_, _, f64)| (send, CounterValue { value, ..CounterValue::from_count(conversion) });
     let ends = [(AttributionModel::FirstTouch, whole(first)), (AttributionModel::LastTouch, whole(last))];
     let shares = touches.iter().zip(0..).map(|(&(_, send, value), index)| {
+        // Adding the index distributes the remainder, so that the shares add up to exactly one conversion.
         let share = (conversion + index) / i64::from(count);
         (
             AttributionModel::EqualShares,

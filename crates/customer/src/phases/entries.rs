@@ -1,5 +1,8 @@
 //! Enrols the customer in the journeys that an input triggers. Each entry and each refusal gets a decision record,
 //! unless the event is [`ignored`].
+//!
+//! A *hold-out* is a share of customers who are kept out of a journey for comparison. A customer's *side* says whether
+//! they are in it.
 
 mod explain;
 pub(crate) mod ignored;
@@ -64,7 +67,7 @@ pub(super) fn enter_with_generated_event(turn: &mut Turn<'_>, journey: &Arc<Jour
 }
 
 fn try_enter(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredEvent>) {
-    // A pending sign-up is not a person yet, and enters only the journey of its form.
+    // An unconfirmed sign-up has only a temporary id, and enters only the journey of its form.
     if turn.id.is_sign_up() && journey_started_by(&event.name, &event.properties).is_none() {
         return;
     }
@@ -263,7 +266,8 @@ fn forget_oldest_run(enrolments: &mut Enrolments) {
     let live = enrolments.live.values().map(|live| (&live.journey, live.key.as_ref().map(CorrelationKey::as_str)));
     let live: Vec<_> = live.collect();
     let ended = enrolments.runs.iter().filter(|(journey, key, _)| !live.contains(&(*journey, *key)));
-    // Keyed counts go first, so that thousands of receipts do not displace the count of a broadcast or a welcome.
+    // Counts with a correlation key are evicted first, so that thousands of receipts do not displace the count of a
+    // broadcast or a welcome.
     let oldest = ended.min_by_key(|(_, key, runs)| (key.is_none(), runs.last_entry));
     if let Some((journey, key, runs)) =
         oldest.map(|(journey, key, runs)| (journey.clone(), key.map(str::to_owned), runs))

@@ -20,7 +20,7 @@ use crate::steps::approval;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
-use crate::turn::record::check as plain_check;
+use crate::turn::record;
 use crate::{TimerKey, WaitState};
 
 /// How an enrolment ends.
@@ -37,7 +37,7 @@ pub(crate) struct EnrolmentExit {
 }
 
 impl EnrolmentExit {
-    /// Creates the exit of an enrolment that its steps have led to an end.
+    /// Creates the exit of an enrolment that ends normally, at one of its steps.
     pub fn natural(name: impl Into<String>, goal: bool) -> Self {
         let name = name.into();
         Self { reason: Reason::new(ReasonCode::Completed, name.as_str()), name, goal, checks: Vec::new() }
@@ -55,7 +55,7 @@ impl EnrolmentExit {
     /// Creates an exit with a built-in reason.
     pub fn from_code(code: ReasonCode, detail: impl Into<String>) -> Self {
         let detail = detail.into();
-        let checks = if detail.is_empty() { Vec::new() } else { vec![plain_check(code.as_str(), false, &*detail)] };
+        let checks = if detail.is_empty() { Vec::new() } else { vec![record::check(code.as_str(), false, &*detail)] };
         Self { name: code.as_str().to_owned(), reason: Reason::new(code, detail), goal: false, checks }
     }
 }
@@ -67,6 +67,7 @@ pub(crate) fn check(
     stimulus: &Stimulus,
     changed_facts: &ChangedFacts,
 ) -> ControlFlow<()> {
+    // An event from another person in the customer's browser matches no exit. Only the facts that it has changed count.
     let stimulus = if stimulus.event().is_some_and(|event| turn.is_from_other_person(event, id)) {
         &Stimulus::Fact
     } else {
@@ -83,16 +84,16 @@ pub(crate) fn check(
         return ControlFlow::Continue(());
     };
     let flipped = enrolment.exit_flip.is_some_and(|flip| flip <= turn.due);
-    let due = flipped || stimulus.is_timer(TimerKey::ExitFlip(id));
+    let is_flip_due = flipped || stimulus.is_timer(TimerKey::ExitFlip(id));
     let key = enrolment.key.clone();
-    let mut flips = FlipTracker { due, next: None, all_evaluated: true };
+    let mut flips = FlipTracker { next: None, all_evaluated: true };
     let failures = turn.budget.failures();
     for rule in &journey.exits {
         let is_triggered = match &rule.trigger {
             ExitTrigger::Event(pattern) => stimulus
                 .event()
                 .is_some_and(|event| patterns::matches(turn, pattern, &journey, id, key.as_ref(), event)),
-            ExitTrigger::When(when) if flips.due || changed_facts.affects(when.reads()) => {
+            ExitTrigger::When(when) if is_flip_due || changed_facts.affects(when.reads()) => {
                 let outcome = turn.evaluate(when, EvaluationView::for_enrolment(&journey, id));
                 flips.note(outcome.next_flip);
                 outcome.value
@@ -118,7 +119,6 @@ pub(crate) fn check(
 
 /// Tracks the earliest flip of the exit rules, some of which may be skipped.
 struct FlipTracker {
-    due: bool,
     next: Option<Timestamp>,
     all_evaluated: bool,
 }
@@ -131,12 +131,12 @@ impl FlipTracker {
     /// Stores the earliest flip in the enrolment. The previous one still counts if a rule was skipped.
     fn store(&self, turn: &mut Turn<'_>, id: EnrolmentId) {
         let due = turn.due;
-        let Some(known) = turn.enrolment(id).map(|enrolment| enrolment.exit_flip) else {
+        let Some(previous) = turn.enrolment(id).map(|enrolment| enrolment.exit_flip) else {
             return;
         };
-        let still = known.filter(|_| !self.all_evaluated);
-        let next = [still, self.next].into_iter().flatten().min().filter(|flip| *flip > due);
-        if next != known
+        let still_valid = previous.filter(|_| !self.all_evaluated);
+        let next = [still_valid, self.next].into_iter().flatten().min().filter(|flip| *flip > due);
+        if next != previous
             && let Some(enrolment) = turn.enrolment_mut(id)
         {
             enrolment.exit_flip = next;
@@ -181,22 +181,25 @@ fn exit_for_rule(
     let name = format!("exit {}", rule.reason);
     let check = match (&rule.trigger, stimulus.event()) {
         (ExitTrigger::When(when), _) => turn.check_rule(&name, when, EvaluationView::for_enrolment(journey, id)),
-        (ExitTrigger::Event(_), Some(event)) => plain_check(name, true, format!("{} {}", event.name, event.message_id)),
-        (ExitTrigger::Event(_), None) => plain_check(name, true, ""),
+        (ExitTrigger::Event(_), Some(event)) => {
+            record::check(name, true, format!("{} {}", event.name, event.message_id))
+        }
+        (ExitTrigger::Event(_), None) => record::check(name, true, ""),
     };
     let reason = Reason::new(ReasonCode::ExitRule, rule.reason.as_str());
     EnrolmentExit { name: rule.reason.clone(), reason, goal: rule.goal, checks: vec![check] }
 }
 
-/// Ends an enrolment that has run out of steps, once its pending messages (from `advance: on_decision`) have ended.
-/// Until then, exits can still cancel them. Messages that are overdue after a restore keep it alive only if the journey
-/// has exits, because a live enrolment blocks the next entry.
+/// Ends an enrolment that has run out of steps, once its pending messages have ended. A step can advance without
+/// waiting for its message, and the enrolment stays live so that exits can still cancel that message.
 pub(crate) fn complete(turn: &mut Turn<'_>, id: EnrolmentId, ending: EnrolmentExit) {
     let ledger = &turn.state.ledger;
     let has_exits = || turn.enrolment(id).and_then(|it| turn.journey_of(it)).is_some_and(|it| !it.exits.is_empty());
-    let is_only_overdue =
+    // A detached send, such as one that is overdue after a restore, can be delivered without its enrolment. If no exit
+    // could cancel it, the enrolment ends now, so that it does not block the next entry.
+    let are_all_detached =
         || ledger.pending().all(|send| send.enrolment != id || ledger.detached().contains_key(&send.id));
-    if ledger.has_pending_sends(id) && (!is_only_overdue() || has_exits()) {
+    if ledger.has_pending_sends(id) && (!are_all_detached() || has_exits()) {
         if let Some(enrolment) = turn.enrolment_mut(id) {
             enrolment.position.waiting = WaitState::Finishing { reason: ending.name, goal: ending.goal };
         }
@@ -205,7 +208,8 @@ pub(crate) fn complete(turn: &mut Turn<'_>, id: EnrolmentId, ending: EnrolmentEx
     }
 }
 
-/// Ends an enrolment: its timers go with it, its pending sends are cancelled.
+/// Ends an enrolment, and cancels its timers and pending sends. Transactional sends survive if it ends for exceeding
+/// the limit on rule evaluation or steps.
 pub(crate) fn exit(turn: &mut Turn<'_>, id: EnrolmentId, ending: EnrolmentExit) {
     let live = &mut Arc::make_mut(&mut turn.state.enrolments).live;
     let Some(enrolment) = live.remove(&id) else { return };
@@ -229,7 +233,8 @@ pub(crate) fn exit(turn: &mut Turn<'_>, id: EnrolmentId, ending: EnrolmentExit) 
     if ending.goal {
         experiments::convert_enrolment(turn, id);
     }
-    goals::keep_open(turn, &enrolment, ending.goal);
+    goals::watch_after_exit(turn, &enrolment, ending.goal);
+    // The sends are detached like those that are overdue in a catch-up, so this needs that data format.
     if ending.reason.code == ReasonCode::StepBudget && turn.environment.settings.format >= DataFormat::CATCH_UP {
         baton_governance::detach_transactional(id, &enrolment.render_data(), &mut turn.state.ledger);
     }

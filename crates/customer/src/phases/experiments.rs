@@ -36,7 +36,7 @@ pub(crate) struct VariantAllocation<'a> {
     pub adapted: Option<(TrialStratum, f64)>,
 }
 
-/// Notes the customer's side of a journey's hold-out, unless they have one.
+/// Records the customer's *side*: whether they are held out of the journey for comparison. The first side stays.
 pub(super) fn record_holdout_side(
     turn: &mut Turn<'_>,
     journey: &Journey,
@@ -52,8 +52,8 @@ pub(super) fn record_holdout_side(
     if known.contains_key(&id) || known.len() >= ExperimentState::HOLDOUTS_MAX {
         return;
     }
-    // The side is noted even if it cannot be counted. After a goal is added, re-entry rules treat the two sides
-    // differently.
+    // The side is recorded even without a goal, so that the customer is not counted as new if one is added. By then the
+    // sides are no longer comparable, because re-entry rules refuse only customers who have entered.
     let watch = journey.has_event_goal().then(|| watch_goal(turn, journey, key, &event.properties)).flatten();
     let trial = UnitTrial::new(turn.current.version, watch.unwrap_or(ConversionWatch::Closed));
     let trial = UnitTrial { segments: compared_segments(turn, journey), ..trial };
@@ -189,9 +189,10 @@ pub(super) fn observe(turn: &mut Turn<'_>, signal: GoalSignal<'_>) {
                     && turn.at.duration_since(event.occurred_at) <= turn.environment.settings.trigger_max_age
             }),
         };
-        let worth = conversion.amount.filter(|_| turn.environment.settings.format >= DataFormat::TRIALS);
-        let value = signal.add_to_total(trial.value, worth.and_then(Result::ok).unwrap_or_default()) - trial.value;
-        is_within.then(|| convert(turn, arm, trial, value, worth.is_some() && until.is_some()))
+        let conversion_value = conversion.amount.filter(|_| turn.environment.settings.format >= DataFormat::TRIALS);
+        let value =
+            signal.add_to_total(trial.value, conversion_value.and_then(Result::ok).unwrap_or_default()) - trial.value;
+        is_within.then(|| convert(turn, arm, trial, value, conversion_value.is_some() && until.is_some()))
     });
     if turn.state.enrolments.experiments.absorbed.iter().any(|(_, side)| side.trial.watch == ConversionWatch::Closed) {
         experiments_mut(turn).absorbed.retain(|(_, side)| side.trial.watch != ConversionWatch::Closed);
@@ -283,9 +284,9 @@ fn count(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, measure: &Co
     for segment in [None].into_iter().chain(trial.segments.iter().cloned().map(Some)) {
         let subject = StatsSubject { scope: arm.scope(), version };
         let weighting = trial.stratum.as_ref().map(|stratum| Arc::clone(&stratum.weighting));
-        let figure =
+        let counter_key =
             CounterKey { variant: arm.variant.cloned(), segment, weighting, ..CounterKey::new(measure.clone()) };
-        turn.output.counted.push(CounterDelta { subject, at, key: figure, amount: amount.clone() });
+        turn.output.counted.push(CounterDelta { subject, at, key: counter_key, amount: amount.clone() });
     }
 }
 

@@ -26,7 +26,8 @@ pub(crate) struct FinishOutput {
 
 /// Completes the decision. Aborts it if its only input was a lifted kill switch that did not affect the customer.
 pub(crate) fn finish(turn: &mut Turn<'_>) -> Result<FinishOutput, AbortReason> {
-    // A failure is recorded without adopting the documents, because their filters may have caused it.
+    // A decision that only records a failure stays on the old version. It must not run the event filters of the newest
+    // rules, which may have caused that failure.
     if turn.state.head.version == turn.current.version {
         turn.update_rule_state();
     }
@@ -39,12 +40,13 @@ pub(crate) fn finish(turn: &mut Turn<'_>) -> Result<FinishOutput, AbortReason> {
     }
     crate::conversation::finish(turn);
     let removed = retention::apply(turn);
-    // Earlier formats do not store which segments have no value, so the next decision finds that out again.
+    // Earlier formats do not store which segments were too expensive to evaluate, so the next decision finds that out
+    // again.
     let is_unstored =
         !turn.state.segments.undecided.is_empty() && turn.environment.settings.format < DataFormat::RULE_STATE;
-    let is_behind = is_unstored || !turn.changed_facts.is_empty();
-    if turn.state.enrolments.has_stale_rules != is_behind {
-        Arc::make_mut(&mut turn.state.enrolments).has_stale_rules = is_behind;
+    let has_stale_rules = is_unstored || !turn.changed_facts.is_empty();
+    if turn.state.enrolments.has_stale_rules != has_stale_rules {
+        Arc::make_mut(&mut turn.state.enrolments).has_stale_rules = has_stale_rules;
     }
     let timers = arm_timers::rearm(turn, &removed);
     let TurnOutput { rows, records, outbox, .. } = &turn.output;

@@ -36,7 +36,7 @@ pub(crate) fn fire_due(turn: &mut Turn<'_>) -> bool {
             // On time, each instant would have had its own decision, and so its own step limit.
             turn.steps_taken.clear();
         }
-        turn.open_input(DecisionCause::Timer(timer.instant(due)), |_| HistoryInput::Timer { timer, due });
+        turn.open_input(DecisionCause::Timer(timer.instant(due)), HistoryInput::Timer { timer, due });
         fire(turn, timer);
         fired += 1;
         if turn.due < turn.at {

@@ -99,7 +99,7 @@ impl GoalConversion {
         view: EvaluationView<'_>,
     ) -> Self {
         let value = expression.and_then(|expression| turn.value(expression, view));
-        Self { amount: expression.map(|_| worth(value.as_ref()).ok_or(UnvaluedReason::MissingValue)), value }
+        Self { amount: expression.map(|_| goal_value(value.as_ref()).ok_or(UnvaluedReason::MissingValue)), value }
     }
 }
 
@@ -181,17 +181,17 @@ fn check_live(turn: &mut Turn<'_>, signal: GoalSignal<'_>) -> Vec<ReachedGoal> {
 fn check_others(turn: &mut Turn<'_>, signal: GoalSignal<'_>, mut reached: Vec<ReachedGoal>) -> Vec<ReachedGoal> {
     let mut index = 0;
     while let Some(ended) = turn.state.enrolments.open_goals.get(index) {
-        let mut stays = earliest_end(turn) <= ended.until;
+        let mut stays_open = earliest_end(turn) <= ended.until;
         if signal.occurred_at(turn) <= ended.until
             && reached.iter().all(|(id, _)| *id != ended.enrolment)
             && let ended = ended.clone()
-            && let Some((one, is_revenue)) = check_ended(turn, &ended, signal)
+            && let Some((reached_goal, is_revenue)) = check_ended(turn, &ended, signal)
         {
-            reached.push(one);
+            reached.push(reached_goal);
             Arc::make_mut(&mut turn.state.enrolments).open_goals[index].is_reached = true;
-            stays = is_revenue;
+            stays_open = is_revenue;
         }
-        if stays {
+        if stays_open {
             index += 1;
         } else {
             Arc::make_mut(&mut turn.state.enrolments).open_goals.remove(index);
@@ -203,7 +203,7 @@ fn check_others(turn: &mut Turn<'_>, signal: GoalSignal<'_>, mut reached: Vec<Re
 }
 
 /// Keeps watching the goal of an ended enrolment until its window closes.
-pub(crate) fn keep_open(turn: &mut Turn<'_>, ended: &Enrolment, reached: bool) {
+pub(crate) fn watch_after_exit(turn: &mut Turn<'_>, ended: &Enrolment, reached: bool) {
     let is_reached = reached || ended.goal_reached;
     let Some(journey) = turn.journey_of(ended) else { return };
     let Some(goal) = journey.goal.as_ref().filter(|goal| !is_reached || goal.revenue.is_some()) else { return };
@@ -265,15 +265,15 @@ pub(super) fn converts(
     let Some(revenue) = &goal.revenue else {
         return Some(GoalConversion::from_expression(turn, goal.value.as_ref(), view));
     };
-    let mut worth = revenue::order_value(turn, revenue, signal.event()?)?;
+    let mut conversion_value = revenue::order_value(turn, revenue, signal.event()?)?;
     if let GoalSignal::Refund(_, RefundShare { share, .. }) = signal {
-        worth = Ok(-share * worth.ok()?);
+        conversion_value = Ok(-share * conversion_value.ok()?);
     }
-    Some(GoalConversion { value: worth.ok().map(Value::Double), amount: Some(worth) })
+    Some(GoalConversion { value: conversion_value.ok().map(Value::Double), amount: Some(conversion_value) })
 }
 
 /// Converts a value to a finite amount. Numeric strings count, because shops also send prices as strings.
-pub fn worth(value: Option<&Value>) -> Option<f64> {
+pub fn goal_value(value: Option<&Value>) -> Option<f64> {
     let number = value.and_then(|value| value.as_number().or_else(|| value.as_str()?.trim().parse().ok()));
     number.filter(|number| number.is_finite()).map(|number| number.clamp(-AMOUNT_MAX, AMOUNT_MAX))
 }
@@ -316,7 +316,7 @@ fn count(
     signal: GoalSignal<'_>,
     is_reached: bool,
 ) -> Option<ReachedGoal> {
-    let GoalConversion { value, amount: worth } = conversion;
+    let GoalConversion { value, amount: conversion_value } = conversion;
     let cause = match signal {
         _ if is_reached => None,
         GoalSignal::Event(event) => Some(format!("{} {}", event.name, event.message_id)),
@@ -324,7 +324,7 @@ fn count(
         GoalSignal::Refund(..) => return None,
     };
     let at = signal.occurred_at(turn);
-    let reached = (enrolled.enrolment, worth.and_then(Result::ok));
+    let reached = (enrolled.enrolment, conversion_value.and_then(Result::ok));
     let amount = CounterValue {
         count: (!is_reached).into(),
         value: reached.1.unwrap_or_default(),
@@ -332,7 +332,8 @@ fn count(
     };
     turn.count_enrolment(&enrolled, at, CounterKind::Goal, amount);
     let lacks_value = matches!(signal, GoalSignal::Refund(_, refunded) if refunded.lacks_value);
-    if let Some(reason) = worth.and_then(Result::err).or(lacks_value.then_some(UnvaluedReason::MissingValue)) {
+    if let Some(reason) = conversion_value.and_then(Result::err).or(lacks_value.then_some(UnvaluedReason::MissingValue))
+    {
         turn.count_enrolment(&enrolled, at, CounterKind::Unvalued(reason), CounterValue::from_count(1));
     }
     if let Some(cause) = cause {

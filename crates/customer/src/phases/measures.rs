@@ -16,15 +16,16 @@ use baton_stats::{
 };
 use jiff::Timestamp;
 
-use super::goals::worth;
+use super::goals::goal_value;
 use super::patterns::as_key;
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 use crate::{AnalyticsState, Stopwatch};
 
-/// The most characters of a group's name.
+/// The most characters of the value by which a measure groups its observations.
 const GROUP_CHARS_MAX: usize = 100;
 
+/// Identifies a *stopwatch*, which stores when a duration began, or that a measure's first event has been counted.
 type StopwatchKey = (MeasureId, Option<CorrelationKey>);
 
 /// Counts an event in the measures that read it.
@@ -36,6 +37,7 @@ pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent) {
     for measure in current.index.measures.get(&event.name).into_iter().flatten() {
         let view = EvaluationView { measure: Some(&measure.id), event: Some(event), ..EvaluationView::default() };
         let key = measure.key.as_ref().map(|key| turn.value(key, view).and_then(as_key));
+        // The measure needs a key, and the event has none.
         if key == Some(None) {
             continue;
         }
@@ -47,8 +49,8 @@ pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent) {
         if matches(turn, &measure.observed)
             && let Some(value) = measure_quantity(turn, measure, &key, at, view)
         {
-            let figure = histogram_bucket(turn, measure, value, view);
-            count(turn, measure, at, figure, value);
+            let bucket = histogram_bucket(turn, measure, value, view);
+            count(turn, measure, at, bucket, value);
         }
         // After the observation, so that an event can end one duration and start the next.
         if matches!(&measure.quantity, MeasuredQuantity::Duration { since, .. } if matches(turn, since)) {
@@ -76,7 +78,7 @@ fn measure_quantity(
     }
     let value = match &measure.quantity {
         MeasuredQuantity::Count => 0.0,
-        MeasuredQuantity::Value(value) => worth(turn.value(value, view).as_ref())?,
+        MeasuredQuantity::Value(value) => goal_value(turn.value(value, view).as_ref())?,
         MeasuredQuantity::Duration { seconds, .. } => {
             let Stopwatch { started_at, is_completed } = known?;
             let elapsed = Some(at.duration_since(started_at).as_secs_f64()).filter(|it| seconds.contains(it))?;

@@ -38,7 +38,7 @@ const WAS_DELETED: &str = "the journey was deleted";
 /// must exit.
 pub(crate) fn migrate_enrolments(turn: &mut Turn<'_>, previous: DefinitionsVersion, withdrawn: &[EnrolmentId]) {
     let current = Arc::clone(&turn.current);
-    let last = turn.due;
+    let previous_due = turn.due;
     turn.due = turn.at;
     let mut moved = Vec::new();
     for id in in_priority_order(turn) {
@@ -73,7 +73,10 @@ pub(crate) fn migrate_enrolments(turn: &mut Turn<'_>, previous: DefinitionsVersi
         // An enrolment whose journey was deleted finishes on its own version.
         let Some(journey) = current.journeys.get(&enrolment.journey).cloned() else { continue };
         let moves = match journey.running.policy {
-            RunningPolicy::Pin => drain(turn, id, &journey),
+            RunningPolicy::Pin => {
+                apply_drain_deadline(turn, id, &journey);
+                false
+            }
             RunningPolicy::Follow | RunningPolicy::Migrate => migrate(turn, id, &journey),
         };
         moved.extend(moves.then_some(id));
@@ -90,22 +93,20 @@ pub(crate) fn migrate_enrolments(turn: &mut Turn<'_>, previous: DefinitionsVersi
     if !moved.is_empty() {
         pass::advance_migrated(turn, &moved);
     }
-    turn.due = last;
+    turn.due = previous_due;
 }
 
-/// Brings the enrolment's expiry forward to `drain_by`, unless its journey is unchanged. Always returns `false`,
-/// because the enrolment does not move.
-fn drain(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey) -> bool {
-    let Some(by) = journey.running.drain_by.map(|by| by.instant(&turn.zone_for(journey))) else { return false };
+/// Brings the enrolment's expiry forward to `drain_by`, unless its journey is unchanged.
+fn apply_drain_deadline(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey) {
+    let Some(by) = journey.running.drain_by.map(|by| by.instant(&turn.zone_for(journey))) else { return };
     let before = turn.enrolment(id).and_then(|enrolment| turn.journey_of(enrolment));
     if before.is_some_and(|before| before.digest == journey.digest) {
-        return false;
+        return;
     }
     let sooner = turn.enrolment(id).is_some_and(|enrolment| enrolment.expires_at.is_none_or(|expires| by < expires));
     if let Some(enrolment) = turn.enrolment_mut(id).filter(|_| sooner) {
         enrolment.expires_at = Some(by);
     }
-    false
 }
 
 /// How an enrolment continues after a publish.
@@ -128,8 +129,8 @@ fn migrate(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Arc<Journey>) -> bool
     let from = enrolment.version;
     let step = enrolment.position.step.clone();
     let visit = enrolment.position.visit;
-    let held = enrolment.paused_departure.as_ref().map(|departure| departure.to.is_some());
-    if matches!(enrolment.position.waiting, WaitState::Finishing { .. }) || held == Some(false) {
+    let paused_target = enrolment.paused_departure.as_ref().map(|departure| departure.to.is_some());
+    if matches!(enrolment.position.waiting, WaitState::Finishing { .. }) || paused_target == Some(false) {
         // No steps remain: it only waits for its messages, or for the end of a pause.
         return false;
     }
@@ -138,8 +139,8 @@ fn migrate(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Arc<Journey>) -> bool
         set_current_version(turn, id);
         return false;
     }
-    let known = before.as_ref().and_then(|before| Some(before.find(&step)?.1));
-    let to = match choose_continuation(enrolment, known, journey) {
+    let old_step = before.as_ref().and_then(|before| Some(before.find(&step)?.1));
+    let to = match choose_continuation(enrolment, old_step, journey) {
         Continuation::KeepVersion => return false,
         Continuation::Exit => {
             exit(turn, id, EnrolmentExit::from_code(ReasonCode::WorkflowChanged, format!("step {step} was removed")));
@@ -151,7 +152,7 @@ fn migrate(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Arc<Journey>) -> bool
         }
         Continuation::Redirect(to) => {
             let reason = Reason::new(ReasonCode::WorkflowChanged, format!("step {step} was replaced by {to}"));
-            if held.is_none() {
+            if paused_target.is_none() {
                 turn.cancel_visit(id, &step, visit, &reason);
             }
             if let Some(before) = &before {
@@ -172,15 +173,16 @@ fn migrate(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Arc<Journey>) -> bool
     true
 }
 
-fn choose_continuation(enrolment: &Enrolment, known: Option<&JourneyStep>, journey: &Journey) -> Continuation {
-    let is_there = |step: &StepId| {
-        let is_same_kind = |kind: &StepKind| known.is_none_or(|known| discriminant(&known.kind) == discriminant(kind));
+fn choose_continuation(enrolment: &Enrolment, old_step: Option<&JourneyStep>, journey: &Journey) -> Continuation {
+    let still_exists = |step: &StepId| {
+        let is_same_kind =
+            |kind: &StepKind| old_step.is_none_or(|old_step| discriminant(&old_step.kind) == discriminant(kind));
         journey.find(step).is_some_and(|(_, step)| is_same_kind(&step.kind))
     };
     // A paused enrolment with a stored transition has already left its step.
-    let held = enrolment.paused_departure.as_ref().and_then(|departure| departure.to.as_ref());
-    let step = held.unwrap_or(&enrolment.position.step);
-    let stays = if held.is_some() { journey.find(step).is_some() } else { is_there(step) };
+    let paused_target = enrolment.paused_departure.as_ref().and_then(|departure| departure.to.as_ref());
+    let step = paused_target.unwrap_or(&enrolment.position.step);
+    let stays = if paused_target.is_some() { journey.find(step).is_some() } else { still_exists(step) };
     let RunningEnrolments { policy, redirects, .. } = &journey.running;
     match (policy, redirects.get(step)) {
         (_, Some(to)) if to == step && stays => Continuation::SameStep,
@@ -210,8 +212,8 @@ fn stay_on_step(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey) {
     }
     // A paused enrolment cannot advance, but it must still react to events and approvals.
     let waits = turn.enrolment(id).filter(|enrolment| must_rerun && turn.is_paused(enrolment));
-    let listens = waits.and_then(|enrolment| journey.find(&enrolment.position.step)).map(|(_, step)| &step.kind);
-    if matches!(listens, Some(StepKind::WaitFor(_) | StepKind::Approval(_) | StepKind::Recommend(_))) {
+    let paused_step = waits.and_then(|enrolment| journey.find(&enrolment.position.step)).map(|(_, step)| &step.kind);
+    if matches!(paused_step, Some(StepKind::WaitFor(_) | StepKind::Approval(_) | StepKind::Recommend(_))) {
         steps::run(turn, id);
     }
 }

@@ -97,8 +97,8 @@ pub(super) fn join_split(
     let chance = match counted {
         Some(VariantAllocation { adapted: Some((_, chance)), .. }) => *chance,
         Some(counted) => split_of(counted.journey, variant)?.variants.iter().find(|it| it.id == variant.id)?.weight,
-        // Returning customers lack the variants that were stopped or removed, so the sizes of their arms cannot be
-        // checked.
+        // The probability is unknown for a returning customer, because those whose variant was stopped or removed are
+        // missing from the cohort.
         None => 0.0,
     };
     join(turn, entry, ArmAllocation { version: enrolment.version, cohort, arm: &variant.id, kind, chance })
@@ -121,37 +121,39 @@ pub(super) fn watch(turn: &mut Turn<'_>, signal: GoalSignal<'_>) {
 fn observe(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'_>) -> Option<Participant> {
     let library = turn.environment.library;
     let at = signal.occurred_at(turn);
-    let is_first = at <= participant.until;
+    let is_in_first_window = at <= participant.until;
     let continues = participant.continues(library, at);
-    if !(is_first || continues) || !signal.is_within(turn, participant.since, at.max(participant.until)) {
+    if !(is_in_first_window || continues) || !signal.is_within(turn, participant.since, at.max(participant.until)) {
         return None;
     }
     let pinned = || library.version(participant.version)?.journeys.get(&participant.journey);
     let journey = participant.running_journey(library, at).or_else(pinned)?;
-    let GoalConversion { amount: worth, .. } = participant.entries.iter().rev().find_map(|(key, context)| {
-        let view = EvaluationView { journey: Some(journey), context: context.as_ref(), ..EvaluationView::default() };
-        goals::converts(turn, GoalWatcher { view, enrolment: participant.enrolment, key: key.as_ref() }, signal)
-    })?;
+    let GoalConversion { amount: conversion_value, .. } =
+        participant.entries.iter().rev().find_map(|(key, context)| {
+            let view =
+                EvaluationView { journey: Some(journey), context: context.as_ref(), ..EvaluationView::default() };
+            goals::converts(turn, GoalWatcher { view, enrolment: participant.enrolment, key: key.as_ref() }, signal)
+        })?;
     let mut next = participant.clone();
     let mut count =
         |horizon, statistic, amount| turn.output.counted.extend(participant.facts(horizon, at, statistic, amount));
-    if is_first && !participant.converted && !signal.is_refund() {
+    if is_in_first_window && !participant.converted && !signal.is_refund() {
         count(ObservationHorizon::FirstWindow, ParticipantStat::Converted, CounterValue::from_count(1));
         next.converted = true;
     }
-    let Some(worth) = worth else { return Some(next) };
-    let first = is_first.then_some((ObservationHorizon::FirstWindow, &mut next.value));
+    let Some(conversion_value) = conversion_value else { return Some(next) };
+    let first = is_in_first_window.then_some((ObservationHorizon::FirstWindow, &mut next.value));
     for (horizon, total) in
         first.into_iter().chain(next.total.as_mut().map(|total| (ObservationHorizon::Continuous, total)))
     {
         if !signal.is_refund() {
             count(
                 horizon,
-                if worth.is_ok() { ParticipantStat::Valued } else { ParticipantStat::Unvalued },
+                if conversion_value.is_ok() { ParticipantStat::Valued } else { ParticipantStat::Unvalued },
                 CounterValue::from_count(1),
             );
         }
-        let after = signal.add_to_total(*total, worth.unwrap_or_default());
+        let after = signal.add_to_total(*total, conversion_value.unwrap_or_default());
         ParticipantStat::deltas_for_change(*total, after)
             .for_each(|(statistic, amount)| count(horizon, statistic, amount));
         *total = after;
@@ -212,12 +214,12 @@ fn reenter(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, design: u64) -> bool
             CounterValue::from_count(1),
         ));
     }
-    if let Some(read) = goal_inputs(turn, entry).filter(|read| !participant.entries.contains(read)) {
+    if let Some(inputs) = goal_inputs(turn, entry).filter(|inputs| !participant.entries.contains(inputs)) {
         let entries = &mut experiments_mut(turn).participants[index].entries;
         if entries.len() == Participant::ENTRIES_MAX {
             entries.remove(0);
         }
-        entries.push(read);
+        entries.push(inputs);
     }
     true
 }
@@ -231,7 +233,8 @@ fn goal_inputs(turn: &Turn<'_>, entry: ExperimentEntry<'_>) -> Option<(Option<Co
     has_room.then(|| (entry.key.filter(|_| goal.matches_key()).cloned(), context.cloned()))
 }
 
-/// A customer who has kept a variant is compared with those who got theirs under the same weights.
+/// Returns the cohort of a customer who has kept an earlier variant. They are compared with those who got theirs under
+/// the same weights.
 fn original_cohort(
     turn: &Turn<'_>,
     journey: &Journey,

@@ -69,10 +69,10 @@ pub(crate) fn advance_migrated(turn: &mut Turn<'_>, moved: &[EnrolmentId]) {
 /// Runs a pass for each internal input, up to the limit.
 fn drain_internal_inputs(turn: &mut Turn<'_>) {
     for _ in 0..INTERNAL_INPUTS_MAX {
-        let Some(inner) = next_internal_input(turn) else {
+        let Some(stimulus) = next_internal_input(turn) else {
             return;
         };
-        pass(turn, inner);
+        pass(turn, stimulus);
     }
     segments::update(turn);
     if !turn.internal_inputs.is_empty() || !turn.changed_facts.is_empty() {
@@ -99,7 +99,7 @@ fn next_internal_input(turn: &mut Turn<'_>) -> Option<Stimulus> {
 }
 
 /// Runs one pass. Segments must be up to date.
-#[expect(clippy::needless_pass_by_value, reason = "an input is used up")]
+#[expect(clippy::needless_pass_by_value, reason = "each stimulus is consumed by one pass")]
 fn pass(turn: &mut Turn<'_>, stimulus: Stimulus) {
     let changed_facts = turn.changed_facts.take();
     if changed_facts.affects_local_times() {

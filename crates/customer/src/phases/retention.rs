@@ -68,34 +68,34 @@ impl ExpiredRows {
 /// itself is trimmed only when the decision is committed.
 pub(crate) fn apply(turn: &mut Turn<'_>) -> ExpiredRows {
     let settings = turn.environment.settings;
-    let is_visit = is_sweep(turn);
-    let marked = add_marks(turn, is_visit);
+    let is_sweep = is_sweep_only(turn);
+    let marked = add_marks(turn, is_sweep);
     let mut affects_rules = false;
     let mut sends = Vec::new();
     let handed_over = seal::expire_state(turn);
     let history = newest_mark(turn, ago(turn.at, seal::history_retention(turn)));
     let records = newest_mark(turn, ago(turn.at, settings.records_retention));
     seal::expire_claim(turn);
-    if marked || is_visit {
+    if marked || is_sweep {
         // Drop the marks that neither retention period needs any more.
-        let of = |mark: Option<RetentionMark>| mark.map_or(Timestamp::MIN, |mark| mark.at);
-        let oldest_needed = of(history).min(of(records));
+        let time_of = |mark: Option<RetentionMark>| mark.map_or(Timestamp::MIN, |mark| mark.at);
+        let oldest_needed = time_of(history).min(time_of(records));
         // The oldest remaining mark is from before the previous cut-off, so older sends have already expired.
-        let expired_until = of(turn.state.marks.marks.front().copied());
+        let expired_until = time_of(turn.state.marks.marks.front().copied());
         Arc::make_mut(&mut turn.state.marks).marks.retain(|mark| mark.at >= oldest_needed);
-        let known = turn.state.ledger.sends().len();
+        let count_before = turn.state.ledger.sends().len();
         sends = expire_sends(turn, expired_until);
-        affects_rules = turn.state.ledger.sends().len() < known;
+        affects_rules = turn.state.ledger.sends().len() < count_before;
     }
     if turn.state.ledger.sends().ended().len() > SendLedger::ENDED_MAX {
         let enrolments = Arc::clone(&turn.state.enrolments);
         let is_awaited = |send: &OutboundMessage| is_newest_visit(&enrolments, send);
-        // Nothing counts the surplus sends, so removing them is not a changed fact.
-        let changed_facts = turn.changed_facts.sends;
+        // Nothing counts the surplus sends, so removing them must not cause rules to be evaluated again.
+        let sends_changed = turn.changed_facts.sends;
         sends.extend(turn.govern(|ledger, policy_context, _| {
             baton_governance::evict_surplus_sends(ledger, policy_context, is_awaited)
         }));
-        turn.changed_facts.sends = changed_facts;
+        turn.changed_facts.sends = sends_changed;
     }
     // Only removal by age re-evaluates all rules. A full history loses an event with nearly every new one, so rules
     // about other event names see that only at the next publish.
@@ -103,7 +103,7 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> ExpiredRows {
     turn.changed_facts.all |= affects_rules;
     // The inputs of earlier sweeps are removed together with the last other input.
     let is_last =
-        |mark: &RetentionMark| is_visit && turn.state.marks.are_closed() && turn.state.marks.marks.back() == Some(mark);
+        |mark: &RetentionMark| is_sweep && turn.state.marks.are_closed() && turn.state.marks.marks.back() == Some(mark);
     let history = history.map(|mark| if is_last(&mark) { turn.input } else { mark.input });
     let history_end = history.max(turn.log.overflow()).map_or(0, |number| number.0);
     let head = &mut turn.state.head;
@@ -111,13 +111,13 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> ExpiredRows {
     let records = oldest(head.first_record, records.map_or(0, |mark| mark.record));
     head.first_input = InputNumber(history.end);
     head.first_record = records.end;
-    let repeats_since = ago(turn.at, settings.dedup_retention);
+    let dedup_since = ago(turn.at, settings.dedup_retention);
     let new_dedup_entries = if history.is_empty() {
         Vec::new()
     } else {
-        turn.log.dedup_entries_before(InputNumber(history.end), repeats_since)
+        turn.log.dedup_entries_before(InputNumber(history.end), dedup_since)
     };
-    let dedup_entries = turn.log.dedup_index.surplus(repeats_since, DEDUP_ENTRIES_REMOVED_MAX);
+    let dedup_entries = turn.log.dedup_index.surplus(dedup_since, DEDUP_ENTRIES_REMOVED_MAX);
     sends.extend(handed_over);
     ExpiredRows { history, records, sends, dedup_entries, new_dedup_entries, affects_rules }
 }
@@ -152,7 +152,7 @@ pub(super) fn next_sweep(turn: &Turn<'_>, removed: &ExpiredRows) -> Option<Times
 }
 
 /// Whether the retention timer is all that happened in this decision.
-fn is_sweep(turn: &Turn<'_>) -> bool {
+fn is_sweep_only(turn: &Turn<'_>) -> bool {
     matches!(turn.output.rows.as_slice(), [row] if matches!(row.input, HistoryInput::Timer { timer: TimerKey::Retention, .. }))
         && turn.output.records.is_empty()
 }
@@ -167,6 +167,7 @@ fn add_marks(turn: &mut Turn<'_>, is_sweep: bool) -> bool {
         _ if turn.state.marks.are_closed() && closes => return false,
         _ if turn.state.marks.are_closed() => [Some(turn.at), None],
         Some(due) if turn.at < due => return false,
+        // Two equal marks mean that the marks are closed.
         Some(due) if closes => [Some(due), Some(due)],
         _ => [due.filter(|due| *due < turn.at), Some(turn.at)],
     };
@@ -198,15 +199,15 @@ fn expire_sends(turn: &mut Turn<'_>, expired_until: Timestamp) -> Vec<SendId> {
     let before = ago(turn.at, turn.environment.settings.history_retention);
     let needed_since = ago(turn.at, SEND_STATE_RETENTION_MIN);
     let enrolments = Arc::clone(&turn.state.enrolments);
-    let changed_facts = turn.changed_facts.sends;
+    let sends_changed = turn.changed_facts.sends;
     let is_needed = |send: &OutboundMessage| {
         send.counted_at().unwrap_or(send.decided_at) >= needed_since || is_newest_visit(&enrolments, send)
     };
     let expired = turn.govern(|ledger, policy_context, _| {
         baton_governance::expire_old_sends(ledger, policy_context, expired_until..before, is_needed)
     });
-    // No rule reads the inbox, and the caller knows whether sends were removed.
-    turn.changed_facts.sends = changed_facts;
+    // Undo the change flag: no rule reads the contents that expired, and the caller detects removed sends itself.
+    turn.changed_facts.sends = sends_changed;
     expired
 }
 

@@ -8,7 +8,7 @@ use baton_model::text_id::CorrelationKey;
 use baton_model::value::Value;
 use baton_stats::UnvaluedReason;
 
-use super::goals::worth;
+use super::goals::goal_value;
 use super::patterns::as_key;
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
@@ -34,7 +34,7 @@ pub(super) fn order_value(
     {
         return None;
     }
-    let Some(amount) = worth(turn.value(&revenue.value, view).as_ref()) else {
+    let Some(amount) = goal_value(turn.value(&revenue.value, view).as_ref()) else {
         return Some(Err(UnvaluedReason::MissingValue));
     };
     let currency = match &revenue.order_currency {
@@ -48,7 +48,7 @@ pub(super) fn order_value(
     // A new rate also applies to the enrolments of earlier versions.
     let rates = &turn.current.revenue.as_deref().filter(|it| it.currency == revenue.currency).unwrap_or(revenue).rates;
     let rate = currency.and_then(|code| rates.get(&code.as_str()?.trim().to_ascii_uppercase()));
-    Some(rate.and_then(|rate| worth(Some(&Value::Double(amount * rate)))).ok_or(UnvaluedReason::UnknownCurrency))
+    Some(rate.and_then(|rate| goal_value(Some(&Value::Double(amount * rate)))).ok_or(UnvaluedReason::UnknownCurrency))
 }
 
 /// The order that is refunded now that this event is known, and which share of it. The event is a refund, or an order
@@ -57,12 +57,12 @@ pub(super) fn find_refund(turn: &mut Turn<'_>, event: &StoredEvent) -> Option<(A
     let revenue = turn.current.revenue.clone()?;
     let refund = revenue.refund.as_ref()?;
     let is_refund = event.name == refund.event;
-    let is_overtaken = || {
+    let is_late_order = || {
         event.name == revenue.orders.name
             && refund.key.is_some()
             && turn.log.any_later(event.occurred_at, |it| it.name == refund.event)
     };
-    if !is_refund && !is_overtaken() {
+    if !is_refund && !is_late_order() {
         return None;
     }
     let key = key_of(turn, refund, event);
@@ -77,10 +77,10 @@ pub(super) fn find_refund(turn: &mut Turn<'_>, event: &StoredEvent) -> Option<(A
     });
     let index = related.iter().rposition(|it| order_value(turn, &revenue, it).is_some())?;
     let order = &related[index];
-    let amount = worth(turn.value(&revenue.value, view(order)).as_ref()).filter(|amount| *amount > 0.0)?;
+    let amount = goal_value(turn.value(&revenue.value, view(order)).as_ref()).filter(|amount| *amount > 0.0)?;
     let mut share_of = |event: &StoredEvent| {
         let value = refund.value.as_ref().and_then(|value| turn.value(value, view(event)));
-        worth(value.as_ref()).map_or(1.0, |refunded| refunded.abs() / amount)
+        goal_value(value.as_ref()).map_or(1.0, |refunded| refunded.abs() / amount)
     };
     let others = related[if key.is_some() { 0 } else { index }..]
         .iter()
@@ -88,7 +88,7 @@ pub(super) fn find_refund(turn: &mut Turn<'_>, event: &StoredEvent) -> Option<(A
     let earlier = others.map(|it| share_of(it)).sum::<f64>().min(1.0);
     let share = if is_refund { share_of(event).min(1.0 - earlier) } else { earlier };
     let lacks_value = is_refund
-        && refund.value.as_ref().is_some_and(|value| worth(turn.value(value, view(event)).as_ref()).is_none());
+        && refund.value.as_ref().is_some_and(|value| goal_value(turn.value(value, view(event)).as_ref()).is_none());
     (share > 0.0).then(|| (Arc::clone(order), RefundShare { share, lacks_value }))
 }
 

@@ -49,10 +49,10 @@ fn is_runnable(turn: &Turn<'_>, id: EnrolmentId) -> bool {
 /// without sends, because governance tracks when suppression rules start and stop applying.
 fn govern(turn: &mut Turn<'_>) -> bool {
     let intents = std::mem::take(&mut turn.intents);
-    let RoundResult { decisions: decided, triggered_trials: tried } = turn
+    let RoundResult { decisions, triggered_trials } = turn
         .govern(|ledger, policy_context, budget| baton_governance::decide(&intents, ledger, policy_context, budget));
-    turn.record_send_decisions(decided);
-    for policy in &tried {
+    turn.record_send_decisions(decisions);
+    for policy in &triggered_trials {
         experiments::join_trial(turn, policy);
     }
     !intents.is_empty() || turn.changed_facts.sends

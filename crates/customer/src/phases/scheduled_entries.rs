@@ -30,8 +30,8 @@ use crate::stimulus::Stimulus;
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 
-/// A customer who adopts a schedule more than this after its time does not enter. Customers outside its audience may
-/// adopt it only years later, when they match an edited segment.
+/// A customer who adopts a schedule (moves to the version that has it) more than this long after its time does not
+/// enter. Customers outside its audience may adopt it only years later, when they match an edited segment.
 const LATE_MAX: SignedDuration = SignedDuration::from_hours(24);
 
 /// For each journey, the next entry and the local time up to which its schedule is served.
@@ -97,7 +97,8 @@ pub(crate) fn adopt(turn: &mut Turn<'_>, before: Option<&Arc<Definitions>>) {
             (None, _) if journey.entry.schedule.is_some() => {
                 let from = counts_from(turn, journey, before);
                 scheduled.reschedule(turn, journey, stored_due, from);
-                // A shorter spread can move a customer's time into the past, which must not drop them.
+                // A broadcast spreads its entries over a period. Shortening that can move a customer's time into the
+                // past, which must not drop them.
                 if stored_due.is_some() && has_same_start(turn, journey, before) {
                     let due = next_occurrence(turn, journey, DateTime::MIN, Timestamp::MIN);
                     scheduled.set_due(
@@ -132,8 +133,9 @@ fn counts_from(turn: &Turn<'_>, journey: &Journey, before: Option<&Arc<Definitio
 /// Whether the customer is in the audience only because its segments were edited after the journey was published.
 fn has_joined_by_edit(turn: &Turn<'_>, journey: &Journey) -> bool {
     let library = turn.environment.library;
-    let was_meant = |id: &SegmentId| {
-        let digest = |set: &Arc<Definitions>| set.segments.iter().find(|it| it.id == *id).map(|it| it.digest);
+    let was_in_audience = |id: &SegmentId| {
+        let digest =
+            |definitions: &Arc<Definitions>| definitions.segments.iter().find(|it| it.id == *id).map(|it| it.digest);
         let at_publish = || library.version(library.last_changed(&journey.id, turn.current.version)).and_then(digest);
         turn.state
             .segments
@@ -142,14 +144,14 @@ fn has_joined_by_edit(turn: &Turn<'_>, journey: &Journey) -> bool {
             .is_some_and(|since| *since < turn.at || at_publish() == digest(&turn.current))
     };
     let required = journey.entry.schedule.as_ref().and_then(|schedule| schedule.candidates.segments.as_ref());
-    required.is_some_and(|segments| !segments.iter().any(was_meant))
+    required.is_some_and(|segments| !segments.iter().any(was_in_audience))
 }
 
 /// Whether a broadcast begins when it did under the documents `before`.
 fn has_same_start(turn: &Turn<'_>, journey: &Journey, before: Option<&Arc<Definitions>>) -> bool {
-    let start = |set: &Arc<Definitions>| {
-        set.scheduled_at(&journey.id)?;
-        Some(set.broadcast_period(set.journeys.get(&journey.id)?, &turn.zone_for(journey), turn.at)?.0)
+    let start = |definitions: &Arc<Definitions>| {
+        definitions.scheduled_at(&journey.id)?;
+        Some(definitions.broadcast_period(definitions.journeys.get(&journey.id)?, &turn.zone_for(journey), turn.at)?.0)
     };
     before.and_then(start).is_some_and(|earlier| start(&turn.current) == Some(earlier))
 }
@@ -219,7 +221,7 @@ pub(crate) fn upcoming(turn: &mut Turn<'_>, journey: &Journey) -> Option<Timesta
     stored_due.or_else(|| next_occurrence(turn, journey, served_until(turn, journey, turn.at), turn.at))
 }
 
-/// The next time of the calendar, if the customer is a candidate.
+/// Returns the schedule's next occurrence, if the customer is a candidate.
 fn next_as_candidate(turn: &mut Turn<'_>, journey: &Journey, served: DateTime, after: Timestamp) -> Option<Timestamp> {
     // The test that fails more cheaply comes first: most single dates have passed, and a recurrence is expensive to
     // compute.
@@ -286,8 +288,8 @@ pub(crate) fn take_due(turn: &mut Turn<'_>) -> Vec<Arc<Journey>> {
 fn enter_if_eligible(turn: &mut Turn<'_>, journey: &Arc<Journey>) {
     let number = turn.state.head.next_input;
     let event = if let EntryTrigger::Segment { segment, .. } = &journey.entry.on {
-        let came_since = turn.state.enrolments.runs.contains_journey(&journey.id);
-        let is_eligible = !came_since && turn.state.segments.members.contains_key(segment);
+        let has_entered = turn.state.enrolments.runs.contains_journey(&journey.id);
+        let is_eligible = !has_entered && turn.state.segments.members.contains_key(segment);
         is_eligible.then(|| emit::segment_changed(segment, true, number))
     } else {
         let audience = journey.entry.schedule.as_ref().and_then(|schedule| schedule.audience.as_ref());

@@ -53,9 +53,9 @@ pub(crate) struct Transition {
 }
 
 impl Transition {
-    /// Creates a transition to `target` along the edge labelled `by`.
-    pub fn to(target: StepTarget, by: impl Into<String>, base: Timestamp) -> Self {
-        Self { target, edge: by.into(), base, checks: Vec::new() }
+    /// Creates a transition to `target` along the edge labelled `edge`.
+    pub fn to(target: StepTarget, edge: impl Into<String>, base: Timestamp) -> Self {
+        Self { target, edge: edge.into(), base, checks: Vec::new() }
     }
 
     /// Adds a check that explains the transition.
@@ -68,12 +68,12 @@ impl Transition {
 /// Carries out the stored transitions of enrolments that are no longer paused, earliest first.
 pub(crate) fn resume_paused(turn: &mut Turn<'_>) {
     let live = turn.state.enrolments.live.values();
-    let mut held: Vec<(Timestamp, EnrolmentId)> = live
+    let mut resumable: Vec<(Timestamp, EnrolmentId)> = live
         .filter(|enrolment| !turn.is_paused(enrolment))
         .filter_map(|enrolment| enrolment.paused_departure.as_ref().map(|departure| (departure.base, enrolment.id)))
         .collect();
-    held.sort_unstable();
-    for (_, id) in held {
+    resumable.sort_unstable();
+    for (_, id) in resumable {
         let departure = turn.enrolment_mut(id).and_then(|enrolment| enrolment.paused_departure.take());
         let journey = turn.enrolment(id).and_then(|enrolment| turn.journey_of(enrolment));
         if let (Some(departure), Some(journey)) = (departure, journey) {

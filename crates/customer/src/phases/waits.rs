@@ -39,36 +39,36 @@ fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, changed_fact
         return steps::mark_faulted(turn, id, "the step does not exist in the enrolment's version");
     };
     let step_visit = StepVisit { id, journey: &journey, step, position: &position };
-    let due = stimulus.is_timer(TimerKey::Step(id));
-    let clocks = changed_facts.affects_local_times();
+    let is_due = stimulus.is_timer(TimerKey::Step(id));
+    let zone_may_differ = changed_facts.affects_local_times();
     let outcome = match (&position.waiting, &step.kind) {
         // Another enrolment may have used the capacity that has become free.
-        (WaitState::Until { .. }, StepKind::Throttle(throttle)) if due => {
+        (WaitState::Until { .. }, StepKind::Throttle(throttle)) if is_due => {
             Some(throttle::enter(turn, step_visit, throttle))
         }
-        (WaitState::Until { deadline }, _) if due => {
+        (WaitState::Until { deadline }, _) if is_due => {
             Some(StepOutcome::Advance(elapsed(step_visit, "elapsed", *deadline)))
         }
         (WaitState::Until { .. }, StepKind::Delay(delay)) => delay::reschedule(turn, step_visit, delay, changed_facts),
-        (WaitState::Until { .. }, StepKind::TimeWindow(window)) if clocks => {
+        (WaitState::Until { .. }, StepKind::TimeWindow(window)) if zone_may_differ => {
             time_window::on_zone_change(turn, step_visit, window)
         }
-        (WaitState::Until { .. }, StepKind::Digest(digest)) if clocks => {
+        (WaitState::Until { .. }, StepKind::Digest(digest)) if zone_may_differ => {
             digest::on_zone_change(turn, step_visit, digest)
         }
-        (WaitState::Approval { deadline: Some(deadline), .. }, StepKind::Approval(approval)) if due => {
+        (WaitState::Approval { deadline: Some(deadline), .. }, StepKind::Approval(approval)) if is_due => {
             Some(approval::timed_out(step_visit, approval, *deadline))
         }
-        (WaitState::Approval { deadline: Some(deadline), .. }, StepKind::Recommend(recommend)) if due => {
+        (WaitState::Approval { deadline: Some(deadline), .. }, StepKind::Recommend(recommend)) if is_due => {
             Some(recommend::timed_out(turn, step_visit, recommend, *deadline))
         }
-        (WaitState::Sends { deadline: Some(deadline) }, StepKind::Call(call)) if due => {
+        (WaitState::Sends { deadline: Some(deadline) }, StepKind::Call(call)) if is_due => {
             Some(call::timed_out(turn, step_visit, call, *deadline))
         }
-        (WaitState::Sends { deadline: Some(deadline) }, _) if due => {
+        (WaitState::Sends { deadline: Some(deadline) }, _) if is_due => {
             Some(StepOutcome::Advance(elapsed(step_visit, "timeout", *deadline)))
         }
-        (WaitState::Retry { .. }, _) if due => {
+        (WaitState::Retry { .. }, _) if is_due => {
             steps::retry_step(turn, id);
             None
         }

@@ -24,7 +24,8 @@ pub(crate) const UNREGISTERED: &str = "unregistered";
 /// only an old event could bring one back.
 const BARRED_MAX: usize = 20;
 
-/// Moves suppressions and labels sends, for each channel whose address differs between `before` and `after`.
+/// Moves suppressions and records the old address on sends, for each channel whose address differs between `before` and
+/// `after`.
 pub(super) fn apply_changes(before: &Profile, after: &mut Profile, ledger: &mut Arc<SendLedger>, taxonomy: &Taxonomy) {
     for channel in taxonomy.channels.values() {
         if channel.address(before) == channel.address(after) {
@@ -55,13 +56,13 @@ pub(super) fn apply_changes(before: &Profile, after: &mut Profile, ledger: &mut 
 /// Remembers the addresses that `before` has and `after` does not.
 pub(crate) fn remember_former(before: &Profile, after: &mut Profile, taxonomy: &Taxonomy, until: Timestamp) {
     for channel in taxonomy.address_channels() {
-        let of = |profile: &Profile| {
+        let former_address_in = |profile: &Profile| {
             let address = channel.address(profile)?.into_owned();
             let traits = if channel.kind == ChannelKind::Sms { profile.country_traits() } else { Fields::new() };
             Some(FormerAddress { kind: channel.kind, address, country: stated_country(&traits).to_owned(), until })
         };
-        let Some(old) = of(before) else { continue };
-        if of(after).is_none_or(|new| !new.is_same(&old)) {
+        let Some(old) = former_address_in(before) else { continue };
+        if former_address_in(after).is_none_or(|new| !new.is_same(&old)) {
             after.add_former_address(old);
         }
     }
@@ -88,11 +89,11 @@ pub(crate) fn address_hash(channel: &Channel, profile: &Profile) -> Option<Addre
 /// Bars an address that the customer does not currently have, unless it has a newer entry.
 pub(crate) fn bar(profile: &mut Profile, barred: BlockedAddress) {
     let all = &mut profile.barred;
-    let is_it = |known: &BlockedAddress| (&known.channel, known.address) == (&barred.channel, barred.address);
-    if all.iter().any(|known| is_it(known) && barred.stated.at < known.stated.at) {
+    let is_same_address = |known: &BlockedAddress| (&known.channel, known.address) == (&barred.channel, barred.address);
+    if all.iter().any(|known| is_same_address(known) && barred.stated.at < known.stated.at) {
         return;
     }
-    all.retain(|known| !is_it(known));
+    all.retain(|known| !is_same_address(known));
     if all.len() == BARRED_MAX {
         let token = all.iter().position(|known| known.stated.value == UNREGISTERED);
         all.remove(token.unwrap_or(0));

@@ -17,10 +17,10 @@ use super::addresses::{UNREGISTERED, bar};
 use crate::unsigned::is_unsigned;
 
 /// The event that removes a device.
-pub const REMOVED: &str = "Device Removed";
+pub const DEVICE_REMOVED: &str = "Device Removed";
 
 /// The same event under the name that Customer.io gives it.
-pub(crate) const DELETED: &str = "Device Deleted";
+pub(crate) const DEVICE_DELETED: &str = "Device Deleted";
 
 /// The field of an event's context.
 pub(crate) const FIELD: &str = "device";
@@ -30,7 +30,7 @@ pub(crate) const FIELD: &str = "device";
 const DEVICES_MAX: usize = 20;
 
 /// The push token that an event registers for its customer. `None` for an event that removes a device, and for an
-/// unsigned event.
+/// unsigned event (one from a browser that anyone could have sent).
 pub fn registered_device(event: &Event) -> Option<String> {
     registration(event).map(|(token, _)| token)
 }
@@ -42,11 +42,11 @@ pub fn token_in(context: &EncodedFields) -> Option<String> {
 
 /// Whether the event is one that removes a device.
 pub(crate) fn is_removal(event: &Event) -> bool {
-    event.kind == EventKind::Track && [REMOVED, DELETED].contains(&event.name.as_str())
+    event.kind == EventKind::Track && [DEVICE_REMOVED, DEVICE_DELETED].contains(&event.name.as_str())
 }
 
-/// The token that a removal names. Properties come first, because a library adds the sending device to the context of
-/// every call.
+/// The token that a removal names. Properties come first, because client libraries add the sending device to the
+/// context of every call.
 pub(crate) fn removed_token(event: &Event) -> Option<String> {
     let properties = Value::Map(event.properties.to_fields());
     let candidates = [event.properties.get(FIELD), Some(properties), event.context.get(FIELD)];
@@ -74,8 +74,8 @@ pub(super) fn apply(profile: &mut Profile, event: &Event, at: Timestamp) {
     } else if is_removal(event)
         && !is_unsigned(event)
         && let Some(token) = removed_token(event)
-        // When a customer registers a token, a removal with the same time goes to its previous owner. That may be an id
-        // that was merged into this customer.
+        // When a customer registers a token, a removal with the same time goes to its previous owner. If that owner was
+        // merged into this customer, the removal arrives here, and must not undo the registration.
         && (merged_from(&event.context).is_none() || profile.devices.get(token.as_str()).is_none_or(|it| it.seen_at != at))
     {
         remove(profile, &token, at);
@@ -98,22 +98,23 @@ fn remove(profile: &mut Profile, token: &str, at: Timestamp) {
     }
     profile.devices.remove(token);
     // The channel id is a placeholder: registrations look for a barred token under any channel.
-    let channel = ChannelId::new(FIELD).expect("it is a valid id");
-    let stated = StatedFact::new(UNREGISTERED.to_owned(), at, REMOVED);
+    let channel = ChannelId::new(FIELD).expect("`device` is a valid channel id");
+    let stated = StatedFact::new(UNREGISTERED.to_owned(), at, DEVICE_REMOVED);
     bar(profile, BlockedAddress { channel, address: AddressHash::new(token), stated });
 }
 
 /// Adds a device, unless it was removed later.
 pub(crate) fn register(profile: &mut Profile, token: &str, kind: String, seen_at: Timestamp) {
     let hash = AddressHash::new(token);
-    let gone = |barred: &BlockedAddress| barred.address == hash && barred.stated.value == UNREGISTERED;
+    let is_unregistered = |barred: &BlockedAddress| barred.address == hash && barred.stated.value == UNREGISTERED;
     // Events of one instant, such as a logout and a login in one batch, count in the order in which they arrive.
-    let is_newer = |ended: &StatedFact<String>| seen_at < ended.at || (seen_at == ended.at && ended.source != REMOVED);
-    if profile.barred.iter().any(|barred| gone(barred) && is_newer(&barred.stated)) {
+    let is_newer =
+        |ended: &StatedFact<String>| seen_at < ended.at || (seen_at == ended.at && ended.source != DEVICE_REMOVED);
+    if profile.barred.iter().any(|barred| is_unregistered(barred) && is_newer(&barred.stated)) {
         return;
     }
     // A later registration makes the token valid again.
-    profile.barred.retain(|barred| !gone(barred));
+    profile.barred.retain(|barred| !is_unregistered(barred));
     let known = profile.devices.get(token);
     if known.is_none_or(|known| known.seen_at < seen_at) {
         profile.devices.insert(token.to_owned(), Device { kind, seen_at });

@@ -12,6 +12,7 @@ pub(super) fn reduce(profile: &mut Profile) {
     profile.subscriptions.iter_mut().for_each(|(_, stated)| forget_authority(stated));
 }
 
+/// Drops the stored basis of a consent or subscription, which decides whether it can reverse an opt-out.
 fn forget_authority<T>(stated: &mut StatedFact<T>) {
     if stated.authority == StatementBasis::Undated {
         // Older nodes compare only times, and every opt-out is newer than this.

@@ -32,25 +32,27 @@ fn event(kind: EventKind, name: &str, properties: &str, context: &str, traits: &
 }
 
 /// Returns the fixed time at which the test events occur and are received.
-fn moment() -> EventTimes {
+fn event_times() -> EventTimes {
     let at: Timestamp = "2024-06-15T12:00:00Z".parse().unwrap();
     EventTimes { received_at: at, occurred_at: at }
 }
 
 fn track(profile: &mut Profile, name: &str, properties: &str) -> Result<(), EventRejection> {
     let event = event(EventKind::Track, name, properties, "{}", "{}");
-    after_event(profile, &event, moment(), &EventLog::default())
+    after_event(profile, &event, event_times(), &EventLog::default())
         .map(|changed| *profile = changed.unwrap_or_else(|| profile.clone()))
 }
 
 fn identify(profile: &mut Profile, traits: &str) {
     let event = event(EventKind::Identify, "identify", "{}", "{}", traits);
-    *profile = after_event(profile, &event, moment(), &EventLog::default()).unwrap().unwrap_or_else(|| profile.clone());
+    *profile =
+        after_event(profile, &event, event_times(), &EventLog::default()).unwrap().unwrap_or_else(|| profile.clone());
 }
 
 fn track_with_context(profile: &mut Profile, context: &str) {
     let event = event(EventKind::Track, "Seen", "{}", context, "{}");
-    *profile = after_event(profile, &event, moment(), &EventLog::default()).unwrap().unwrap_or_else(|| profile.clone());
+    *profile =
+        after_event(profile, &event, event_times(), &EventLog::default()).unwrap().unwrap_or_else(|| profile.clone());
 }
 
 #[test]
@@ -66,9 +68,9 @@ fn group_traits_are_nested_under_the_group_trait() {
     let mut profile = Profile::default();
     identify(&mut profile, r#"{"plan": "free"}"#);
     let event = event(EventKind::Group, "group", r#"{"group_id": "g1"}"#, "{}", r#"{"plan": "pro"}"#);
-    let profile = after_event(&profile, &event, moment(), &EventLog::default()).unwrap().unwrap();
+    let profile = after_event(&profile, &event, event_times(), &EventLog::default()).unwrap().unwrap();
     assert_eq!(profile.traits, fields(r#"{"plan": "free", "group": {"id": "g1", "plan": "pro"}}"#));
-    assert_eq!(after_event(&profile, &event, moment(), &EventLog::default()), Ok(None), "it says nothing new");
+    assert_eq!(after_event(&profile, &event, event_times(), &EventLog::default()), Ok(None), "a repeat is a no-op");
 }
 
 #[test]
@@ -76,7 +78,7 @@ fn repeating_a_trait_changes_nothing() {
     let mut profile = Profile::default();
     identify(&mut profile, r#"{"plan": "free"}"#);
     let again = event(EventKind::Identify, "identify", "{}", "{}", r#"{"plan": "free"}"#);
-    assert_eq!(after_event(&profile, &again, moment(), &EventLog::default()), Ok(None));
+    assert_eq!(after_event(&profile, &again, event_times(), &EventLog::default()), Ok(None));
 }
 
 #[test]
@@ -135,14 +137,14 @@ fn the_time_zone_trait_overrides_the_last_seen_time_zone() {
     assert_eq!(profile.zone_name(), Some("Europe/Prague"));
     profile.zone_changed_at = None;
     identify(&mut profile, r#"{"timezone": "Asia/Tokyo"}"#);
-    assert_eq!((profile.zone_name(), profile.zone_changed_at), (Some("Asia/Tokyo"), Some(moment().received_at)));
+    assert_eq!((profile.zone_name(), profile.zone_changed_at), (Some("Asia/Tokyo"), Some(event_times().received_at)));
 }
 
 #[test]
 fn devices_are_kept_by_token_and_bounded() {
     let mut profile = Profile::default();
     for number in 0..30 {
-        let at = moment().received_at + jiff::SignedDuration::from_secs(number);
+        let at = event_times().received_at + jiff::SignedDuration::from_secs(number);
         let context = format!(r#"{{"device": {{"token": "t{number}", "type": "ios"}}}}"#);
         let event = event(EventKind::Track, "Seen", "{}", &context, "{}");
         profile = after_event(&profile, &event, EventTimes { received_at: at, occurred_at: at }, &EventLog::default())
@@ -174,7 +176,7 @@ fn a_removed_device_stays_removed_until_it_is_registered_again() {
         (41, "Device Removed", "{}", "{}", 1),
         (42, "Device Deleted", BROWSER, "{}", 0),
     ] {
-        let at = moment().received_at + jiff::SignedDuration::from_secs(second);
+        let at = event_times().received_at + jiff::SignedDuration::from_secs(second);
         let event = event(EventKind::Track, name, properties, context, "{}");
         let changed =
             after_event(&profile, &event, EventTimes { received_at: at, occurred_at: at }, &EventLog::default())

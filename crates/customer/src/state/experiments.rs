@@ -1,5 +1,8 @@
 //! A customer's arms in experiments: hold-outs, trials of policies, and A/B tests. A *unit* is the customer or
 //! enrolment that gets an arm.
+//!
+//! An *arm* is one of the treatments that are compared. A *hold-out* keeps a share of customers out of a journey, and
+//! its two arms are called *sides*.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -147,8 +150,8 @@ impl<'a> TrialArm<'a> {
     }
 }
 
-/// The observation of one unit of an experiment. It is fixed when the unit gets its arm, so nothing that the arm does
-/// can change it.
+/// The observation of one unit of an experiment. Its goal and window are fixed when the unit gets its arm, so the
+/// treatment cannot change what is measured.
 #[derive(Debug, Clone, PartialEq)]
 pub struct UnitTrial {
     /// The documents whose goal and weights apply.

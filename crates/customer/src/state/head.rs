@@ -9,7 +9,7 @@ use jiff::Timestamp;
 pub struct CustomerHead {
     /// The instant of the newest decision; the next is never before it.
     pub at: Timestamp,
-    /// The documents of the newest decision.
+    /// The version of the published documents that the newest decision used.
     pub version: DefinitionsVersion,
     /// The number of the oldest stored input (history row). Equals `next_input` if there is none.
     pub first_input: InputNumber,
@@ -19,12 +19,12 @@ pub struct CustomerHead {
     pub first_record: u64,
     /// The number of the next decision record.
     pub next_record: u64,
-    /// The customer's last [activity](crate::Input::is_activity), if other decisions have followed it.
+    /// The customer's last [activity](crate::HistoryInput::is_activity), if other decisions have followed it.
     pub silent_since: Option<Timestamp>,
 }
 
 impl CustomerHead {
-    /// The customer's last activity. For a customer of an earlier format, it is their last decision in that format.
+    /// The customer's last activity. Earlier data formats did not store it, so their last decision stands in for it.
     pub fn last_active(&self) -> Timestamp {
         self.silent_since.unwrap_or(self.at)
     }

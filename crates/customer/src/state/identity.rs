@@ -87,8 +87,8 @@ pub struct AliasSeal {
     pub confirmed_at: Option<Timestamp>,
     /// The primary's claim.
     pub claim: MergeClaim,
-    /// The state that was handed over. It is kept as long as decision records are, because a backup may have read the
-    /// primary before the merge.
+    /// The state that was handed over. It is kept as long as decision records are, because a backup may have copied the
+    /// primary before the merge, which a restore must then repeat.
     pub state: Option<Arc<MergeHandover>>,
 }
 
@@ -113,7 +113,7 @@ impl CustomerIdentity {
     /// The most aliases of a customer. Some browsers get a new anonymous id every week.
     pub const ALIASES_MAX: usize = 1_000;
 
-    /// The most aliases that are not visitors. This also limits the length of a chain of aliases.
+    /// The most aliases that are not anonymous visitors. This also limits the length of a chain of aliases.
     pub const KNOWN_ALIASES_MAX: usize = 10;
 
     /// Whether that id was merged into this customer.

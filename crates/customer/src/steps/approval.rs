@@ -24,7 +24,8 @@ use crate::{Enrolment, WaitState};
 /// The most bytes of what a person is shown.
 const SHOWN_WEIGHT_MAX: usize = 8 * 1024;
 
-/// Marks the pause of a customer who was handed over. It is stored and compared, so it must not be reworded.
+/// Marks the pause of a customer who was handed over to a person by this step. It is stored and compared, so it must
+/// not be reworded.
 const PAUSE_REASON_PREFIX: &str = "handed over to ";
 
 /// Starts waiting for the response. Depending on the step, it also opens a conversation or pauses the customer.
@@ -80,9 +81,9 @@ fn pause_customer(turn: &mut Turn<'_>, journey: &Journey, approval: &ApprovalSte
 /// Ends a pause that this journey has set, unless another of its enrolments still needs it.
 pub(crate) fn release_pause(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey) {
     let pause = turn.state.profile.pause.as_ref();
-    let ours = pause
+    let is_set_by_journey = pause
         .is_some_and(|pause| pause.by.as_str() == journey.id.as_str() && pause.reason.starts_with(PAUSE_REASON_PREFIX));
-    let holds = |other: &Enrolment| {
+    let needs_pause = |other: &Enrolment| {
         // The other enrolment may run on another version.
         let pauses = turn.journey_of(other).is_some_and(|journey| {
             let step = journey.find(&other.position.step).map(|(_, step)| &step.kind);
@@ -93,7 +94,7 @@ pub(crate) fn release_pause(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Jour
             && matches!(other.position.waiting, WaitState::Approval { .. })
             && pauses
     };
-    if ours && !turn.state.enrolments.live.values().any(holds) {
+    if is_set_by_journey && !turn.state.enrolments.live.values().any(needs_pause) {
         set_pause(turn, None);
     }
 }
@@ -102,8 +103,8 @@ fn set_pause(turn: &mut Turn<'_>, pause: Option<SendingPause>) {
     let mut profile = Profile::clone(&turn.state.profile);
     let before = std::mem::replace(&mut profile.pause, pause);
     let held = profile.pause.is_some();
-    let of = before.or_else(|| profile.pause.clone());
-    let reason = of.map_or_else(String::new, |pause| format!("{}: {}", pause.by, pause.reason));
+    let changed_pause = before.or_else(|| profile.pause.clone());
+    let reason = changed_pause.map_or_else(String::new, |pause| format!("{}: {}", pause.by, pause.reason));
     let until = profile.pause.as_ref().and_then(|pause| pause.until);
     turn.state.set_profile(profile);
     turn.record(DecisionOutcome::Paused { held, reason }, Vec::new(), until);

@@ -2,7 +2,6 @@
 //! response.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
 use baton_governance::SendIntent;
 use baton_journey::journey::Journey;
@@ -12,6 +11,7 @@ use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{StepOutcome, StepVisit, apply_outcome, context, elapsed};
 use crate::phases::transitions::Transition;
@@ -21,6 +21,9 @@ use crate::{HttpCall, WaitState};
 
 /// The field of a response that has its HTTP status.
 const STATUS: &str = "status";
+
+/// All but the unreserved characters of RFC 3986. Escaping them keeps a parameter within one component of the URL.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Queues the call, and waits for the response or the timeout.
 pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, call: &CallStep) -> StepOutcome {
@@ -58,7 +61,7 @@ pub(crate) fn request(turn: &mut Turn<'_>, call: &CallStep, journey: &Journey, e
                     url.clear();
                     break;
                 };
-                escape(&value, &mut url);
+                url.extend(utf8_percent_encode(&value, ESCAPED));
             }
         }
     }
@@ -78,28 +81,17 @@ fn into_string(value: Value) -> String {
     if let Value::String(text) = value { text } else { value.to_string() }
 }
 
-/// Percent-encodes everything but letters, digits and `-._~` (RFC 3986), so that a value stays one component of the
-/// URL.
-fn escape(text: &str, url: &mut String) {
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            url.push(char::from(byte));
-        } else {
-            // Writing to a string cannot fail.
-            let _ = write!(url, "%{byte:02X}");
-        }
-    }
-}
-
 /// Stores the response in the context if the step has an `output`, and advances the enrolment that waits for it.
 pub(crate) fn on_response(turn: &mut Turn<'_>, send: SendId, response: &EncodedFields) {
     let Some(send) = turn.state.ledger.get(send) else { return };
-    let waits = |visit| visit == send.visit;
+    let is_same_visit = |visit| visit == send.visit;
     let enrolment = turn.enrolment(send.enrolment).filter(|enrolment| {
         let position = &enrolment.position;
-        position.step == send.kind.step && waits(position.visit) && matches!(position.waiting, WaitState::Sends { .. })
+        position.step == send.kind.step
+            && is_same_visit(position.visit)
+            && matches!(position.waiting, WaitState::Sends { .. })
     });
-    let Some((position, journey)) = enrolment.and_then(|one| Some((one.position.clone(), turn.journey_of(one)?)))
+    let Some((position, journey)) = enrolment.and_then(|live| Some((live.position.clone(), turn.journey_of(live)?)))
     else {
         return;
     };

@@ -38,12 +38,12 @@ pub(crate) fn reschedule(
     delay: &DelayStep,
     changed_facts: &ChangedFacts,
 ) -> Option<StepOutcome> {
-    let (concerned, from) = match &delay.deadline {
+    let (is_affected, from) = match &delay.deadline {
         DelayDeadline::LocalTime { .. } => (changed_facts.affects_local_times(), step_visit.position.base),
         DelayDeadline::At(date) => (may_have_moved(changed_facts, date), turn.due),
         DelayDeadline::For(_) | DelayDeadline::SinceEntry(_) | DelayDeadline::Random { .. } => return None,
     };
-    if !concerned {
+    if !is_affected {
         return None;
     }
     let deadline = deadline(turn, step_visit, delay, from);

@@ -42,8 +42,8 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Dig
     }
     let base = step_visit.position.base;
     let deadline = deadline(turn, step_visit, digest, base, base);
-    let gathered = Fields::from_iter([(KEY.to_owned(), Value::from(key.as_str()))]);
-    context::try_store(turn, step_visit.id, Fields::from_iter([(DIGEST_FIELD.to_owned(), Value::Map(gathered))]));
+    let digest_fields = Fields::from_iter([(KEY.to_owned(), Value::from(key.as_str()))]);
+    context::try_store(turn, step_visit.id, Fields::from_iter([(DIGEST_FIELD.to_owned(), Value::Map(digest_fields))]));
     add_item(turn, step_visit.id, item, digest);
     if is_past(deadline, base, turn.due) {
         return StepOutcome::Advance(super::elapsed(step_visit, "elapsed", deadline));
@@ -63,7 +63,7 @@ pub(crate) fn on_zone_change(turn: &Turn<'_>, step_visit: StepVisit<'_>, digest:
 
 /// Returns the enrolment that collects items for this key and recipient, and when it began.
 fn find_open_digest(turn: &Turn<'_>, step_visit: StepVisit<'_>, key: &str) -> Option<(EnrolmentId, Timestamp)> {
-    let gathers =
+    let has_key =
         |context: &EncodedFields| context.at([DIGEST_FIELD, KEY]).is_some_and(|known| known.as_str() == Some(key));
     let own = turn.provenance(step_visit.id);
     let has_same_recipient = |other: Provenance| {
@@ -77,10 +77,10 @@ fn find_open_digest(turn: &Turn<'_>, step_visit: StepVisit<'_>, key: &str) -> Op
     };
     let mut live = turn.state.enrolments.live.values();
     let collector = live.find(|other| {
-        let there = other.journey == step_visit.journey.id && other.position.step == step_visit.step.id;
-        there
+        let is_at_step = other.journey == step_visit.journey.id && other.position.step == step_visit.step.id;
+        is_at_step
             && matches!(other.position.waiting, WaitState::Until { .. })
-            && gathers(other.context())
+            && has_key(other.context())
             && has_same_recipient(other.provenance())
     })?;
     Some((collector.id, collector.position.base))
@@ -115,14 +115,14 @@ fn item(turn: &Turn<'_>, id: EnrolmentId) -> Value {
 /// Counts an item, and keeps it if there is room.
 fn add_item(turn: &mut Turn<'_>, collector: EnrolmentId, item: Value, digest: &DigestStep) {
     let Some(enrolment) = turn.enrolment(collector) else { return };
-    let Some(Value::Map(mut gathered)) = enrolment.context().get(DIGEST_FIELD) else { return };
-    let count = if let Some(Value::Int(count)) = gathered.get(COUNT) { *count } else { 0 };
-    gathered.insert(COUNT.to_owned(), Value::from(count + 1));
-    let mut items = match gathered.remove(ITEMS) {
+    let Some(Value::Map(mut digest_fields)) = enrolment.context().get(DIGEST_FIELD) else { return };
+    let count = if let Some(Value::Int(count)) = digest_fields.get(COUNT) { *count } else { 0 };
+    digest_fields.insert(COUNT.to_owned(), Value::from(count + 1));
+    let mut items = match digest_fields.remove(ITEMS) {
         Some(Value::List(items)) => items,
         _ => Vec::new(),
     };
-    let without = with_items(&gathered, items.clone());
+    let count_only = with_items(&digest_fields, items.clone());
     let max = usize::try_from(digest.max_items).unwrap_or(usize::MAX);
     match digest.order {
         DigestOrder::Oldest if items.len() < max => items.push(item),
@@ -132,14 +132,14 @@ fn add_item(turn: &mut Turn<'_>, collector: EnrolmentId, item: Value, digest: &D
             items.truncate(max);
         }
     }
-    let fits = context::try_store(turn, collector, with_items(&gathered, items));
+    let fits = context::try_store(turn, collector, with_items(&digest_fields, items));
     if !fits {
-        context::try_store(turn, collector, without);
+        context::try_store(turn, collector, count_only);
     }
 }
 
-fn with_items(gathered: &Fields, items: Vec<Value>) -> Fields {
-    let mut gathered = gathered.clone();
-    gathered.insert(ITEMS.to_owned(), Value::List(items));
-    Fields::from_iter([(DIGEST_FIELD.to_owned(), Value::Map(gathered))])
+fn with_items(digest_fields: &Fields, items: Vec<Value>) -> Fields {
+    let mut digest_fields = digest_fields.clone();
+    digest_fields.insert(ITEMS.to_owned(), Value::List(items));
+    Fields::from_iter([(DIGEST_FIELD.to_owned(), Value::Map(digest_fields))])
 }

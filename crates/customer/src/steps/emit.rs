@@ -27,7 +27,7 @@ pub(crate) const JOURNEY_SCHEDULED: &str = "Journey Scheduled";
 pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &EmitStep) -> StepOutcome {
     match event(turn, step_visit, emit) {
         Ok(event) => {
-            if let Ok(Some(StatedFact { value, source, .. })) = profile::statement(&event, turn.due)
+            if let Ok(Some(StatedFact { value, source, .. })) = profile::statement_of(&event, turn.due)
                 && let Err(why) = super::preferences::record(turn, step_visit, value, source)
             {
                 return StepOutcome::Error(why);
@@ -75,8 +75,8 @@ fn event(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &EmitStep) -> Res
     if event.weight() > Event::WEIGHT_MAX {
         return Err(format!("the event would exceed {} bytes", Event::WEIGHT_MAX));
     }
-    let moment = EventTimes { received_at: turn.at, occurred_at: turn.at };
-    profile::after_event(&turn.state.profile, &event, moment, turn.log)
+    let times = EventTimes { received_at: turn.at, occurred_at: turn.at };
+    profile::after_event(&turn.state.profile, &event, times, turn.log)
         .map_err(|rejection| format!("the event is not valid: {}: {}", rejection.field, rejection.detail))?;
     Ok(event)
 }
@@ -86,22 +86,22 @@ pub(crate) fn segment_changed(segment: &SegmentId, entered: bool, number: InputN
     let name = if entered { SEGMENT_ENTERED } else { SEGMENT_LEFT };
     let id = format!("segment/{}", number.0);
     let properties = EncodedFields::from_iter([("segment".to_owned(), Value::from(segment.as_str()))]);
-    let message_id = MessageId::new(&id).expect("it is short and not empty");
-    track(message_id, EventName::new(name).expect("it is short and not empty"), properties)
+    let message_id = MessageId::new(&id).expect("generated names and ids are valid");
+    track(message_id, EventName::new(name).expect("generated names and ids are valid"), properties)
 }
 
 /// Creates the entry event for a schedule: `Journey Scheduled`, with the property `journey`.
 pub(crate) fn scheduled(journey: &JourneyId, number: InputNumber) -> Event {
     let id = format!("schedule/{}", number.0);
     let properties = EncodedFields::from_iter([(JOURNEY_PROPERTY.to_owned(), Value::from(journey.as_str()))]);
-    let message_id = MessageId::new(&id).expect("it is short and not empty");
-    track(message_id, EventName::new(JOURNEY_SCHEDULED).expect("it is short and not empty"), properties)
+    let message_id = MessageId::new(&id).expect("generated names and ids are valid");
+    track(message_id, EventName::new(JOURNEY_SCHEDULED).expect("generated names and ids are valid"), properties)
 }
 
 /// Creates the event `Customer Merged`, with the absorbed id as the property `merged_id`.
 pub(crate) fn merged(secondary: &baton_model::text_id::CustomerId, number: InputNumber) -> Event {
-    let message_id = MessageId::new(&format!("merge/{}", number.0)).expect("it is short and not empty");
-    let name = EventName::new(baton_model::identity::CUSTOMER_MERGED).expect("it is short and not empty");
+    let message_id = MessageId::new(&format!("merge/{}", number.0)).expect("generated names and ids are valid");
+    let name = EventName::new(baton_model::identity::CUSTOMER_MERGED).expect("generated names and ids are valid");
     track(message_id, name, EncodedFields::from_iter([("merged_id".to_owned(), Value::from(secondary.as_str()))]))
 }
 

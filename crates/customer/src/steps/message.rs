@@ -134,15 +134,15 @@ fn on_accepted(
 }
 
 /// Advances to the next step, whose deadlines count from now.
-fn next_step(turn: &Turn<'_>, step_visit: StepVisit<'_>, by: &str) -> StepOutcome {
-    StepOutcome::Advance(Transition::to(step_visit.step.next, by, turn.at))
+fn next_step(turn: &Turn<'_>, step_visit: StepVisit<'_>, edge: &str) -> StepOutcome {
+    StepOutcome::Advance(Transition::to(step_visit.step.next, edge, turn.at))
 }
 
 /// Returns the outcome for a message that will never be sent.
 fn on_refused(turn: &Turn<'_>, step_visit: StepVisit<'_>, handling: OnNotSent, reason: Reason) -> StepOutcome {
-    let by = format!("not sent: {}", reason.name());
+    let edge = format!("not sent: {}", reason.name());
     match handling {
-        OnNotSent::Goto(target) => StepOutcome::Advance(Transition::to(target, by, turn.at)),
+        OnNotSent::Goto(target) => StepOutcome::Advance(Transition::to(target, edge, turn.at)),
         OnNotSent::Exit => StepOutcome::Exit(EnrolmentExit {
             name: reason.code.as_str().to_owned(),
             checks: vec![check("message", false, reason.to_string())],
@@ -150,7 +150,7 @@ fn on_refused(turn: &Turn<'_>, step_visit: StepVisit<'_>, handling: OnNotSent, r
             goal: false,
         }),
         OnNotSent::Defer | OnNotSent::Drop | OnNotSent::Alternate => {
-            StepOutcome::Advance(Transition::to(step_visit.step.next, by, turn.at))
+            StepOutcome::Advance(Transition::to(step_visit.step.next, edge, turn.at))
         }
     }
 }

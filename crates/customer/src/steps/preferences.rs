@@ -19,8 +19,8 @@ use crate::{Enrolment, profile};
 
 /// Grants or denies a consent.
 pub(super) fn consent(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, step: &PreferenceStep<PurposeId>) -> StepOutcome {
-    let (value, by) = if step.is_granted { (Consent::Granted, "granted") } else { (Consent::Denied, "denied") };
-    set_preference(turn, step_visit, by, &Preference::Consent(step.subject.clone(), value), &step.source)
+    let (value, edge) = if step.is_granted { (Consent::Granted, "granted") } else { (Consent::Denied, "denied") };
+    set_preference(turn, step_visit, edge, &Preference::Consent(step.subject.clone(), value), &step.source)
 }
 
 /// Subscribes or unsubscribes the customer.
@@ -29,12 +29,12 @@ pub(super) fn subscription(
     step_visit: StepVisit<'_>,
     step: &PreferenceStep<TopicId>,
 ) -> StepOutcome {
-    let (value, by) = if step.is_granted {
+    let (value, edge) = if step.is_granted {
         (Subscription::Subscribed, "subscribed")
     } else {
         (Subscription::Unsubscribed, "unsubscribed")
     };
-    set_preference(turn, step_visit, by, &Preference::Subscription(step.subject.clone(), value), &step.source)
+    set_preference(turn, step_visit, edge, &Preference::Subscription(step.subject.clone(), value), &step.source)
 }
 
 /// Adds a list to the trait `lists`, or removes it. It is idempotent.
@@ -57,15 +57,15 @@ pub(super) fn list(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, change: &List
     };
     match result {
         Ok(()) => {
-            let by = if change.add { "added" } else { "removed" };
-            StepOutcome::Advance(Transition::to(step_visit.step.next, by, step_visit.position.base))
+            let edge = if change.add { "added" } else { "removed" };
+            StepOutcome::Advance(Transition::to(step_visit.step.next, edge, step_visit.position.base))
         }
         Err(why) => StepOutcome::Error(why),
     }
 }
 
-/// Records a consent or subscription. The authority of an opt-in depends on how far the enrolment's entry event is
-/// trusted.
+/// Records a consent or subscription. Whether an opt-in can reverse an opt-out depends on how far the enrolment's entry
+/// event is trusted.
 pub(super) fn record(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
@@ -98,14 +98,14 @@ pub(super) fn record(
 fn set_preference(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
-    by: &str,
+    edge: &str,
     preference: &Preference,
     source: &str,
 ) -> StepOutcome {
     if let Err(why) = record(turn, step_visit, preference.clone(), source.to_owned()) {
         return StepOutcome::Error(why);
     }
-    let transition = Transition::to(step_visit.step.next, by, step_visit.position.base);
+    let transition = Transition::to(step_visit.step.next, edge, step_visit.position.base);
     if !preference.is_opt_out() && turn.state.profile.has_opted_out(preference) {
         return StepOutcome::Advance(transition.with_check(check(
             "opt_out",

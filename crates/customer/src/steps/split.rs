@@ -38,8 +38,8 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, split: &Spli
     let variant = chosen.unwrap_or(&split.variants[split.control]);
     let is_new = previous.is_none() && choice.is_exposed;
     let transition = Transition::to(variant.then, format!("variant {}", variant.id), step_visit.position.base);
-    let noted = VariantRef { split: step_visit.step.id.clone(), id: variant.id.clone() };
-    experiments::assign(turn, step_visit.id, noted, choice.counted.filter(|_| is_new));
+    let variant_ref = VariantRef { split: step_visit.step.id.clone(), id: variant.id.clone() };
+    experiments::assign(turn, step_visit.id, variant_ref, choice.counted.filter(|_| is_new));
     if is_new {
         let exposure_check = check("exposure", true, format!("{} unit {}", exposure.experiment, exposure.unit));
         store_exposure(turn, exposure, &variant.id);
@@ -53,10 +53,11 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, split: &Spli
 /// The variant for a unit that has none yet.
 struct VariantChoice<'d> {
     variant: &'d str,
+    /// Whether the unit takes part in the experiment.
     is_exposed: bool,
     /// Whether a winner is rolled out, so that `variant` replaces the unit's earlier one.
     is_rolled_out: bool,
-    /// The variants that guardrails have stopped, even for the units that have them.
+    /// The variants that guardrails (limits on harmful outcomes) have stopped, even for the units that have them.
     stopped: Vec<String>,
     /// How to count the unit in the experiment. `None` if it cannot be compared with others.
     counted: Option<VariantAllocation<'d>>,
@@ -80,9 +81,9 @@ fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: VersionedSplit<'d>, unit: &str) -> V
         newest.split.winner.is_some() || newest.split.adaptation.is_some() || own.split.adaptation.is_some()
     };
     let latest = newest_split(turn.environment.library, &own).filter(takes_over).unwrap_or(own);
-    let mut given = latest.split.variants.iter().filter(|variant| variant.weight > 0.0);
-    let follows = given.all(|variant| own.split.variants.iter().any(|known| known.id == variant.id));
-    let VersionedSplit { version, journey, step, split } = if follows { latest } else { own };
+    let mut assignable = latest.split.variants.iter().filter(|variant| variant.weight > 0.0);
+    let has_all_variants = assignable.all(|variant| own.split.variants.iter().any(|known| known.id == variant.id));
+    let VersionedSplit { version, journey, step, split } = if has_all_variants { latest } else { own };
     let has_control = split.winner.is_none_or(|winner| split.variants[winner].weight < 1.0);
     let counted = (has_control && step == own.step).then_some(VariantAllocation { version, journey, adapted: None });
     let fit = latest.split.fit(&turn.current);
@@ -99,7 +100,7 @@ fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: VersionedSplit<'d>, unit: &str) -> V
         return choice(split.assign(unit), counted, None);
     }
 
-    if !follows {
+    if !has_all_variants {
         // This unit gets other weights than the rest, so it is not counted. It only avoids the stopped variants.
         let weights = split.redistribute_stopped(split.variants.iter().map(|variant| variant.weight).collect(), &stops);
         return choice(

@@ -25,6 +25,7 @@ const LIST_ITEMS_MAX: usize = 1_000;
 /// Changes the traits, all or none.
 pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, update: &UpdateProfileStep) -> StepOutcome {
     let updated = StepOutcome::Advance(Transition::to(step_visit.step.next, "updated", step_visit.position.base));
+    // A guest is another person in the customer's browser, and must not change the customer's profile.
     if turn.provenance(step_visit.id).is_guest() {
         return updated;
     }

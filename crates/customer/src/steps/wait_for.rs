@@ -58,15 +58,15 @@ pub(crate) fn react(
         return None;
     };
     let due = flip.is_some_and(|flip| flip <= turn.due) || stimulus.is_timer(TimerKey::WaitFlip(step_visit.id));
-    let late = deadline.is_some_and(|deadline| deadline < turn.due);
+    let is_in_grace_period = deadline.is_some_and(|deadline| deadline < turn.due);
     let mut evaluation = WaitEvaluation::with_edges(edges.clone());
     let mut repeated = false;
     for (index, branch) in wait.branches.iter().enumerate() {
         let event = stimulus
             .event()
             .filter(|event| in_time(event, *deadline, turn.due) && !turn.is_from_other_person(event, step_visit.id));
-        let input = conditions::BranchInput { stimulus, event, touched: changed_facts, due };
-        let counts = !late || matches!(branch.condition, WaitCondition::Event(_));
+        let input = conditions::BranchInput { stimulus, event, changed_facts, due };
+        let counts = !is_in_grace_period || matches!(branch.condition, WaitCondition::Event(_));
         if !counts || !conditions::is_satisfied(turn, step_visit, index, branch, input, &mut evaluation) {
             continue;
         }
@@ -182,13 +182,13 @@ fn replied_at(
             .filter(|_| statuses.contains(&MessageStatus::Replied));
     }
     let event = event.filter(|event| turn.provenance_of(event).trust == EventTrust::Customer)?;
-    let is_answer = match event.name.as_str() {
+    let is_reply = match event.name.as_str() {
         MESSAGE_RECEIVED => !event.properties.contains("automatic") && event.properties.text("keyword") != Some("stop"),
         SURVEY_ANSWERED => true,
         consent::CHANGED => event.properties.text("status") == Some("granted"),
         _ => false,
     };
-    is_answer.then(|| turn.provenance_of(event).acted_at.unwrap_or(event.occurred_at))
+    is_reply.then(|| turn.provenance_of(event).acted_at.unwrap_or(event.occurred_at))
 }
 
 /// Keeps values of the event in the enrolment's context.

@@ -179,8 +179,8 @@ impl Turn<'_> {
         }
     }
 
-    /// Returns the time as of which a rule is evaluated. An awaited rule uses the due time, so that a late timer gives
-    /// the same result.
+    /// Returns the time as of which a rule is evaluated. A rule that is watched for changes uses the due time, so that
+    /// a late timer gives the same result.
     fn evaluation_time(&self, rule: &Rule) -> Timestamp {
         if rule.is_awaited() { self.due } else { self.at }
     }

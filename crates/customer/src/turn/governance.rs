@@ -65,8 +65,8 @@ impl Turn<'_> {
         result
     }
 
-    /// Returns until when messages wait for a merge. In the catch-up after a restore, a merge in progress defers none,
-    /// because a message that the old cluster has sent would be sent again.
+    /// Returns until when messages wait for a merge. In the catch-up after a restore, a merge in progress defers none.
+    /// A deferred message would not be dropped as already sent, and could go out twice.
     fn merging_until(&self) -> Option<Timestamp> {
         let identity = &self.state.identity;
         let as_primary = (self.starts_merge || !identity.claims.is_empty()).then_some(Timestamp::MAX);

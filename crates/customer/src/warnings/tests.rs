@@ -20,10 +20,10 @@ fn taxonomy() -> Taxonomy {
 
 fn event(name: &str, properties: &str, traits: &str) -> Event {
     let properties: Fields = serde_json::from_str(properties).unwrap();
-    let mut packer = FieldsEncoder::new(properties.len());
+    let mut encoder = FieldsEncoder::new(properties.len());
     for (name, value) in &properties {
-        packer.name(name);
-        packer.value(value);
+        encoder.name(name);
+        encoder.value(value);
     }
     Event {
         message_id: MessageId::new("m").unwrap(),
@@ -34,7 +34,7 @@ fn event(name: &str, properties: &str, traits: &str) -> Event {
         timestamp: None,
         sent_at: None,
         historical: false,
-        properties: packer.finish(),
+        properties: encoder.finish(),
         context: EncodedFields::default(),
         traits: serde_json::from_str(traits).unwrap(),
     }

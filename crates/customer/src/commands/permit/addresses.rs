@@ -1,5 +1,5 @@
 //! Determines the recipient of a message, and protects the addresses that documents compute: a step's `to`, and the
-//! copies and attachments of an email.
+//! copies (`cc`, `bcc`) and attachments of an email.
 //!
 //! An *unsigned* value came from a browser event that anyone could have sent. A *guest* is another person who uses a
 //! browser whose anonymous id was merged into the customer.
@@ -87,7 +87,7 @@ pub(super) fn with_trusted_addresses<'t, T>(
     }
     let copies = sources(email.cc.iter().chain(&email.bcc).map(String::as_str), message, None);
     let without = |fields: Fields, is_hidden: &dyn Fn(&String) -> bool| -> Fields {
-        // A missing value would fail the whole email, whereas an empty copy is left out.
+        // A missing value would fail the whole email, whereas an empty `cc` or `bcc` address is left out.
         let shown = |(name, value)| {
             if is_hidden(&name) {
                 mentions(&copies, &name).then(|| {
@@ -114,9 +114,9 @@ pub(super) fn with_trusted_addresses<'t, T>(
     let mut trusted = Profile::clone(&turn.state.profile);
     trusted.traits =
         without(trusted.traits, &|name| trusted.unsigned.traits.contains(name) && mentions(&addresses, name));
-    let whole = std::mem::replace(&mut turn.state.profile, Arc::new(trusted));
+    let full_profile = std::mem::replace(&mut turn.state.profile, Arc::new(trusted));
     let result = work(turn, carried.as_ref());
-    turn.state.profile = whole;
+    turn.state.profile = full_profile;
     result
 }
 
@@ -149,11 +149,12 @@ fn sources<'s>(
     sources
 }
 
+/// Whether any source text has `name` as a whole word after a dot or a quote, as a field access does.
 fn mentions(sources: &[&str], name: &str) -> bool {
     let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
     sources.iter().any(|source| {
-        let mut places = source.match_indices(name);
-        places
+        let mut occurrences = source.match_indices(name);
+        occurrences
             .any(|(at, _)| source[..at].ends_with(['.', '"', '\'']) && !source[at + name.len()..].starts_with(is_word))
     })
 }

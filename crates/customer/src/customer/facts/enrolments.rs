@@ -51,7 +51,7 @@ pub(super) fn count_records(
             }
             DecisionOutcome::StepLeft { step, to, by, .. } => {
                 // The error message may contain customer data.
-                let by = if by.starts_with("error: ") { "error" } else { by }.to_owned();
+                let by = if by.starts_with(crate::steps::ERROR_EDGE_PREFIX) { "error" } else { by }.to_owned();
                 let from_here = self::variants(*enrolment, &records[..=number], before, after);
                 let onward = FactDimensions { variants: &from_here, ..dimensions };
                 if from_here.len() > variants.len() {
@@ -119,10 +119,11 @@ fn variants<'a>(
     after: &'a Enrolments,
 ) -> Vec<&'a EnrolmentVariant> {
     let has_left = |split: &StepId| {
-        let is_it = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::StepLeft { enrolled, step, .. } if enrolled.enrolment == id && step == split);
+        let is_match = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::StepLeft { enrolled, step, .. } if enrolled.enrolment == id && step == split);
         // A pause may have kept the enrolment at the split.
         let was_there = before.live.get(&id).is_some_and(|live| live.position.step == *split);
-        records.iter().any(is_it) || (!was_there && assignments(before, id).any(|known| known.variant.split == *split))
+        records.iter().any(is_match)
+            || (!was_there && assignments(before, id).any(|known| known.variant.split == *split))
     };
     assignments(after, id).filter(|assignment| has_left(&assignment.variant.split)).collect()
 }
@@ -143,8 +144,8 @@ fn final_step<'r>(id: EnrolmentId, records: &'r [DecisionRecord], last_step: Opt
 
 /// Whether the goal was already counted. Meeting `goal` and then leaving by a goal exit is one conversion.
 fn has_reached_goal(id: EnrolmentId, records: &[DecisionRecord], before: &Enrolments) -> bool {
-    let is_it = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::GoalReached { enrolled, .. } if enrolled.enrolment == id);
-    before.live.get(&id).is_some_and(|live| live.goal_reached) || records.iter().any(is_it)
+    let is_match = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::GoalReached { enrolled, .. } if enrolled.enrolment == id);
+    before.live.get(&id).is_some_and(|live| live.goal_reached) || records.iter().any(is_match)
 }
 
 /// When an enrolment came to the step that it is on after those records, unless that was in this decision.

@@ -46,9 +46,9 @@ pub(super) fn count_changes(
     for send in
         ids.into_iter().filter_map(|id| after.ledger.get(id)).filter(|send| send.kind.channel.as_str() != CALL_CHANNEL)
     {
-        let known = before.get(send.id);
+        let previous = before.get(send.id);
         let variants = variants(&send, &after.enrolments);
-        let old_outcomes = known.as_ref().map(|known| outcomes(known, before)).unwrap_or_default();
+        let old_outcomes = previous.as_ref().map(|previous| outcomes(previous, before)).unwrap_or_default();
         let new_outcomes = outcomes(&send, &after.ledger);
         let dimensions = send_dimensions(&send, &variants, &after.enrolments);
         for (at, measure) in old_outcomes.iter().filter(|outcome| !new_outcomes.contains(outcome)) {
@@ -57,16 +57,16 @@ pub(super) fn count_changes(
         for (at, measure) in new_outcomes.into_iter().filter(|outcome| !old_outcomes.contains(outcome)) {
             facts.count_occurrence(dimensions, at, measure, 0.0);
         }
-        if let Some(at) =
-            charged_at(&send, &after.ledger).filter(|_| known.as_ref().and_then(|it| charged_at(it, before)).is_none())
+        if let Some(at) = charged_at(&send, &after.ledger)
+            .filter(|_| previous.as_ref().and_then(|it| charged_at(it, before)).is_none())
         {
-            let cost = charge(facts, dimensions, at, &send, parts(decision, &send), (before, &mut charged));
+            let cost = charge(facts, dimensions, at, &send, parts(decision, &send), before, &mut charged);
             for participant in after.enrolments.experiments.participants.iter().filter(|_| cost > Money::ZERO) {
                 charge_participant(facts, participant, &send, at, cost);
             }
         }
         if let Some(reason) =
-            deferral_reason(&send).filter(|reason| known.as_ref().and_then(deferral_reason) != Some(reason))
+            deferral_reason(&send).filter(|reason| previous.as_ref().and_then(deferral_reason) != Some(reason))
         {
             facts.count_occurrence(dimensions, decision.at, CounterKind::Held(reason.to_owned()), 0.0);
         }
@@ -86,7 +86,8 @@ fn charge(
     at: Timestamp,
     send: &OutboundMessage,
     parts: u32,
-    (before, charged): (&SendLedger, &mut Vec<OutboundMessage>),
+    before: &SendLedger,
+    charged: &mut Vec<OutboundMessage>,
 ) -> Money {
     let (price, mut step) = facts.library.costs(&send.kind);
     let sending = price.times(parts);
@@ -193,7 +194,8 @@ pub(super) fn count_erased(facts: &mut FactCollector<'_>, at: Timestamp, ledger:
 fn outcomes(send: &OutboundMessage, ledger: &SendLedger) -> Vec<(Timestamp, CounterKind)> {
     let not_sent = |at, reason: &str| Some((at, CounterKind::NotSent(reason.to_owned())));
     let end = match &send.state {
-        // `ledger.unknown()` overrides this below, except for unknown sends that an earlier format has counted as sent.
+        // Earlier data formats counted a send with an unknown outcome as accepted. Newer ones list it in
+        // `ledger.unknown()`, which takes precedence below.
         SendState::Accepted { at, .. } | SendState::Unknown { at, .. } => {
             Some((*at, CounterKind::Message(MessageStatus::Accepted)))
         }
@@ -220,11 +222,12 @@ fn outcomes(send: &OutboundMessage, ledger: &SendLedger) -> Vec<(Timestamp, Coun
 /// Adds `count` to the gauge of each pending message's state, skipping messages that are unchanged in `others`.
 pub(super) fn count_gauges(
     facts: &mut FactCollector<'_>,
-    (ledger, enrolments): (&SendLedger, &Enrolments),
+    ledger: &SendLedger,
+    enrolments: &Enrolments,
     others: Option<&SendLedger>,
     count: i64,
 ) {
-    // Both are in the order of their ids.
+    // Both ledgers list their pending sends by id, so one pass compares them.
     let mut others = others.into_iter().flat_map(SendLedger::pending).peekable();
     for send in ledger.pending() {
         while others.next_if(|other| other.id < send.id).is_some() {}

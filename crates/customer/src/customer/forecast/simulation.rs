@@ -93,7 +93,7 @@ impl ForecastSimulation {
         }
         drop(turn);
         if simulation.enrolment.is_some() {
-            // The caller may assume that a pause has ended.
+            // The caller's settings may omit a kill switch, so the messages that wait for one are checked again.
             simulation.decide(customer, CustomerCommand::Unhold, environment);
             let mut waiting = customer.state.ledger.pending().filter(|send| simulation.is_observed(send));
             let reason = waiting.find_map(|send| Some(send.state.reason()?.name().to_owned()));
@@ -108,7 +108,7 @@ impl ForecastSimulation {
         customer: &mut Customer,
         environment: &DecisionEnvironment<'_>,
     ) -> Option<DeliveryPermit> {
-        while self.decisions < DECISIONS_MAX && self.is_open(customer) {
+        while self.decisions < DECISIONS_MAX && self.is_undecided(customer) {
             let is_in_outbox = |send: &&OutboundMessage| {
                 matches!(send.state, SendState::Released { .. } | SendState::Attempting { hold: None, .. })
             };
@@ -150,7 +150,7 @@ impl ForecastSimulation {
     pub(super) fn result(&self, customer: &Customer) -> PredictedOutcome {
         if self.is_sent {
             self.deferral_reason.clone().map_or(PredictedOutcome::Sent, PredictedOutcome::Deferred)
-        } else if self.is_open(customer) {
+        } else if self.is_undecided(customer) {
             PredictedOutcome::Deferred(self.deferral_reason.clone().unwrap_or_else(|| "waiting".to_owned()))
         } else if self.enrolment.is_none() {
             PredictedOutcome::NotEntered(self.entry_refusal.to_owned())
@@ -160,11 +160,11 @@ impl ForecastSimulation {
     }
 
     /// Whether the outcome is still to come.
-    fn is_open(&self, customer: &Customer) -> bool {
+    fn is_undecided(&self, customer: &Customer) -> bool {
         let Some(enrolment) = self.enrolment else { return self.entry_at.is_some() };
-        let is_on_its_way =
+        let may_reach_step =
             !self.is_sent && self.not_sent_reason.is_none() && customer.state.enrolments.live.contains_key(&enrolment);
-        is_on_its_way || customer.state.ledger.pending().any(|send| self.is_observed(send))
+        may_reach_step || customer.state.ledger.pending().any(|send| self.is_observed(send))
     }
 
     fn is_observed(&self, send: &OutboundMessage) -> bool {
@@ -218,10 +218,10 @@ impl ForecastSimulation {
                 self.is_sent |= matches!(verdict, DecisionOutcome::Send { fate: SendStatusChange::Accepted, .. });
                 match prediction::outcome_from_verdict(verdict) {
                     Some(PredictedOutcome::Deferred(reason)) if self.deferral_reason.is_none() && !self.is_sent => {
-                        self.deferral_reason = Some(reason)
+                        self.deferral_reason = Some(reason);
                     }
                     Some(PredictedOutcome::NotSent(reason)) if self.not_sent_reason.is_none() => {
-                        self.not_sent_reason = Some(reason)
+                        self.not_sent_reason = Some(reason);
                     }
                     _ => {}
                 }

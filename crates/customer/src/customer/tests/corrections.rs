@@ -29,8 +29,8 @@ fn with_pending_send(documents: &str) -> (Fixture, SendId) {
 /// Requests permission for a delivery attempt. Returns the version of the documents that the message is rendered from,
 /// or `None` if the attempt is refused.
 fn permit(fixture: &mut Fixture, send: SendId) -> Option<u64> {
-    let answer = fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) }).response;
-    if let CommandResponse::Permit(PermitResponse::Given(permitted)) = answer {
+    let response = fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) }).response;
+    if let CommandResponse::Permit(PermitResponse::Given(permitted)) = response {
         Some(permitted.version.0)
     } else {
         None

@@ -120,7 +120,7 @@ fn opt_outs_and_the_run_floor_survive_every_erasure() {
         let retained_after = |fixture: &mut Fixture, command: CustomerCommand| {
             let is_allowed = matches!(command, CustomerCommand::Allow { .. });
             let CommandResponse::Erased(tombstone) = fixture.apply(command).response else {
-                panic!("no tombstone is written")
+                panic!("expected a tombstone")
             };
             assert_eq!(tombstone.allowed.is_some(), is_allowed);
             if is_reloaded {
@@ -150,7 +150,7 @@ fn the_gauges_return_to_zero_and_count_a_customer_who_returns_once() {
         let facts = fixture.customer.facts(&before, &decision, &fixture.library);
         sum.extend(facts.into_iter().filter(|fact| fact.key.measure.is_gauge()));
         let counts = sum.0.values().flatten().filter(|(_, amount)| amount.count != 0);
-        counts.map(|(figure, amount)| (figure.measure.clone(), amount.count)).collect::<Vec<_>>()
+        counts.map(|(counter_key, amount)| (counter_key.measure.clone(), amount.count)).collect::<Vec<_>>()
     };
     let fail = |id: &str| CustomerCommand::SetAside { failed: Box::new(sign_up(id)), dead_letter: id.to_owned() };
     for command in [sign_up("m1"), fail("m2"), fail("m3")] {
@@ -175,7 +175,7 @@ fn a_customer_can_return_after_their_first_event_was_rejected() {
     fixture.apply(erase());
     assert_eq!(rejection(&fixture.apply(sign_up("m1"))), ReasonCode::Erased);
     fixture.apply(allow_return());
-    assert_eq!(rejection(&fixture.apply(track("Consent Changed"))), ReasonCode::InvalidEvent, "it names no purpose");
+    assert_eq!(rejection(&fixture.apply(track("Consent Changed"))), ReasonCode::InvalidEvent, "`purpose` is missing");
     for command in [CustomerCommand::Wake, CustomerCommand::Adopt, settle_as_accepted(first_send)] {
         assert_nothing_written(&fixture.apply(command));
     }
@@ -197,7 +197,7 @@ fn an_opt_out_that_arrives_after_the_erasure_is_kept() {
     let opt_out = Event { properties, ..event("m2", EventKind::Track, "Subscription Changed") };
     let decision = fixture.apply(CustomerCommand::Ingest(Box::new(opt_out)));
     assert_nothing_written(&decision);
-    let CommandResponse::Erased(tombstone) = decision.response else { panic!("no tombstone is written") };
+    let CommandResponse::Erased(tombstone) = decision.response else { panic!("expected a tombstone") };
     retained.unsubscribed.insert("news".parse().unwrap(), fixture.now);
     assert_eq!(tombstone.kept, retained);
 }
@@ -206,7 +206,7 @@ fn an_opt_out_that_arrives_after_the_erasure_is_kept() {
 fn an_event_from_before_the_erasure_brings_no_customer_back() {
     let (mut fixture, ..) = customer_with_opt_outs();
     let timestamp = Some(fixture.now - SignedDuration::from_mins(1));
-    let CustomerCommand::Erase(request) = erase() else { panic!("it is an erasure") };
+    let CustomerCommand::Erase(request) = erase() else { panic!("expected an erase command") };
     fixture.apply(CustomerCommand::Erase(Box::new(Tombstone { erased_at: fixture.now, ..*request })));
     fixture.apply(allow_return());
     let repeated = Event { timestamp, ..event("m1", EventKind::Track, "Signed Up") };

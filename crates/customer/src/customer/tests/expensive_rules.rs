@@ -23,20 +23,20 @@ const MESSAGE_STEP: &str = "{id: tell, message: {channel: app, template: note}}"
 const EXPENSIVE_RULE: &str =
     "{did: {event: Huge, where: 'event.properties.list.all(a, event.properties.list.all(b, b >= 0))', within: 30d}}";
 
-fn track(id: &str, name: &str, properties: impl IntoIterator<Item = (&'static str, Value)>) -> CustomerCommand {
+fn track_event(id: &str, name: &str, properties: impl IntoIterator<Item = (&'static str, Value)>) -> CustomerCommand {
     let properties = properties.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
     CustomerCommand::Ingest(Box::new(Event { properties, ..event(id, EventKind::Track, name) }))
 }
 
 /// Returns a command that ingests an event whose `list` property has 500 elements.
 fn huge_event(id: &str, name: &str) -> CustomerCommand {
-    track(id, name, [("list", Value::List((0..500).map(Value::Int).collect()))])
+    track_event(id, name, [("list", Value::List((0..500).map(Value::Int).collect()))])
 }
 
 fn page_view(number: usize) -> CustomerCommand {
     let url =
         format!("https://shop.example/collections/green-tea/products/sencha-{number:04}?utm_source=newsletter&v=12");
-    track(&format!("v{number}"), "Viewed", [("url", Value::String(url)), ("total", Value::Int(1))])
+    track_event(&format!("v{number}"), "Viewed", [("url", Value::String(url)), ("total", Value::Int(1))])
 }
 
 impl Fixture {
@@ -59,12 +59,12 @@ impl Fixture {
         let settings = &self.settings;
         let environment =
             DecisionEnvironment { library, cluster: ClusterId(1), epoch: Epoch(1), settings, at: self.now };
-        let mut attempts = (1..1_000).map(|attempt| {
+        let mut slices = (1..1_000).map(|slice| {
             // The actor may request the delivery plan of a message between slices, which must not prevent progress.
             self.customer.plan(SendId(1), &environment);
-            (self.customer.apply_in_slices(command.clone(), &environment), attempt)
+            (self.customer.apply_in_slices(command.clone(), &environment), slice)
         });
-        attempts.find(|(decision, _)| decision.response != CommandResponse::Unfinished).unwrap()
+        slices.find(|(decision, _)| decision.response != CommandResponse::Unfinished).unwrap()
     }
 
     /// Applies the command, requests a delivery permit for each message that it queues, and returns how many are
@@ -141,12 +141,17 @@ fn a_rule_without_a_value_blocks_only_the_messages_that_depend_on_it() {
     for (document, documents) in cases {
         for is_huge in [false, true] {
             let mut fixture = Fixture::with_base(&documents);
-            fixture.apply(track("yes", "Consent Changed", [("purpose", "ads".into()), ("status", "granted".into())]));
+            fixture.apply(track_event(
+                "yes",
+                "Consent Changed",
+                [("purpose", "ads".into()), ("status", "granted".into())],
+            ));
             let mut reported = Vec::new();
             if is_huge {
                 reported.extend(fixture.apply(huge_event("huge", "Huge")).too_expensive);
             }
-            let go = if is_huge { huge_event("go", "Go") } else { track("go", "Go", []) };
+            let go = if is_huge { huge_event("go", "Go") } else { track_event("go", "Go", []) };
+            // A copy of the customer shows which documents are reported as too expensive.
             let mut probe = Fixture { customer: fixture.customer.clone(), ..Fixture::with_base(&documents) };
             let decision = probe.apply(go.clone());
             reported.extend(decision.too_expensive);
@@ -160,7 +165,7 @@ fn a_rule_without_a_value_blocks_only_the_messages_that_depend_on_it() {
             fixture.now += SignedDuration::from_hours(2);
             sent += fixture.count_permitted_sends(CustomerCommand::Wake);
             assert_eq!(sent, usize::from(!is_huge), "{documents}");
-            assert_eq!(fixture.count_permitted_sends(track("paid", "Paid", [])), 1, "{documents}");
+            assert_eq!(fixture.count_permitted_sends(track_event("paid", "Paid", [])), 1, "{documents}");
         }
     }
 }
@@ -182,7 +187,7 @@ fn an_enrolment_ends_when_its_exit_or_wait_loses_its_value() {
         let mut fixture = Fixture::with_base(&format!(
             "---\n{{kind: Journey, id: j, category: service, entry: {{event: Go}}, {rest}}}"
         ));
-        fixture.apply(track("go", "Go", []));
+        fixture.apply(track_event("go", "Go", []));
         let records = fixture.apply(huge_event("huge", "Huge")).records;
         let has_ended = |verdict: &DecisionOutcome| matches!(verdict, DecisionOutcome::Exited { reason, .. } if reason == "step_budget");
         assert!(records.iter().any(|record| has_ended(&record.verdict)), "{rest}: {records:?}");
@@ -195,7 +200,7 @@ fn a_pending_receipt_outlives_an_exit_rule_without_a_value() {
         let mut fixture = Fixture::with_base(&format!(
             "---\n{{kind: Journey, id: j, category: {category}, entry: {{event: Go}}, exit: [{{when: {EXPENSIVE_RULE}}}], steps: [{MESSAGE_STEP}]}}"
         ));
-        fixture.apply(track("go", "Go", []));
+        fixture.apply(track_event("go", "Go", []));
         fixture.apply(huge_event("huge", "Huge"));
         let sections = fixture.customer.sections();
         assert_eq!((sections.enrolments.live.len(), sections.ledger.pending().len()), (0, pending), "{category}");
@@ -208,7 +213,7 @@ fn a_segment_without_a_value_keeps_its_members_and_recovers_silently() {
         "---\n{{kind: Segment, id: s, rule: {EXPENSIVE_RULE}}}\n---\n\
          {{kind: Journey, id: j, category: service, entry: {{segment: {{exits: s}}}}, steps: [{MESSAGE_STEP}]}}"
     ));
-    fixture.apply(track("small", "Huge", [("list", Value::List(Vec::new()))]));
+    fixture.apply(track_event("small", "Huge", [("list", Value::List(Vec::new()))]));
     assert_eq!(fixture.count_permitted_sends(huge_event("huge", "Huge")), 0);
     let state = |fixture: &Fixture| {
         (fixture.customer.sections().segments.members.len(), fixture.customer.sections().segments.undecided.len())
@@ -263,7 +268,7 @@ fn a_membership_has_a_value_although_another_segment_has_none() {
          {{kind: Journey, id: j, category: service, entry: {{event: Go, where: \"'vip' in customer.segments\"}}, steps: [{MESSAGE_STEP}]}}"
     ));
     fixture.apply(huge_event("huge", "Huge"));
-    assert_eq!(fixture.count_permitted_sends(track("go", "Go", [])), 1);
+    assert_eq!(fixture.count_permitted_sends(track_event("go", "Go", [])), 1);
 }
 
 #[test]
@@ -273,29 +278,35 @@ fn a_guard_does_not_trust_a_stale_membership_under_an_earlier_format() {
          steps: [{{id: t, message: {{channel: app, template: note, guard: {{not: {{segment: s}}}}}}}}]}}"
     ));
     fixture.settings.format = DataFormat(DataFormat::RULE_STATE.0 - 1);
-    let [OutboxChange::Release(send)] = fixture.apply(track("go", "Go", [])).outbox[..] else { panic!("no message") };
+    let [OutboxChange::Release(send)] = fixture.apply(track_event("go", "Go", [])).outbox[..] else {
+        panic!("expected one send")
+    };
     fixture.apply(huge_event("huge", "Huge"));
     // The earlier data format does not store which segments have no value. Simulate a reload from disk.
     Arc::make_mut(&mut fixture.customer.state.segments).undecided.clear();
-    let answer = fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) }).response;
-    assert!(matches!(answer, CommandResponse::Permit(PermitResponse::Refused(_))), "{answer:?}");
+    let response = fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) }).response;
+    assert!(matches!(response, CommandResponse::Permit(PermitResponse::Refused(_))), "{response:?}");
 }
 
 #[test]
 fn a_track_that_is_too_expensive_to_build_is_not_retried() {
     let mut fixture = Fixture::with_base("");
     for number in 0..100 {
-        fixture.apply(track(&number.to_string(), "Huge", [("list", Value::List((0..120).map(Value::Int).collect()))]));
+        fixture.apply(track_event(
+            &number.to_string(),
+            "Huge",
+            [("list", Value::List((0..120).map(Value::Int).collect()))],
+        ));
     }
     fixture.publish_next(&format!(
         "---\n{{kind: Segment, id: s, rule: {}}}",
         EXPENSIVE_RULE.replace("30d", "30d, times: {at_most: 500}")
     ));
-    let (decision, attempts) = fixture.apply_in_slices(&track("paid", "Paid", []));
+    let (decision, slices) = fixture.apply_in_slices(&track_event("paid", "Paid", []));
     assert_eq!((decision.too_expensive, decision.outbox.len()), (vec!["segment s".to_owned()], 1));
-    assert!(attempts > 10, "{attempts} attempts");
-    let (decision, attempts) = fixture.apply_in_slices(&track("next", "Huge", []));
-    assert_eq!((decision.too_expensive.len(), attempts), (1, 1));
+    assert!(slices > 10, "{slices} slices");
+    let (decision, slices) = fixture.apply_in_slices(&track_event("next", "Huge", []));
+    assert_eq!((decision.too_expensive.len(), slices), (1, 1));
 }
 
 /// Returns 200 journeys and 100 segments whose rules all read `Viewed` events.
@@ -328,18 +339,18 @@ fn many_new_rules_over_a_full_history_are_evaluated_in_slices() {
         fixture.apply(page_view(number));
     }
     fixture.publish_next(&many_documents());
-    let (decision, attempts) = fixture.apply_in_slices(&page_view(9_997));
+    let (decision, slices) = fixture.apply_in_slices(&page_view(9_997));
     assert_eq!(
         (decision.response, decision.too_expensive),
         (CommandResponse::Ingest(IngestVerdict::Accepted), Vec::new())
     );
-    assert!(attempts > 10, "{attempts} attempts");
+    assert!(slices > 10, "{slices} slices");
     assert_eq!(fixture.customer.sections().segments.members.len(), 100);
     for number in 9_998..10_002 {
-        let (decision, attempts) = fixture.apply_in_slices(&page_view(number));
-        assert_eq!((decision.too_expensive, attempts), (Vec::new(), 1));
+        let (decision, slices) = fixture.apply_in_slices(&page_view(number));
+        assert_eq!((decision.too_expensive, slices), (Vec::new(), 1));
     }
-    assert_eq!(fixture.count_permitted_sends(track("paid", "Paid", [])), 1);
+    assert_eq!(fixture.count_permitted_sends(track_event("paid", "Paid", [])), 1);
 }
 
 #[test]
@@ -359,7 +370,7 @@ fn rule_state_is_built_once_and_removed_with_its_rule() {
     fixture.customer.evict_older_events();
     assert!(!fixture.customer.events_on_disk().is_empty());
     assert_eq!(fixture.apply(page_view(101)).memberships.len(), 1);
-    fixture.apply(track("go", "Go", []));
+    fixture.apply(track_event("go", "Go", []));
     // The enrolment is pinned to the version that has its rule.
     fixture.publish_next("");
     assert_eq!(fixture.apply(page_view(102)).response, CommandResponse::Ingest(IngestVerdict::Accepted));

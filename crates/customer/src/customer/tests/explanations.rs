@@ -98,7 +98,7 @@ fn a_segment_is_explained_for_a_customer_who_never_entered_it() {
 fn an_entry_explanation_names_the_failing_checks() {
     let mut fixture = new_fixture();
     let check = |fixture: &Fixture, journey: &str, expected: &[&str]| {
-        assert_eq!(fixture.entry_checks(journey), expected, "{journey}")
+        assert_eq!(fixture.entry_checks(journey), expected, "{journey}");
     };
     let plan = "audience false customer.traits.plan is missing";
     check(&fixture, "cart", &["entry false the stored history has no event `Cart Updated`", plan]);

@@ -115,7 +115,7 @@ steps:
 #[test]
 fn a_call_response_recorded_after_a_failure_continues_the_journey_on_resume() {
     let mut fixture = Fixture::from_documents(CALL_JOURNEY);
-    let [OutboxChange::Release(send)] = fixture.apply(sign_up("m1")).outbox[..] else { panic!("nobody is asked") };
+    let [OutboxChange::Release(send)] = fixture.apply(sign_up("m1")).outbox[..] else { panic!("expected one call") };
     fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) });
     let outcome = AttemptOutcome::Responded(properties([("status", Value::from(404))]));
     let noted = CustomerCommand::NoteOutcome { send, attempt: None, outcome, asked: ProviderReply::default() };

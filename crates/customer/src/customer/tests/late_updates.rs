@@ -42,7 +42,7 @@ fn traits_without_a_timestamp_date_from_the_last_stored_decision() {
     fixture.library.insert(Arc::new(publish(JOURNEY, 2)));
     assert_nothing_written(&fixture.apply(CustomerCommand::Adopt));
     let first = fixture.apply(CustomerCommand::Ingest(Box::new(event("m2", EventKind::Track, "Seen"))));
-    assert!(first.sections.contains(SectionSet::PROFILE), "the time is stored");
+    assert!(first.sections.contains(SectionSet::PROFILE), "the trait's timestamp is stored");
     let second = fixture.apply(CustomerCommand::Ingest(Box::new(event("m3", EventKind::Track, "Seen"))));
     assert!(!second.sections.contains(SectionSet::PROFILE));
 
@@ -76,6 +76,7 @@ fn a_late_time_zone_is_checked_against_the_events_on_disk() {
     let mut events = Vec::new();
     for minute in 0..9 {
         fixture.now = start + SignedDuration::from_mins(minute);
+        // Only the third event has a valid time zone.
         let zone = if minute == 2 { "Asia/Tokyo" } else { "Mars/Olympus" };
         let decision = fixture.apply(event_in_zone(&format!("m{minute}"), fixture.now, zone));
         events.extend(decision.history.iter().filter_map(EventEntry::from_input));
@@ -96,7 +97,7 @@ fn a_late_time_zone_is_checked_against_the_events_on_disk() {
     assert_eq!(
         fixture.apply(newest).response,
         CommandResponse::Ingest(IngestVerdict::Accepted),
-        "nobody asks for a past"
+        "the newest event needs no events from disk"
     );
     assert_eq!(fixture.customer.sections().profile.zone_name(), Some("Europe/Prague"));
 }

@@ -18,11 +18,19 @@ const GREETING: &str = "
 {kind: Journey, id: greet, category: service, entry: {event: Signed Up}, steps: [{id: note, message: {channel: app, template: note}}]}
 ";
 
+/// Takes catch-up steps until the response is `Unknown`, which means that none is left.
+#[track_caller]
+fn run_catch_up(fixture: &mut Fixture) {
+    let mut responses = (0..10).map(|_| fixture.apply(CustomerCommand::CatchUp { next: None }).response);
+    assert!(responses.any(|response| response == CommandResponse::Unknown), "the catch-up did not finish");
+}
+
 #[test]
 fn a_catch_up_drops_a_message_that_was_waiting_for_a_merge() {
     let mut fixture = Fixture::new();
     fixture.library.insert(Arc::new(publish(GREETING, 2)));
     let secondary = CustomerId::new("old").unwrap();
+    // `is_live` means that a current event began the merge, not an imported one.
     let cause = MergeCause::Event { is_live: true };
     fixture.apply(CustomerCommand::Merge(Box::new(MergeStep::Claim { secondary, cause })));
     assert!(fixture.apply(sign_up("m1")).outbox.is_empty());
@@ -30,11 +38,10 @@ fn a_catch_up_drops_a_message_that_was_waiting_for_a_merge() {
     let backup_at = fixture.now;
     let now = fixture.now + SignedDuration::from_hours(1);
     let finish = Some(CatchUpFinish { at: now, drop_before: Some(now) });
-    (fixture.now, fixture.settings.catch_up) = (now, Some(CatchUpPhase { backup_at, since: now, finish }));
+    fixture.now = now;
+    fixture.settings.catch_up = Some(CatchUpPhase { backup_at, since: now, finish });
     assert!(catch_up::is_behind(&fixture.customer, now, &fixture.settings));
-    assert!(
-        (0..10).any(|_| fixture.apply(CustomerCommand::CatchUp { next: None }).response == CommandResponse::Unknown)
-    );
+    run_catch_up(&mut fixture);
     let sends = fixture.customer.sections().ledger.sends();
     assert_eq!((sends.pending().len(), sends.ended().len()), (0, 1));
 }
@@ -43,12 +50,13 @@ fn a_catch_up_drops_a_message_that_was_waiting_for_a_merge() {
 fn a_merge_claim_expires_if_the_primary_stops_retrying() {
     let mut fixture = Fixture::new();
     fixture.library.insert(Arc::new(publish(GREETING, 2)));
-    let [OutboxChange::Release(send)] = fixture.apply(sign_up("m1")).outbox[..] else { panic!("one message") };
+    let [OutboxChange::Release(send)] = fixture.apply(sign_up("m1")).outbox[..] else { panic!("expected one send") };
     fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) });
     let secondary = fixture.customer.id().clone();
     let cause = MergeCause::Event { is_live: true };
     let claim = MergeClaim { secondary, number: InputNumber(1), at: fixture.now, cause };
     let into = CustomerId::new("known").unwrap();
+    // The attempt in flight delays the seal, so the customer only records that a primary is waiting.
     fixture.apply(CustomerCommand::Merge(Box::new(MergeStep::Seal { into, claim, is_forced: false })));
     fixture.apply(settle_as_accepted(send));
     assert!(fixture.customer.sections().identity.claimed_by.is_some());
@@ -71,11 +79,10 @@ fn a_catch_up_drops_a_broadcast_that_had_not_reached_the_customer() {
     fixture.now += SignedDuration::from_hours(1);
     let finish = Some(CatchUpFinish { at: fixture.now, drop_before: Some(backup_at + SignedDuration::from_secs(5)) });
     fixture.settings.catch_up = Some(CatchUpPhase { backup_at, since: fixture.now, finish });
+    // The lost cluster was still rolling this version out to its customers.
     fixture.settings.unadopted_version = DefinitionsVersion(2);
     assert!(catch_up::is_behind(&fixture.customer, fixture.now, &fixture.settings));
-    assert!(
-        (0..10).any(|_| fixture.apply(CustomerCommand::CatchUp { next: None }).response == CommandResponse::Unknown)
-    );
+    run_catch_up(&mut fixture);
     let ledger = fixture.customer.sections().ledger;
     assert_eq!((ledger.sends().iter().count(), ledger.pending().count()), (1, 0));
 }

@@ -105,7 +105,7 @@ fn profile_values(profile: &Profile) -> BTreeMap<&'static str, String> {
         ("zone", profile.last_seen.timezone.clone().map(String::from)),
         ("locale", profile.last_seen.locale.clone().map(String::from)),
     ];
-    all.into_iter().filter_map(|(field, word)| Some((field, word?))).collect()
+    all.into_iter().filter_map(|(field, value)| Some((field, value?))).collect()
 }
 
 /// Generates indices into [`UPDATES`] in timestamp order, and a permutation of their positions as the arrival order.
@@ -126,10 +126,10 @@ proptest! {
         let start = fixture.now;
         let occurred_at = |number: usize| start + SignedDuration::from_mins(number.try_into().unwrap());
         let mut expected = BTreeMap::new();
-        for update in updates.iter().map(|updates| &UPDATES[*updates]) {
+        for update in updates.iter().map(|index| &UPDATES[*index]) {
             expected.insert(update.field, update.expected.to_owned());
         }
-        expected.retain(|_, word| !word.is_empty());
+        expected.retain(|_, value| !value.is_empty());
 
         fixture.now = start + SignedDuration::from_hours(1);
         for number in arrival {

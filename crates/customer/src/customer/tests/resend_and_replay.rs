@@ -87,7 +87,7 @@ impl RecordingFixture {
         self.track(&format!("o{total}"), "Order Completed", [("total", total.into())]);
         let parcel = format!("parcel {total}");
         let [bill] = self.track(&format!("p{total}"), "Packed", [("parcel", parcel.as_str().into())])[..] else {
-            panic!("one bill");
+            panic!("expected one bill");
         };
         self.deliver(bill);
         assert!(self.inner.customer.sections().enrolments.live.is_empty());
@@ -140,14 +140,14 @@ fn a_resend_is_rendered_from_the_data_of_its_enrolment() {
         )
     };
     let second = (Some(Value::from(30)), Some(Value::from("parcel 30")), Some(Value::from("o30")));
-    let (again, answer) = recording.resend(bills[1], "1");
-    assert_eq!(answer, CommandResponse::Done);
+    let (again, response) = recording.resend(bills[1], "1");
+    assert_eq!(response, CommandResponse::Done);
     assert_eq!(render_inputs(&recording.deliver(again)), second);
     // A resend can itself be resent, even after all earlier inputs have expired.
     let resent = recording.inputs.iter().position(|row| matches!(row.input, HistoryInput::Resent { .. })).unwrap();
     recording.inputs.drain(..resent);
-    let (third, answer) = recording.resend(again, "1");
-    assert_eq!(answer, CommandResponse::Done);
+    let (third, response) = recording.resend(again, "1");
+    assert_eq!(response, CommandResponse::Done);
     assert_eq!(render_inputs(&recording.deliver(third)), second);
     let origin_of = |send: SendId| recording.inner.customer.sections().ledger.detached()[&send].origin;
     assert_eq!([again, third].map(origin_of), [bills[1]; 2], "both repeat the message that the journey sent");
@@ -166,7 +166,9 @@ fn enrolment_data_is_recovered_from_a_truncated_history() {
         bills.map(|bill| total(recording.recover_enrolment_data(bill))),
         [None, Some(30.into()), Some(40.into())]
     );
-    let CommandResponse::Refused(why) = recording.resend(bills[0], "1").1 else { panic!("nobody knows what to write") };
+    let CommandResponse::Refused(why) = recording.resend(bills[0], "1").1 else {
+        panic!("expected a refusal, because the enrolment's data has expired")
+    };
     assert!(why.contains("no longer stored"), "{why}");
 }
 
@@ -187,6 +189,7 @@ fn a_report_accepted_by_an_earlier_release_is_replayed_as_accepted() {
     );
     assert_nothing_written(&refused);
 
+    // Add the history row that an earlier release would have written for this report.
     let number = recording.inner.customer.sections().head.next_input;
     let input = HistoryInput::Report { send: send.id, status, reported_at: at, detail: String::new() };
     recording.inputs.push(HistoryRow { number, at, version: DefinitionsVersion(2), input });
@@ -199,8 +202,8 @@ fn a_report_accepted_by_an_earlier_release_is_replayed_as_accepted() {
         };
         records.iter().any(|record| is_accepted(&record.verdict))
     };
-    assert!(accepted(ReplayDocuments::Original(Arc::new(library.clone()))), "it was decided so then");
-    assert!(!accepted(ReplayDocuments::Replacement(Arc::clone(library.current()))), "nobody would take it today");
+    assert!(accepted(ReplayDocuments::Original(Arc::new(library.clone()))), "a replay keeps the report");
+    assert!(!accepted(ReplayDocuments::Replacement(Arc::clone(library.current()))), "a simulation refuses it");
 }
 
 #[test]
@@ -222,11 +225,12 @@ fn a_simulation_ignores_the_recorded_delivery_of_a_message_that_it_blocks() {
     assert!(is_sent(DOCUMENTS));
     let needing_consent =
         DOCUMENTS.replace("category: transactional", "category: marketing\npurpose: ads\ntopic: sales");
-    assert!(!is_sent(&needing_consent), "she never consented");
+    assert!(!is_sent(&needing_consent), "the customer has not consented");
 }
 
 #[test]
 fn an_unknown_message_that_is_delivered_counts_once_whichever_format_counted_it_first() {
+    // The counts are `[accepted, unknown]`. The older data format counted an unknown outcome as accepted.
     for (format, at_first) in [(DataFormat::STATISTICS, [1, 0]), (DataFormat::UNKNOWN_COUNTED, [0, 1])] {
         let mut recording = RecordingFixture::new();
         recording

@@ -58,6 +58,7 @@ fn events_of_an_idle_customer_expire_on_time_and_the_timer_then_stops() {
         let mut kept = times.len();
         while fixture.fire_next_timer(Timestamp::MAX).is_some() {
             let younger_than = |age| times.iter().filter(|at| fixture.now.duration_since(**at) <= days(age)).count();
+            // The retention is 400 days. Events expire in weekly ranges, and an idle customer is woken every 28 days.
             assert!(kept <= younger_than(400 + 7 + 28), "{kept} events were kept until {}", fixture.now);
             kept = fixture.customer.history().all().count();
             assert!(kept >= younger_than(400));
@@ -109,6 +110,7 @@ fn the_state_of_a_send_outlives_its_contents() {
             expired_on.extend((fixture.apply(view).sends_expired == [send]).then_some(day));
             assert!(day >= kept_days || fixture.customer.sections().ledger.get(send).is_some(), "day {day}");
         }
+        // The send is reported twice: when its contents expire, and when its state does.
         assert!(matches!(expired_on[..], [7..=14, _]), "{expired_on:?}");
         assert!(fixture.customer.sections().ledger.get(send).is_none(), "{documents}");
     }

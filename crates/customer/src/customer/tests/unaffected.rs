@@ -110,7 +110,7 @@ fn only_customers_in_the_audience_have_a_schedule_timer() {
         let documents = format!("{segment}{}", journey("news", fields));
         assert!(
             has_schedule_timer(&new_fixture(&documents, DataFormat(7))),
-            "an older leader would not arm it: {fields}"
+            "in format 7, every customer has a timer: {fields}"
         );
         let mut fixture = new_fixture(&documents, DataFormat::NEWEST);
         assert!(!has_schedule_timer(&fixture), "{fields}");

@@ -45,6 +45,7 @@ impl Fixture {
         let name = call.get("name").and_then(Value::as_str).unwrap_or("Seen");
         let kind = if name == "group" { EventKind::Group } else { EventKind::Track };
         self.now += SignedDuration::from_secs(1);
+        // An event is unsigned if it has this id prefix and is also marked as historical.
         let id = format!("{}{}", if is_unsigned { "unsigned:" } else { "" }, self.now);
         let traits = part("traits");
         let context = part("context").into();
@@ -67,6 +68,7 @@ impl Fixture {
 
 #[test]
 fn no_unsigned_event_changes_an_address() {
+    // The older data format cannot record which values of a profile are unsigned.
     for format in [DataFormat::STATISTICS, DataFormat::NEWEST] {
         let mut fixture = Fixture::with_documents(CHANNELS);
         fixture.settings.format = format;
@@ -102,7 +104,7 @@ fn an_unsigned_trait_becomes_an_address_only_after_a_trusted_event_confirms_it()
     let mut fixture = Fixture::new();
     let values = r#"{"traits": {"telegram_id": "chat"}, "context": {"locale": "en-GB"}}"#;
     fixture.ingest_json(true, values);
-    assert_eq!(country_of(fixture.profile()).as_deref(), Some("GB"), "it is no part of an address yet");
+    assert_eq!(country_of(fixture.profile()).as_deref(), Some("GB"), "without a phone number, the locale is harmless");
     fixture.library.insert(Arc::new(publish(CHANNELS, 2)));
     fixture.ingest_json(false, r#"{"traits": {"phone": "0151 1234567"}}"#);
     assert_eq!((fixture.address("telegram"), country_of(fixture.profile())), (None, None));

@@ -15,7 +15,8 @@ use crate::phases::{exits, patterns};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 
-/// In debug builds, a decision panics when it tries to enter a journey with this id. Tests park customers with it.
+/// In debug builds, a decision panics when it tries to enter a journey with this id. Tests use it to make decisions
+/// fail.
 const PANICKING_JOURNEY: &str = "inject-panic";
 
 /// An entry that has passed all checks.
@@ -94,8 +95,8 @@ pub(super) fn admit(
     Ok(AdmittedEntry { key, live, exit_flip })
 }
 
-/// Whether the customer is in the journey's hold-out. That follows from their id, unless they already had a side under
-/// an id that was merged into it.
+/// Whether the customer is in the journey's hold-out, the share that is kept out for comparison. That follows from
+/// their id, unless they were already held out or admitted under an id that was merged into it.
 pub(super) fn is_held_out(turn: &Turn<'_>, journey: &Journey) -> bool {
     let holdout = &journey.holdout;
     let enrolments = &turn.state.enrolments;
@@ -104,7 +105,7 @@ pub(super) fn is_held_out(turn: &Turn<'_>, journey: &Journey) -> bool {
         if let Some(side) = sides.get(&(journey.id.clone(), holdout.seed.clone())) {
             return side.held_out;
         }
-        // Entries under another seed say nothing about this one.
+        // A customer who has entered before stays admitted, unless that was under another seed of the hold-out.
         if enrolments.runs.contains_journey(&journey.id) && sides.keys().all(|(known, _)| *known != journey.id) {
             return false;
         }
@@ -145,12 +146,13 @@ pub(super) fn check_reentry(turn: &Turn<'_>, journey: &Journey, key: Option<&Cor
 /// Checks that policies allow this journey alongside the customer's other journeys.
 pub(super) fn check_concurrency(turn: &Turn<'_>, journey: &Journey) -> Result<(), Reason> {
     let current = &turn.current;
-    let names = |journey: &JourneyId, policy: &PolicyId| {
+    let lists_policy = |journey: &JourneyId, policy: &PolicyId| {
         current.journeys.get(journey).is_some_and(|journey| journey.policies.contains(policy))
     };
     let segments = &turn.state.segments.members;
     let undecided = &turn.state.segments.undecided;
-    let refusal = entry_refusal(&current.policies, &journey.id, &turn.state.live_journeys, segments, undecided, names);
+    let refusal =
+        entry_refusal(&current.policies, &journey.id, &turn.state.live_journeys, segments, undecided, lists_policy);
     refusal.map_or(Ok(()), Err)
 }
 

@@ -14,7 +14,7 @@ use crate::profile::zone_differs;
 
 /// The facts that have changed since the last pass.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "each is an independent fact, named like that of `Reads`")]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent fact, named as in `RuleReads`")]
 pub(crate) struct ChangedFacts {
     /// Anything may have changed: there are new documents, or the last decision left changes unhandled.
     pub all: bool,
@@ -111,8 +111,8 @@ impl ChangedFacts {
             || self.journeys.iter().any(|journey| reads.journeys.contains(journey))
     }
 
-    /// Returns the positions of all readers for which [`ChangedFacts::affects`] may be true, without visiting the
-    /// others.
+    /// Returns the positions of all segments or schedules for which [`ChangedFacts::affects`] may be true, without
+    /// visiting the others.
     pub fn readers(&self, readers: &ReadersByFact) -> BTreeSet<usize> {
         if self.all || self.exhaustive {
             return (0..readers.count).collect();

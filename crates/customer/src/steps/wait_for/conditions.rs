@@ -62,7 +62,7 @@ pub(super) struct BranchInput<'i> {
     /// Its event, if it is one that still counts.
     pub event: Option<&'i Arc<StoredEvent>>,
     /// The facts that changed.
-    pub touched: &'i ChangedFacts,
+    pub changed_facts: &'i ChangedFacts,
     /// Whether the wait's flip is due.
     pub due: bool,
 }
@@ -102,6 +102,7 @@ pub(super) fn is_satisfied(
         WaitCondition::SegmentEnters(wanted) | WaitCondition::SegmentExits(wanted)
             if turn.state.segments.undecided.contains(wanted) =>
         {
+            // The segment was too expensive to evaluate. Counting that as a failure ends the enrolment.
             turn.budget.note_failure();
             return false;
         }
@@ -111,7 +112,7 @@ pub(super) fn is_satisfied(
         WaitCondition::SegmentExits(wanted) => {
             return matches!(input.stimulus, Stimulus::Segment { segment, entered: false } if segment == wanted);
         }
-        WaitCondition::When(rule) if input.due || input.touched.affects(rule.reads()) => {
+        WaitCondition::When(rule) if input.due || input.changed_facts.affects(rule.reads()) => {
             evaluate_rule(turn, step_visit, rule, evaluation)
         }
         WaitCondition::When(_) => {
