@@ -96,6 +96,6 @@ impl fmt::Display for DocumentDigest {
 
 impl fmt::Debug for DocumentDigest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Digest({self})")
+        write!(f, "DocumentDigest({self})")
     }
 }

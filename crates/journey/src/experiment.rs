@@ -135,11 +135,11 @@ impl Journey {
             let known = all
                 .iter()
                 .position(|known| known.splits.first().is_some_and(|(_, first)| first.is_same_experiment(split)));
-            let place = known.unwrap_or_else(|| {
+            let position = known.unwrap_or_else(|| {
                 all.push(experiment(&split.experiment, &split.seed));
                 all.len() - 1
             });
-            let found = &mut all[place];
+            let found = &mut all[position];
             found.splits.push((step, split));
             let is_late = split
                 .variants
@@ -253,8 +253,8 @@ fn value_source(journey: &Journey) -> Option<&str> {
 /// The `weights` in the order of the `newest` arms. An arm that did not exist has no share.
 fn aligned(newest: &[(String, f64)], mut weights: ArmWeights) -> ArmWeights {
     let take = |(name, _): &(String, f64)| {
-        let place = weights.iter().position(|(known, _)| known == name);
-        place.map_or_else(|| (name.clone(), 0.0), |place| weights.remove(place))
+        let position = weights.iter().position(|(known, _)| known == name);
+        position.map_or_else(|| (name.clone(), 0.0), |position| weights.remove(position))
     };
     let mut arms: Vec<_> = newest.iter().map(take).collect();
     arms.append(&mut weights);

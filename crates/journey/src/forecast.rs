@@ -109,7 +109,7 @@ fn offsets(journey: &Journey, limit: i64) -> BTreeSet<i64> {
     offsets
 }
 
-#[expect(clippy::cast_possible_truncation, reason = "a duration has far fewer seconds")]
+#[expect(clippy::cast_possible_truncation, reason = "the seconds of a duration fit the target type")]
 fn elapsed_after(step: &JourneyStep, target: StepTarget, elapsed: i64) -> i64 {
     let seconds = |span: &CalendarSpan| span.nominal_seconds() as i64;
     match &step.kind {

@@ -2,7 +2,7 @@
 //! topics, purposes, channels, sources and catalogs.
 //!
 //! ```text
-//! text ──parse──► documents ──publish──► definitions of one version ──Library──► customers
+//! text ──parse──► documents ──publish──► definitions of one version ──DefinitionsLibrary──► customers
 //!        │            │
 //!        └────────────┴── errors: file, line, column, field, and how to fix it
 //! ```

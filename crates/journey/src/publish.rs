@@ -180,9 +180,9 @@ fn check_set(documents: &[Document], errors: &mut DocumentErrors) {
             reporter.add(&path, "this id is reserved for the replies of agents: choose another");
         }
         if let Some(other) = first.get(&(document.kind, document.id.as_str())) {
-            let place = format!("{}:{}", other.source.name, other.tree.locate(&path));
+            let first_location = format!("{}:{}", other.source.name, other.tree.locate(&path));
             let Document { kind, id, .. } = document;
-            reporter.add(&path, format!("{kind} `{id}` is already defined at {place}: choose a different id"));
+            reporter.add(&path, format!("{kind} `{id}` is already defined at {first_location}: choose a different id"));
         } else {
             first.insert((document.kind, document.id.as_str()), document);
         }

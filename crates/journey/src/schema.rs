@@ -51,7 +51,7 @@ pub fn json_schema(kinds: &[DocumentKind]) -> String {
         "allOf": cases,
         "definitions": generator.take_definitions(true),
     });
-    serde_json::to_string_pretty(&schema).expect("a schema is JSON") + "\n"
+    serde_json::to_string_pretty(&schema).expect("a schema serialises to JSON") + "\n"
 }
 
 /// Adds the definition of a kind, which has the kind's name, and returns a reference to it.

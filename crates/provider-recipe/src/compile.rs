@@ -98,7 +98,7 @@ impl RecipeCompiler<'_> {
         let RecipeDocument { needs_country_code, ref platforms, ref hosts, .. } = document;
         let message_variables =
             document.channel.map_or(LIST_VARIABLES.to_vec(), |channel| variables(channel).collect());
-        let (mut keys, mut secrets) = self.keys(&document, (field, &main), &message_variables);
+        let (mut keys, mut secrets) = self.keys(&document, field, &main, &message_variables);
         let account_variables = keys.keys().map(String::as_str).filter(|key| !message_variables.contains(key));
         let names: Vec<&str> = message_variables.iter().copied().chain(account_variables).collect();
         let request = self.request(field, &main, &names);
@@ -212,7 +212,8 @@ impl RecipeCompiler<'_> {
     fn keys(
         &mut self,
         document: &RecipeDocument,
-        (request, main): (&str, &RequestDocument),
+        request_field: &str,
+        main: &RequestDocument,
         variables: &[&str],
     ) -> (BTreeMap<String, AccountKeySpec>, BTreeSet<String>) {
         let needed = document.needs.iter().map(|name| ("needs", name, AccountKeySpec::Required));
@@ -234,7 +235,7 @@ impl RecipeCompiler<'_> {
             keys.insert(name.clone(), key);
         }
         let (hidden, shown) = main.auth.as_ref().map(crate::RecipeAuth::keys).unwrap_or_default();
-        let auth = format!("{request}.auth");
+        let auth = format!("{request_field}.auth");
         let of_auth = hidden.iter().chain(&shown).map(|name| (auth.as_str(), *name));
         for (field, name) in of_auth.chain(document.secrets.iter().map(|name| ("secrets", name))) {
             self.require(
@@ -333,12 +334,12 @@ impl RecipeCompiler<'_> {
         ];
         let when = self.expression(&line.when, &path.field("when"), names);
         let written: Vec<_> =
-            meanings.iter().filter_map(|(name, meaning, said)| Some((name, *meaning, said.as_ref()?))).collect();
-        let [(name, meaning, said)] = written[..] else {
+            meanings.iter().filter_map(|(name, meaning, detail)| Some((name, *meaning, detail.as_ref()?))).collect();
+        let [(name, meaning, detail)] = written[..] else {
             let names = baton_journey::suggestions::one_of(&meanings.map(|(name, ..)| name));
             return self.report(path, &format!("must have exactly one of {names}"));
         };
-        let said = match said {
+        let detail = match detail {
             Value::Bool(true) => None,
             Value::String(source) => self.expression(source, &path.field(name), names),
             _ => self.report(
@@ -347,7 +348,7 @@ impl RecipeCompiler<'_> {
             ),
         };
         let after = line.after.as_ref().and_then(|after| self.expression(&text(after), &path.field("after"), names));
-        Some(ResponseRule { when: when?, class: meaning, detail: said, after })
+        Some(ResponseRule { when: when?, class: meaning, detail, after })
     }
 
     fn expression(&mut self, source: &str, path: &DocumentPath, names: &[&str]) -> Option<RecipeExpression> {

@@ -14,10 +14,10 @@ pub(crate) struct RecipeExpression(Formula);
 impl RecipeExpression {
     /// Compiles an expression. The error is a message for the recipe's author.
     pub(crate) fn compile(source: &str, variables: &[&str]) -> Result<Self, String> {
-        let said = |errors: Vec<baton_rules::RuleError>| {
+        let describe = |errors: Vec<baton_rules::RuleError>| {
             errors.into_iter().map(|error| error.message).collect::<Vec<_>>().join("; ")
         };
-        Formula::compile(source.trim(), variables).map(Self).map_err(said)
+        Formula::compile(source.trim(), variables).map(Self).map_err(describe)
     }
 
     /// Evaluates the expression. Returns `None` for null or an error.

@@ -119,9 +119,9 @@ fn first_matching_rule_classifies_the_response() {
   - {when: status >= 400, unknown: true}";
     let account = account(&format!("{HEAD}request: {{post: 'https://a.example'}}\n{answers}"), &[("token", "t")]);
     let verdict = |status, body: &str| {
-        let answer = HttpResponse { status, headers: Value::Null, body: serde_json::from_str(body).unwrap() };
+        let response = HttpResponse { status, headers: Value::Null, body: serde_json::from_str(body).unwrap() };
         account
-            .verdict(&answer, &Fields::new())
+            .verdict(&response, &Fields::new())
             .map(|verdict| (verdict.class, verdict.detail, verdict.after.map(|after| after.as_secs())))
     };
     assert_eq!(verdict(200, r#"{"id": 7}"#), Some((ResponseClass::Accepted, Some("7".to_owned()), None)));
@@ -137,7 +137,7 @@ fn errors_have_a_position_and_suggest_a_fix() {
     let right = format!(
         "{HEAD}request:\n  post: https://a.example/\n  auth: {{bearer: token}}\n  json: {{to: '{{{{ to }}}}'}}\n{RESPONSE_RULES}"
     );
-    for (from, to, told) in [
+    for (from, to, expected_error) in [
         ("{{ to }}", "{{ to", "6:14: request.json.to: has a `{{` without a closing `}}`"),
         ("{{ to }}", "{{ subject }}", "6:14: request.json.to: "),
         ("'{{ to }}'", "{{ to }}", "quotes"),
@@ -162,7 +162,7 @@ fn errors_have_a_position_and_suggest_a_fix() {
         ),
     ] {
         let faults = Recipe::read("r.yaml", &right.replace(from, to)).err().unwrap_or_default();
-        assert!(faults.iter().any(|fault| fault.to_string().contains(told)), "{to}: {faults:?}");
+        assert!(faults.iter().any(|fault| fault.to_string().contains(expected_error)), "{to}: {faults:?}");
     }
     let wrong = |given: &[(&str, &str)]| {
         let given: BTreeMap<_, _> = given.iter().copied().collect();

@@ -267,8 +267,7 @@ fn verify_vonage(webhook: &ProviderWebhook<'_>, key: &str) -> Option<()> {
 /// Checks that `signature` is the hexadecimal HMAC-SHA-256 of `signed`.
 fn verify_hex_hmac(key: &str, signed: &str, signature: &str) -> Option<()> {
     let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key.as_bytes()), signed.as_bytes());
-    let hex = tag.as_ref().iter().fold(String::new(), |hex, byte| format!("{hex}{byte:02x}"));
-    timing_safe_eq(&signature.to_ascii_lowercase(), &hex).then_some(())
+    timing_safe_eq(&signature.to_ascii_lowercase(), &hex::encode(tag)).then_some(())
 }
 
 /// Compares hashes, so that the timing does not reveal where the strings differ.

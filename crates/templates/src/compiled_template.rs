@@ -89,19 +89,19 @@ impl CompiledTemplate {
     pub(crate) fn part(&self, language: Option<&Language>, part: MessagePart) -> Option<TemplatePart<'_>> {
         let own = language.and_then(|language| self.languages.get_key_value(language));
         let own = own.and_then(|(language, parts)| Some((Some(language), parts.get(&part)?)));
-        let for_everybody = || Some((None, self.parts.get(&part)?));
-        let found = if language.is_some() && !part.is_inherited() { own } else { own.or_else(for_everybody) };
+        let untranslated = || Some((None, self.parts.get(&part)?));
+        let found = if language.is_some() && !part.is_inherited() { own } else { own.or_else(untranslated) };
         found.map(|(language, compiled)| TemplatePart { template: &self.source, language, compiled })
     }
 
     /// All parts in all languages.
     pub(crate) fn all_parts(&self) -> impl Iterator<Item = TemplatePart<'_>> {
         let owner = &self.source;
-        let for_everybody = self.parts.values().map(|compiled| (None, compiled));
+        let untranslated = self.parts.values().map(|compiled| (None, compiled));
         let by_language = self.languages.iter();
         let by_language =
             by_language.flat_map(|(language, parts)| parts.values().map(move |compiled| (Some(language), compiled)));
-        for_everybody.chain(by_language).map(move |(language, compiled)| TemplatePart {
+        untranslated.chain(by_language).map(move |(language, compiled)| TemplatePart {
             template: owner,
             language,
             compiled,

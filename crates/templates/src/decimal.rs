@@ -82,7 +82,7 @@ impl Decimal {
     }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a quotient is a binary fraction, as in Liquid")]
+#[expect(clippy::cast_precision_loss, reason = "a quotient is a float, as in Liquid")]
 fn quotient(left: i128, right: i128) -> f64 {
     left as f64 / right as f64
 }

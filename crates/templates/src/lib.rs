@@ -6,8 +6,8 @@
 //! error that names the variable, and the time and memory that rendering uses are bounded.
 //!
 //! ```text
-//! source ──syntax──▶ Body ──names, constants, sharing──▶ compile errors
-//!                      └────render, filters──▶ text ──html──▶ values escaped ──mjml──▶ email layout
+//! source ──syntax──▶ LiquidBody ──names, constants, sharing──▶ compile errors
+//!                            └────render, filters──▶ text ──html──▶ values escaped ──mjml──▶ email layout
 //! ```
 //!
 //! HTML escaping applies to everything except the markup that a document's author wrote.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use baton_journey::template::{ProviderTemplateDocument, TemplateContent};
 use baton_model::language::Language;
 use baton_model::text_id::TemplateId;
-use baton_model::value::Value as Plain;
+use baton_model::value::Value;
 use baton_ports::channel::{
     EmailMessage, HostedTemplate, MessageFormat, RenderError, RenderRequest, RenderedMessage, ShortMessage,
     TemplateVariables,
@@ -49,8 +49,8 @@ impl MessageBuilder<'_> {
             let data = self.variables.vars.clone();
             let parameters = MessagePart::all(self.content()).filter(|part| matches!(part, MessagePart::Parameter(_)));
             let parameters = parameters.filter_map(|part| self.render(part, &roots, None).transpose());
-            let held = self.provider_template(parameters.collect::<Result<_, _>>()?);
-            return Ok(RenderedMessage::Note(ShortMessage { to, title: subject, body, data, hosted_template: held }));
+            let hosted_template = self.provider_template(parameters.collect::<Result<_, _>>()?);
+            return Ok(RenderedMessage::Note(ShortMessage { to, title: subject, body, data, hosted_template }));
         };
         let subject = subject.ok_or_else(|| self.failed(MessagePart::Subject, NO_SUBJECT.to_owned()))?;
         let html = if self.content().mjml.is_some() { MessagePart::Mjml } else { MessagePart::Html };
@@ -175,7 +175,7 @@ impl MessageBuilder<'_> {
     }
 
     fn customer(&self) -> &str {
-        self.variables.customer.get("id").and_then(Plain::as_str).unwrap_or_default()
+        self.variables.customer.get("id").and_then(Value::as_str).unwrap_or_default()
     }
 
     fn roots(&self) -> GlobalVariables {

@@ -6,8 +6,8 @@
 //! content is replaced by placeholders.
 //!
 //! ```text
-//! Body ──render──▶ MJML ──tags, components──▶ skeleton ──mrml──▶ layout ──skeleton──▶ HTML
-//!   └───outline───▶ MJML ──tags, components──▶ skeleton ──mrml──▶ errors
+//! LiquidBody ──render──▶ MJML ──tags, components──▶ skeleton ──mrml──▶ layout ──skeleton──▶ HTML
+//!         └───outline───▶ MJML ──tags, components──▶ skeleton ──mrml──▶ errors
 //! ```
 
 use std::panic::catch_unwind;

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::fmt;
 
-use baton_model::value::Value as Plain;
+use baton_model::value::Value;
 
 use crate::decimal::Decimal;
 use crate::value::LiquidValue;
@@ -124,7 +124,7 @@ impl LiquidNumber {
     }
 
     /// Truncates towards zero.
-    #[expect(clippy::cast_possible_truncation, reason = "what is beyond 64 bits becomes the last number there is")]
+    #[expect(clippy::cast_possible_truncation, reason = "values beyond 64 bits saturate")]
     pub(crate) fn truncate(self) -> i64 {
         match self {
             Self::Integer(whole) => whole,
@@ -153,10 +153,10 @@ impl LiquidNumber {
     }
 
     /// Converts to the JSON-like value type of `baton-model`.
-    pub(crate) fn to_model_value(self) -> Plain {
+    pub(crate) fn to_model_value(self) -> Value {
         match self {
-            Self::Integer(whole) => Plain::Int(whole),
-            Self::Float { to_f64: value, .. } => Plain::Double(value),
+            Self::Integer(whole) => Value::Int(whole),
+            Self::Float { to_f64: value, .. } => Value::Double(value),
         }
     }
 
@@ -168,7 +168,7 @@ impl LiquidNumber {
         }
     }
 
-    /// Its share of [`Value::weight`]. Numbers print without an exponent, so `1e308` has 309 digits.
+    /// Its share of [`LiquidValue::weight`]. Numbers print without an exponent, so `1e308` has 309 digits.
     pub(crate) fn weight(self) -> usize {
         match self {
             Self::Float { to_f64: value, .. } if value != 0.0 => {
@@ -184,7 +184,7 @@ impl LiquidNumber {
     }
 
     /// Converts a float without a fraction to an integer, if that is exact.
-    #[expect(clippy::cast_possible_truncation, reason = "below 2⁵³ every whole number has an exact binary fraction")]
+    #[expect(clippy::cast_possible_truncation, reason = "below 2⁵³ every whole number is exact as a float")]
     fn from_integral_float(value: f64) -> Self {
         const EXACT_BELOW: f64 = 9_007_199_254_740_992.0;
         if value.abs() < EXACT_BELOW { Self::Integer(value as i64) } else { Self::float(value) }
@@ -232,8 +232,8 @@ fn compute_floats(operation: ArithmeticOperation, left: f64, right: f64) -> f64 
     }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "what looks equal after it is compared again")]
-#[expect(clippy::cast_possible_truncation, reason = "it equals a 64-bit number, roughly")]
+#[expect(clippy::cast_precision_loss, reason = "values that round to equal are compared again as integers")]
+#[expect(clippy::cast_possible_truncation, reason = "the float is close to an i64, so it fits an i128")]
 fn compare_integer_with_float(whole: i64, real: f64) -> Option<Ordering> {
     match (whole as f64).partial_cmp(&real)? {
         Ordering::Equal => Some(i128::from(whole).cmp(&(real as i128))),

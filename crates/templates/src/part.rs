@@ -35,7 +35,7 @@ impl MessagePart {
     /// Returns every part that this content may have.
     pub(crate) fn all(content: &TemplateContent) -> impl Iterator<Item = Self> {
         let parameters =
-            (0..content.provider_template.as_ref().map_or(0, |held| held.parameters.len())).map(Self::Parameter);
+            (0..content.provider_template.as_ref().map_or(0, |hosted| hosted.parameters.len())).map(Self::Parameter);
         [Self::From, Self::ReplyTo, Self::Subject, Self::Text, Self::Html, Self::Mjml]
             .into_iter()
             .chain(parameters)

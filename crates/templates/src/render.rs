@@ -274,9 +274,9 @@ impl<'r, 'a> LiquidRenderer<'r, 'a> {
         if let Some((name, value, IsEach(is_each))) = item {
             let value = self.expression(value)?;
             if *is_each {
-                each = Some((name, self.items(&require_value(value)?)?))
+                each = Some((name, self.items(&require_value(value)?)?));
             } else {
-                given.push((name.clone(), value))
+                given.push((name.clone(), value));
             }
         }
         let name_bytes = given.iter().map(|(name, _)| VALUE_BYTES + name.len()).sum::<usize>();

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_model::value::{Fields, Value as Plain};
+use baton_model::value::{Fields, Value};
 
 use crate::html;
 use crate::loop_iteration::LoopIteration;
@@ -34,15 +34,15 @@ pub(crate) type LiquidMap = BTreeMap<Arc<str>, LiquidValue>;
 
 impl LiquidValue {
     /// Converts a model value, and applies `text` to each of its strings.
-    pub(crate) fn new(value: &Plain, text: &dyn Fn(&str) -> String) -> Self {
+    pub(crate) fn new(value: &Value, text: &dyn Fn(&str) -> String) -> Self {
         match value {
-            Plain::Null => Self::Nil,
-            Plain::Bool(value) => Self::Bool(*value),
-            Plain::Int(number) => Self::Number(LiquidNumber::Integer(*number)),
-            Plain::Double(number) => Self::Number(LiquidNumber::float(*number)),
-            Plain::String(value) => Self::text(text(value)),
-            Plain::List(items) => Self::list(items.iter().map(|item| Self::new(item, text)).collect()),
-            Plain::Map(fields) => Self::map(fields, text),
+            Value::Null => Self::Nil,
+            Value::Bool(value) => Self::Bool(*value),
+            Value::Int(number) => Self::Number(LiquidNumber::Integer(*number)),
+            Value::Double(number) => Self::Number(LiquidNumber::float(*number)),
+            Value::String(value) => Self::text(text(value)),
+            Value::List(items) => Self::list(items.iter().map(|item| Self::new(item, text)).collect()),
+            Value::Map(fields) => Self::map(fields, text),
         }
     }
 
@@ -83,13 +83,13 @@ impl LiquidValue {
         match self {
             Self::List(items) => format!("[{}]", items.iter().map(Self::to_json).collect::<Vec<_>>().join(",")),
             Self::Map(fields) => {
-                let field = |(name, value): (&Arc<str>, &Self)| format!("{}:{}", Plain::from(&**name), value.to_json());
+                let field = |(name, value): (&Arc<str>, &Self)| format!("{}:{}", Value::from(&**name), value.to_json());
                 format!("{{{}}}", fields.iter().map(field).collect::<Vec<_>>().join(","))
             }
             Self::Nil | Self::Missing(_) | Self::Iteration(_) | Self::Empty | Self::Blank => "null".to_owned(),
             Self::Bool(_) => self.to_text().into_owned(),
             Self::Number(number) => number.to_model_value().to_string(),
-            Self::Text(_) | Self::Range(..) => Plain::from(&*html::plain(&self.to_text())).to_string(),
+            Self::Text(_) | Self::Range(..) => Value::from(&*html::plain(&self.to_text())).to_string(),
         }
     }
 
@@ -172,6 +172,6 @@ pub(crate) fn range_length(first: i64, last: i64) -> usize {
 }
 
 /// A field as a loop over an object sees it: its name, then its value.
-pub(crate) fn pair((name, value): (&Arc<str>, &LiquidValue)) -> LiquidValue {
+pub(crate) fn pair(name: &Arc<str>, value: &LiquidValue) -> LiquidValue {
     LiquidValue::list(vec![LiquidValue::Text(name.clone()), value.clone()])
 }

@@ -55,14 +55,14 @@ mod tests {
     fn positions_in_strings_map_to_positions_in_the_file() {
         let text = "# a comment\n---\nkind: Template\nid: hello\nsubject: \"Hi {{ x }}\"\ntext: |\n  One\n  é {{ y }}\nhtml: \"a\\nb\"\nlanguages:\n  de: {text: Hallo}\nheld: {name: a, language: de, parameters: [ab, 'ab']}\n";
         let documents = parse_all(&[SourceText::new("a.yaml", text)]).unwrap();
-        let place = |field, line, column| match documents[0].position_in_file(field, line, column) {
+        let locate = |field, line, column| match documents[0].position_in_file(field, line, column) {
             Ok(at) => format!("{at}"),
             Err(at) => format!("from {at}"),
         };
-        assert_eq!(place("subject", 1, 4), "5:14");
-        assert_eq!(place("text", 2, 3), "8:5");
-        assert_eq!(place("html", 2, 1), "from 9:7");
-        assert_eq!(place("languages.de.text", 1, 2), "11:15");
-        assert_eq!(place("held.parameters[1]", 1, 2), "12:50");
+        assert_eq!(locate("subject", 1, 4), "5:14");
+        assert_eq!(locate("text", 2, 3), "8:5");
+        assert_eq!(locate("html", 2, 1), "from 9:7");
+        assert_eq!(locate("languages.de.text", 1, 2), "11:15");
+        assert_eq!(locate("held.parameters[1]", 1, 2), "12:50");
     }
 }

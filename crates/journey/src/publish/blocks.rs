@@ -67,7 +67,7 @@ pub(super) fn lay_out(
         .and_then(Language::new)
         .or_else(|| brand.language.clone())
         .or_else(|| Language::new(LANGUAGES[0]))
-        .expect("English is a language");
+        .expect("the tag for English is valid");
     let (field, preview_text) = match translation {
         Some(name) => (format!("languages.{name}.preview_text"), &body.languages[name].preview_text),
         None => ("preview_text".to_owned(), &body.preview_text),

@@ -30,8 +30,8 @@ pub(crate) fn compile(document: &Document, errors: &mut DocumentErrors) -> Optio
     if body.id != ID {
         reporter.add(&field("id"), format!("a cluster has only one brand: write `id: {ID}`"));
     }
-    check_display_length(Some(&body.name), (&DocumentPath::root(), "name"), NAME_MAX, reporter);
-    check_display_length(body.address.as_ref(), (&DocumentPath::root(), "address"), DESCRIPTION_MAX, reporter);
+    check_display_length(Some(&body.name), &DocumentPath::root(), "name", NAME_MAX, reporter);
+    check_display_length(body.address.as_ref(), &DocumentPath::root(), "address", DESCRIPTION_MAX, reporter);
     for (name, url) in [("logo", &body.logo), ("imprint_url", &body.imprint_url), ("privacy_url", &body.privacy_url)] {
         let is_allowed = |url: &str| {
             url.starts_with("https://")
@@ -76,7 +76,7 @@ pub(crate) fn compile(document: &Document, errors: &mut DocumentErrors) -> Optio
 }
 
 fn sender(body: &BrandDocument, reporter: &mut DocumentReporter<'_>) -> Option<String> {
-    check_display_length(body.sender_name.as_ref(), (&DocumentPath::root(), "sender_name"), NAME_MAX, reporter);
+    check_display_length(body.sender_name.as_ref(), &DocumentPath::root(), "sender_name", NAME_MAX, reporter);
     let address = body.sender_address.as_ref()?.trim();
     if !is_email(address) {
         reporter
@@ -96,7 +96,7 @@ fn texts(
     let names: Vec<_> = Text::ALL.iter().map(|text| text.name()).collect();
     for (name, text) in written {
         if names.contains(&name.as_str()) {
-            check_display_length(Some(text), (&path, name), DESCRIPTION_MAX, reporter);
+            check_display_length(Some(text), &path, name, DESCRIPTION_MAX, reporter);
         } else {
             let expected = closest_name(name, &names).map_or_else(|| one_of(&names), |meant| format!("`{meant}`"));
             reporter.add(&path.field(name), format!("unknown text `{name}`: expected {expected}"));
@@ -106,8 +106,5 @@ fn texts(
 }
 
 fn rgb(text: &str) -> Option<Rgb> {
-    let digits =
-        text.strip_prefix('#').filter(|it| it.len() == 6 && it.bytes().all(|digit| digit.is_ascii_hexdigit()))?;
-    let [_, colour @ ..] = u32::from_str_radix(digits, 16).ok()?.to_be_bytes();
-    Some(colour)
+    hex::FromHex::from_hex(text.strip_prefix('#')?).ok()
 }

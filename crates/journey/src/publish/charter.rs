@@ -45,7 +45,7 @@ pub(crate) fn check(documents: &[Document], errors: &mut DocumentErrors) {
 /// Returns the content of a template in every language, with the path of each string.
 fn template_strings(template: &TemplateDocument) -> Vec<(DocumentPath, String)> {
     let fields = template.all_content().flat_map(|(path, content)| {
-        let TemplateContent { from, reply_to, subject, text, html, mjml, provider_template: held, .. } = content;
+        let TemplateContent { from, reply_to, subject, text, html, mjml, provider_template: hosted, .. } = content;
         let fields = [
             ("from", from),
             ("reply_to", reply_to),
@@ -55,8 +55,8 @@ fn template_strings(template: &TemplateDocument) -> Vec<(DocumentPath, String)> 
             ("mjml", mjml),
         ];
         let fields = fields.map(|(field, text)| Some((path.field(field), text?)));
-        let parameters = held.into_iter().flat_map(|held| held.parameters).enumerate();
-        let parameters = parameters.map(move |(place, text)| (path.join("held.parameters").item(place), text));
+        let parameters = hosted.into_iter().flat_map(|hosted| hosted.parameters).enumerate();
+        let parameters = parameters.map(move |(position, text)| (path.join("held.parameters").item(position), text));
         fields.into_iter().flatten().chain(parameters)
     });
     let mut content: Vec<_> = fields.collect();

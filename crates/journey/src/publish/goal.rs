@@ -50,8 +50,8 @@ pub(super) fn compile(goal: &GoalDocument, cx: &mut CompileContext<'_>) -> Optio
             "`outcome: value` needs `value`: add an expression such as `event.properties.total`",
         );
     }
-    let place = if goal.status.is_some() { RuleSite::STEP } else { RuleSite::WHERE };
-    let value = cx.optional_expression(goal.value.as_deref(), place, &path.field("value"));
+    let site = if goal.status.is_some() { RuleSite::STEP } else { RuleSite::WHERE };
+    let value = cx.optional_expression(goal.value.as_deref(), site, &path.field("value"));
     Some(Goal { trigger: trigger?, within: goal.within, value: value.ok()?, revenue: None, outcome: goal.outcome })
 }
 

@@ -86,14 +86,14 @@ fn report_cycle(documents: &[Document], cycle: &BTreeMap<SegmentId, BTreeSet<Seg
     let Some(mut id) = cycle.keys().next() else {
         return;
     };
-    let mut way: Vec<&SegmentId> = Vec::new();
-    while !way.contains(&id) {
-        way.push(id);
+    let mut chain: Vec<&SegmentId> = Vec::new();
+    while !chain.contains(&id) {
+        chain.push(id);
         let next = cycle[id].iter().find(|need| cycle.contains_key(*need));
-        id = next.expect("what cannot be sorted needs something that cannot be sorted");
+        id = next.expect("every unsorted segment depends on another unsorted one");
     }
-    way.drain(..way.iter().position(|step| *step == id).unwrap_or(0));
-    let names: Vec<_> = way.iter().chain([&id]).map(|id| format!("`{id}`")).collect();
+    chain.drain(..chain.iter().position(|step| *step == id).unwrap_or(0));
+    let names: Vec<_> = chain.iter().chain([&id]).map(|id| format!("`{id}`")).collect();
     let message =
         format!("the segments {} depend on each other in a cycle: remove one of the references", names.join(" → "));
     let is_first = |document: &&Document| matches!(&document.body, DocumentBody::Segment(body) if body.id == *id);

@@ -166,8 +166,8 @@ fn check_common(document: &StepDocument, kind: &StepKind, path: &DocumentPath, c
         StepKind::Exit(_) => Some("ends the enrolment"),
         _ => None,
     };
-    if let Some(ways) = leaves_by.filter(|_| document.next.is_some()) {
-        cx.error(&path.field("next"), format!("`next` has no effect because this step {ways}: remove `next`"));
+    if let Some(explanation) = leaves_by.filter(|_| document.next.is_some()) {
+        cx.error(&path.field("next"), format!("`next` has no effect because this step {explanation}: remove `next`"));
     }
     if !matches!(kind, StepKind::WaitFor(_)) {
         let beside = [

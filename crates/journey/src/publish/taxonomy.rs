@@ -40,7 +40,7 @@ pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, errors: &
                 match channel.address {
                     ChannelKind::Voice => reporter.require_format(DataFormat::VOICE, &root, &["type"]),
                     ChannelKind::Chat | ChannelKind::Inbox => {
-                        reporter.require_format(DataFormat::CHATS, &root, &["type"])
+                        reporter.require_format(DataFormat::CHATS, &root, &["type"]);
                     }
                     _ => {}
                 }
@@ -56,7 +56,7 @@ pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, errors: &
 /// Adds the `call` channel unless a document defines it. It is added even if no journey has a `call` step, because
 /// enrolments of earlier versions may still make calls.
 fn add_call_channel(taxonomy: &mut Taxonomy) {
-    let id: ChannelId = CALL_CHANNEL.parse().expect("it is an id");
+    let id: ChannelId = CALL_CHANNEL.parse().expect("the built-in id is valid");
     taxonomy.channels.entry(id.clone()).or_insert(Channel::new(id, ChannelKind::Webhook));
 }
 

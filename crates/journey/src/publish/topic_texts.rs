@@ -46,7 +46,8 @@ pub(crate) fn compile(documents: &[Document], errors: &mut DocumentErrors) -> BT
 /// Checks the length of a field that customers see.
 pub(super) fn check_display_length(
     text: Option<&String>,
-    (path, field): (&DocumentPath, &str),
+    path: &DocumentPath,
+    field: &str,
     max: usize,
     reporter: &mut DocumentReporter<'_>,
 ) {
@@ -75,8 +76,8 @@ fn check_topic(
     path: &DocumentPath,
     reporter: &mut DocumentReporter<'_>,
 ) {
-    check_display_length(name, (path, "name"), NAME_MAX, reporter);
-    check_display_length(description, (path, "description"), DESCRIPTION_MAX, reporter);
+    check_display_length(name, path, "name", NAME_MAX, reporter);
+    check_display_length(description, path, "description", DESCRIPTION_MAX, reporter);
 }
 
 #[cfg(test)]
@@ -94,8 +95,9 @@ mod tests {
             let documents = parse(&SourceText::new("t.yaml", text)).unwrap();
             let mut faults = DocumentErrors::default();
             let texts = compile(&documents, &mut faults);
-            let said = |errors: Vec<DocumentError>| errors.first().map_or_else(String::new, ToString::to_string);
-            (texts.into_values().next(), faults.finish(()).err().map(said))
+            let first_message =
+                |errors: Vec<DocumentError>| errors.first().map_or_else(String::new, ToString::to_string);
+            (texts.into_values().next(), faults.finish(()).err().map(first_message))
         };
         let texts = |name: &str, description: Option<&str>| {
             Some(TopicTexts {

@@ -106,8 +106,10 @@ fn the_schema_and_the_parser_agree_on_missing_unknown_and_mistyped_fields() {
     for (_, kind, document) in corpus() {
         for pointer in maps(&document, "") {
             let fields = document.pointer(&pointer).unwrap().as_object().unwrap().keys().map(String::as_str);
-            let place = pointer.replace(|letter: char| letter.is_ascii_digit(), "");
-            for field in fields.chain(["unknown"]).filter(|field| seen.insert(format!("{kind}{place}/{field}"))) {
+            let pointer_pattern = pointer.replace(|letter: char| letter.is_ascii_digit(), "");
+            for field in
+                fields.chain(["unknown"]).filter(|field| seen.insert(format!("{kind}{pointer_pattern}/{field}")))
+            {
                 for value in [None, Some(Value::Null), Some(json!(true)), Some(json!({}))] {
                     let mut changed = document.clone();
                     let map = changed.pointer_mut(&pointer).unwrap().as_object_mut().unwrap();

@@ -29,7 +29,7 @@ pub struct RecommendStep {
 
 /// A share of 0 to 1 in thousandths.
 pub fn thousandths(share: f64) -> u32 {
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is 0 to 1,000")]
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the value is from 0 to 1,000")]
     let thousandths = (share.clamp(0.0, 1.0) * 1_000.0).round() as u32;
     thousandths
 }

@@ -189,10 +189,7 @@ impl<'de> Visitor<'de> for RawVisitor {
         Ok(RawValue::Int(number))
     }
 
-    #[expect(
-        clippy::cast_precision_loss,
-        reason = "a number beyond 64 bits with a sign is kept roughly, as in JavaScript"
-    )]
+    #[expect(clippy::cast_precision_loss, reason = "integers beyond i64 become floats, as in JavaScript")]
     fn visit_u64<E>(self, number: u64) -> Result<RawValue, E> {
         Ok(i64::try_from(number).map_or(RawValue::Float(number as f64), RawValue::Int))
     }

@@ -70,7 +70,7 @@ impl RecipeCompiler<'_> {
     fn event(&mut self, line: &ReportRuleDocument, all: &OutcomesDocument, at: usize) -> Option<ReportRule> {
         let outer = DocumentPath::root().field("outcomes");
         let path = outer.field("events").item(at);
-        let place = |is_own: bool, field: &str| if is_own { path.field(field) } else { outer.field(field) };
+        let field_path = |is_own: bool, field: &str| if is_own { path.field(field) } else { outer.field(field) };
         if matches!(line.is, MessageStatus::Decided | MessageStatus::Failed | MessageStatus::NotSent) {
             return self.report(
                 &path.field("is"),
@@ -81,11 +81,11 @@ impl RecipeCompiler<'_> {
         let of_callback = OneOrMany(vec!["ref".to_owned()]);
         let reference = line.r#ref.as_ref().or(all.r#ref.as_ref()).unwrap_or(&of_callback);
         Some(ReportRule {
-            reference: self.expressions(&reference.0, &place(line.r#ref.is_some(), "ref")),
-            id: self.optional(line.id.as_ref().or(all.id.as_ref()), &place(line.id.is_some(), "id")),
-            at: self.optional(line.at.as_ref().or(all.at.as_ref()), &place(line.at.is_some(), "at")),
+            reference: self.expressions(&reference.0, &field_path(line.r#ref.is_some(), "ref")),
+            id: self.optional(line.id.as_ref().or(all.id.as_ref()), &field_path(line.id.is_some(), "id")),
+            at: self.optional(line.at.as_ref().or(all.at.as_ref()), &field_path(line.at.is_some(), "at")),
             detail: self
-                .optional(line.detail.as_ref().or(all.detail.as_ref()), &place(line.detail.is_some(), "detail")),
+                .optional(line.detail.as_ref().or(all.detail.as_ref()), &field_path(line.detail.is_some(), "detail")),
             status: line.is,
             when: when?,
         })

@@ -21,9 +21,9 @@ fn classify(name: &str, status: u16, body: &Value, message: &Value) -> Option<Re
     let given: BTreeMap<_, _> = needed.map(|(name, _)| (name.as_str(), "value")).collect();
     let account = ProviderAccount::new(recipe.clone(), &given).unwrap();
     let value = |json: Value| serde_json::from_value(json).unwrap();
-    let answer =
+    let response =
         HttpResponse { status, headers: value(json!({"x-amzn-errortype": body["type"]})), body: value(body.clone()) };
-    account.verdict(&answer, &serde_json::from_value(message.clone()).unwrap()).map(|verdict| verdict.class)
+    account.verdict(&response, &serde_json::from_value(message.clone()).unwrap()).map(|verdict| verdict.class)
 }
 
 fn parse_webhook(name: &str, body: &Value) -> WebhookReport {

@@ -8,7 +8,7 @@ use crate::{ReplyKeyword, WebhookReport};
 
 fn read(outcomes: &str, body: &serde_json::Value) -> WebhookReport {
     let outcomes = format!("{{verify: password, {outcomes}}}");
-    parse_webhook(&outcomes, &[("webhook_password", "open")], (&[], &body.to_string()), None).unwrap()
+    parse_webhook(&outcomes, &[("webhook_password", "open")], &[], &body.to_string(), None).unwrap()
 }
 
 #[test]

@@ -15,7 +15,8 @@ const URL: &str = "https://example.com/myapp.php?foo=1&bar=2";
 pub(super) fn parse_webhook(
     outcomes: &str,
     given: &[(&str, &str)],
-    (headers, body): (&[(&str, &str)], &str),
+    headers: &[(&str, &str)],
+    body: &str,
     reference: Option<&str>,
 ) -> Result<WebhookReport, VerificationError> {
     let recipe = format!("{HEAD}{RESPONSE_RULES}request: {{post: 'https://a.example'}}\noutcomes: {outcomes}");
@@ -34,7 +35,7 @@ pub(super) fn parse_webhook(
 fn published_signatures_verify_only_with_their_body() {
     let check = |verify: &str, secret: &[(&str, &str)], headers: &[(&str, &str)], body: &str| {
         let believed =
-            |secret, body: &str| parse_webhook(&format!("{{verify: {verify}}}"), secret, (headers, body), None).is_ok();
+            |secret, body: &str| parse_webhook(&format!("{{verify: {verify}}}"), secret, headers, body, None).is_ok();
         assert!(believed(secret, body), "{verify}");
         assert!(!believed(secret, &body.replacen(['1', 'p'], "2", 1)), "{verify}: changed");
         assert!(secret.is_empty() || !believed(&[], body), "{verify}: without a secret");
@@ -82,7 +83,7 @@ fn ed25519_signature_is_bound_to_key_body_and_time() {
     let key = BASE64_STANDARD.encode(pair(1).public_key());
     let is_believed = |seed, time: &str, body| {
         let signature = BASE64_STANDARD.encode(pair(seed).sign(format!("{time}|a=1").as_bytes()));
-        parse_webhook(outcomes, &[("webhook_secret", &key)], (&[("x-sig", &signature), ("x-time", time)], body), None)
+        parse_webhook(outcomes, &[("webhook_secret", &key)], &[("x-sig", &signature), ("x-time", time)], body, None)
             .is_ok()
     };
     assert!(is_believed(1, "1731705121", "a=1"));
@@ -134,27 +135,27 @@ const NESTED: &str = r#"{"entry": [
 
 #[test]
 fn each_passes_through_nested_lists() {
-    let told = parse_webhook(OUTCOMES, &[("webhook_password", "open")], (&[], NESTED), None).unwrap();
-    let reports: Vec<_> = told.reports.into_iter().map(|report| (report.message, report.status)).collect();
+    let parsed = parse_webhook(OUTCOMES, &[("webhook_password", "open")], &[], NESTED, None).unwrap();
+    let reports: Vec<_> = parsed.reports.into_iter().map(|report| (report.message, report.status)).collect();
     let by_ref = |text: &str| (ReportedMessageRef::Reference(text.to_owned()), MessageStatus::Delivered);
     assert_eq!(
         reports,
         [by_ref("xy"), (ReportedMessageRef::Id("7".to_owned()), MessageStatus::Undelivered), by_ref("z")]
     );
-    assert_eq!((told.ignored, told.replies[0].from.as_str()), (2, "1555"));
+    assert_eq!((parsed.ignored, parsed.replies[0].from.as_str()), (2, "1555"));
 }
 
 #[test]
 fn callback_url_can_report_only_on_its_own_message() {
-    let told = parse_webhook(OUTCOMES, &[("webhook_password", "another")], (&[], NESTED), Some("mine")).unwrap();
+    let parsed = parse_webhook(OUTCOMES, &[("webhook_password", "another")], &[], NESTED, Some("mine")).unwrap();
     assert!(
-        told.reports.iter().all(|report| report.message == ReportedMessageRef::Reference("mine".to_owned())),
-        "{told:?}"
+        parsed.reports.iter().all(|report| report.message == ReportedMessageRef::Reference("mine".to_owned())),
+        "{parsed:?}"
     );
-    assert_eq!((told.reports.len(), told.replies.len()), (3, 0));
+    assert_eq!((parsed.reports.len(), parsed.replies.len()), (3, 0));
     let refused = "`webhook_password` is not configured; the token at the end of the callback URL is missing or wrong";
     assert_eq!(
-        parse_webhook(OUTCOMES, &[], (&[], NESTED), None),
+        parse_webhook(OUTCOMES, &[], &[], NESTED, None),
         Err(VerificationError::Unauthenticated(refused.to_owned()))
     );
 }

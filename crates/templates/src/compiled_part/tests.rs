@@ -8,7 +8,7 @@ mod never_panics;
 
 use std::collections::BTreeSet;
 
-use baton_model::value::{Fields, Value as Plain};
+use baton_model::value::{Fields, Value};
 
 use super::*;
 use crate::filters::VALUE_BYTES_MAX;
@@ -16,7 +16,7 @@ use crate::html::strip_marks;
 use crate::render::budget::STEPS_MAX;
 use crate::value::LiquidValue;
 
-fn fields<const N: usize>(fields: [(&str, Plain); N]) -> Fields {
+fn fields<const N: usize>(fields: [(&str, Value); N]) -> Fields {
     fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
@@ -27,16 +27,16 @@ fn roots_of(customer: &Fields) -> GlobalVariables {
 }
 
 fn roots() -> GlobalVariables {
-    let item = |name: &str, price: f64| Plain::Map(fields([("name", name.into()), ("price", price.into())]));
-    let bare = Plain::Map(fields([("name", "gift".into())]));
-    let numbers = Plain::List((0..1000).map(Plain::from).collect());
-    let size = Plain::Map(fields([("shoe", 38_i64.into()), ("hat", "M".into())]));
+    let item = |name: &str, price: f64| Value::Map(fields([("name", name.into()), ("price", price.into())]));
+    let bare = Value::Map(fields([("name", "gift".into())]));
+    let numbers = Value::List((0..1000).map(Value::from).collect());
+    let size = Value::Map(fields([("shoe", 38_i64.into()), ("hat", "M".into())]));
     roots_of(&fields([
         ("name", "Ada".into()),
         ("orders", 3_i64.into()),
         ("vip", false.into()),
-        ("nickname", Plain::Null),
-        ("items", Plain::List(vec![item("tea", 4.5), item("cup", 12.0), bare])),
+        ("nickname", Value::Null),
+        ("items", Value::List(vec![item("tea", 4.5), item("cup", 12.0), bare])),
         ("numbers", numbers),
         ("size", size),
         ("since", "2025-03-30T00:30:00Z".into()),
@@ -127,7 +127,7 @@ fn templates_accept_the_variable_paths_of_rules() {
     check("{{ customer.traits.name }} {{ customer.name }} {{ customer['traits'].items.size }}", "Ada Ada 3");
     check("{% assign traits = customer.traits %}{{ traits.name }}", "Ada");
     check("{{ now | date: '%H:%M' }} {{ 'now' | date: '%Y' }}", "09:30 2026");
-    let own = roots_of(&fields([("traits", Plain::Map(fields([("name", "a trait".into())])))]));
+    let own = roots_of(&fields([("traits", Value::Map(fields([("name", "a trait".into())])))]));
     let rendered = compile("{{ customer.traits.name }}").unwrap().render(&own, &|_| None, None);
     assert_eq!(rendered, Ok("a trait".to_owned()));
 }

@@ -1,11 +1,11 @@
 //! Filters for URL encoding, Base64 and JSON.
 
-use std::fmt::Write;
-
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
+use percent_encoding::percent_decode_str;
 
 use super::{FilterInput, FilterResult};
+use crate::utm::url_component;
 use crate::value::LiquidValue;
 
 /// Encodes for a URL query, in which a space becomes `+`.
@@ -13,40 +13,15 @@ pub(super) fn url_encode(input: &FilterInput<'_>) -> FilterResult {
     if input.value.is_nil() {
         return Ok(LiquidValue::Nil);
     }
-    let mut encoded = String::new();
-    for byte in input.value.to_text().bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => encoded.push(char::from(byte)),
-            b' ' => encoded.push('+'),
-            _ => write!(encoded, "%{byte:02X}").unwrap_or_default(),
-        }
-    }
-    Ok(LiquidValue::text(encoded))
+    Ok(LiquidValue::text(url_component(&input.value.to_text()).replace("%20", "+")))
 }
 
 pub(super) fn url_decode(input: &FilterInput<'_>) -> FilterResult {
     if input.value.is_nil() {
         return Ok(LiquidValue::Nil);
     }
-    let text = input.value.to_text();
-    let mut decoded = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, after @ ..] = rest {
-        let code = || {
-            let digits = std::str::from_utf8(after.get(..2)?).ok()?;
-            u8::from_str_radix(digits, 16).ok().filter(|_| !digits.starts_with('+'))
-        };
-        rest = after;
-        match (first, (*first == b'%').then(code).flatten()) {
-            (_, Some(byte)) => {
-                decoded.push(byte);
-                rest = &after[2..];
-            }
-            (b'+', None) => decoded.push(b' '),
-            (byte, None) => decoded.push(*byte),
-        }
-    }
-    Ok(LiquidValue::text(String::from_utf8_lossy(&decoded)))
+    let text = input.value.to_text().replace('+', " ");
+    Ok(LiquidValue::text(percent_decode_str(&text).decode_utf8_lossy()))
 }
 
 pub(super) fn base64_encode(input: &FilterInput<'_>) -> FilterResult {

@@ -69,7 +69,7 @@ pub(super) fn join(input: &FilterInput<'_>) -> FilterResult {
 pub(super) fn first(input: &FilterInput<'_>) -> FilterResult {
     Ok(match &input.value {
         LiquidValue::Text(text) => LiquidValue::text(text.chars().next().map(String::from).unwrap_or_default()),
-        LiquidValue::Map(fields) => fields.iter().next().map(pair).unwrap_or_default(),
+        LiquidValue::Map(fields) => fields.iter().next().map(|(name, value)| pair(name, value)).unwrap_or_default(),
         value => value.field("first").unwrap_or_default(),
     })
 }

@@ -27,16 +27,16 @@ pub(super) fn assemble<'a>(
         match *part {
             MessagePart::Cc(_) => extras.cc.extend(text.lines().filter_map(&mut copy)),
             MessagePart::Bcc(_) => extras.bcc.extend(text.lines().filter_map(&mut copy)),
-            MessagePart::Header(place) => {
-                extras.headers.extend(options.headers.keys().nth(place).map(|name| (name.clone(), text.clone())));
+            MessagePart::Header(position) => {
+                extras.headers.extend(options.headers.keys().nth(position).map(|name| (name.clone(), text.clone())));
             }
-            MessagePart::FileUrl(place) => extras.attachments.push(EmailAttachment {
-                provider: options.attachments[place].provider.clone(),
+            MessagePart::FileUrl(position) => extras.attachments.push(EmailAttachment {
+                provider: options.attachments[position].provider.clone(),
                 url: text.clone(),
-                name: file_name(rendered.get(&MessagePart::FileName(place)).map_or("", String::as_str)),
+                name: file_name(rendered.get(&MessagePart::FileName(position)).map_or("", String::as_str)),
                 ..EmailAttachment::default()
             }),
-            MessagePart::Utm(place) => tags.parameters.push((UtmDocument::NAMES[place], text.clone())),
+            MessagePart::Utm(position) => tags.parameters.push((UtmDocument::NAMES[position], text.clone())),
             _ => {}
         }
     }

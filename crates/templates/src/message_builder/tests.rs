@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use baton_journey::template::TemplateTranslation;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::value::{Fields, Value as Plain};
+use baton_model::value::{Fields, Value};
 
 use super::*;
 use crate::set::TemplateSource;
@@ -33,8 +33,8 @@ fn template(id: &str, content: TemplateContent, languages: &[(&str, TemplateCont
 }
 
 fn request(customer: &[(&str, &str)], language: Option<&str>) -> RenderRequest {
-    let fields = customer.iter().map(|(name, text)| ((*name).to_owned(), Plain::from(*text)));
-    let customer: Fields = fields.chain([("id".to_owned(), Plain::from("ada"))]).collect();
+    let fields = customer.iter().map(|(name, text)| ((*name).to_owned(), Value::from(*text)));
+    let customer: Fields = fields.chain([("id".to_owned(), Value::from("ada"))]).collect();
     RenderRequest {
         version: DefinitionsVersion(1),
         template: TemplateId::new("hello").unwrap(),
@@ -55,7 +55,7 @@ fn compile(sources: impl IntoIterator<Item = TemplateSource>) -> TemplateSet {
 fn render_email(set: &TemplateSet, request: &RenderRequest) -> Result<EmailMessage, String> {
     match set.render(request).map_err(|error| error.to_string())? {
         RenderedMessage::Email(email) => Ok(email),
-        other => panic!("a mail is asked for: {other:?}"),
+        other => panic!("expected an email: {other:?}"),
     }
 }
 
@@ -70,7 +70,7 @@ fn values_cannot_inject_mailboxes_or_headers() {
         }
         let found = render_email(&set, &request);
         let expected = expected.map(|mailboxes| mailboxes.map(|mailbox| mailbox.map(str::to_owned)));
-        match (found.map(|mail| [mail.from, mail.reply_to]), expected) {
+        match (found.map(|email| [email.from, email.reply_to]), expected) {
             (Err(found), Err(expected)) => assert!(found.starts_with(expected), "{found}"),
             (found, expected) => assert_eq!(found, expected.map_err(str::to_owned)),
         }
@@ -106,15 +106,15 @@ fn content_and_shared_parts_use_the_nearest_language() {
     let hello = |word: &str| texts("", "", word, &format!("{word}{{% render 'footer' %}}"));
     let mut german = hello("Hallo");
     german.from = Some("Laden <a@laden.example>".to_owned());
-    let everybody = TemplateContent { from: Some("a@shop.example".to_owned()), ..hello("Hello") };
+    let default_content = TemplateContent { from: Some("a@shop.example".to_owned()), ..hello("Hello") };
     let languages = [("de", german), ("fr_CA", hello("Allô"))];
     let set = compile([
-        template("hello", everybody, &languages),
+        template("hello", default_content, &languages),
         template("footer", footer(" shop"), &[("de", footer(" Laden")), ("es", footer(" tienda"))]),
     ]);
     let check = |language: Option<&str>, expected: [&str; 3]| {
-        let mail = render_email(&set, &request(&[], language)).unwrap();
-        let found = [mail.from.unwrap(), mail.subject, mail.text.unwrap()];
+        let email = render_email(&set, &request(&[], language)).unwrap();
+        let found = [email.from.unwrap(), email.subject, email.text.unwrap()];
         assert_eq!(found, expected, "{language:?}");
     };
     check(None, ["a@shop.example", "Hello", "Hello shop"]);
@@ -152,8 +152,9 @@ fn preview_shows_all_missing_values_inline() {
                 {{ vars.code }}{{ customer.plan | default: 'free' }}{{ customer.x | date: '%Y' }}";
     let html = Some("<a href=\"{{ customer.site }}\">{{ customer.name }}</a>".to_owned());
     let reply_to = "case-{{ context.case }}@shop.example";
-    let everybody = TemplateContent { html, ..texts("Shop <a@shop.example>", reply_to, "{{ customer.a }}!", text) };
-    let set = compile([template("hello", everybody, &[])]);
+    let default_content =
+        TemplateContent { html, ..texts("Shop <a@shop.example>", reply_to, "{{ customer.a }}!", text) };
+    let set = compile([template("hello", default_content, &[])]);
     let request = request(&[("name", "<Ada>")], None);
     let preview = set.preview(&request).unwrap();
     let some = |text: &str| Some(text.to_owned());
@@ -195,8 +196,9 @@ fn only_email_previews_have_a_sender_and_need_a_subject() {
 
 fn with_provider_template(language: &str, parameters: &[&str]) -> TemplateContent {
     let parameters = parameters.iter().map(|text| (*text).to_owned()).collect();
-    let held = Some(ProviderTemplateDocument { name: "shipped".to_owned(), language: language.to_owned(), parameters });
-    TemplateContent { provider_template: held, ..texts("", "", "S", "T") }
+    let hosted =
+        Some(ProviderTemplateDocument { name: "shipped".to_owned(), language: language.to_owned(), parameters });
+    TemplateContent { provider_template: hosted, ..texts("", "", "S", "T") }
 }
 
 #[test]
@@ -209,9 +211,9 @@ fn provider_template_parameters_are_single_lines() {
     let check = |name: &str, language: Option<&str>, expected: &str| {
         let request = RenderRequest { form: MessageFormat::Note, ..request(&[("name", name)], language) };
         let found = match set.render(&request) {
-            Ok(RenderedMessage::Note(ShortMessage { hosted_template: Some(held), .. })) => {
-                assert_eq!(set.preview(&request).unwrap().hosted_template.as_ref(), Some(&held));
-                format!("{} {} {}", held.name, held.language, held.parameters.join("|"))
+            Ok(RenderedMessage::Note(ShortMessage { hosted_template: Some(hosted), .. })) => {
+                assert_eq!(set.preview(&request).unwrap().hosted_template.as_ref(), Some(&hosted));
+                format!("{} {} {}", hosted.name, hosted.language, hosted.parameters.join("|"))
             }
             other => other.unwrap_err().to_string(),
         };

@@ -86,11 +86,12 @@ pub(super) fn allowed_content(name: &str) -> Result<AllowedContent, String> {
 /// Explains that a component is not allowed in `parent`, and where it is allowed.
 pub(super) fn misplaced_message(name: &str, parent: &str) -> String {
     let has_it = |holds: &AllowedContent| matches!(holds, AllowedContent::Components(names) if names.contains(&name));
-    let places = COMPONENTS.iter().filter(|(_, holds)| has_it(holds)).map(|(place, _)| format!("`<{place}>`"));
-    let advice = match (name, places.collect::<Vec<_>>().join(" or ")) {
+    let valid_parents =
+        COMPONENTS.iter().filter(|(_, holds)| has_it(holds)).map(|(valid_parent, _)| format!("`<{valid_parent}>`"));
+    let advice = match (name, valid_parents.collect::<Vec<_>>().join(" or ")) {
         ("mjml", _) => "remove it".to_owned(),
-        (_, places) if places.is_empty() => "move it into `<mj-attributes>`".to_owned(),
-        (_, places) => format!("move it into {places}"),
+        (_, valid_parents) if valid_parents.is_empty() => "move it into `<mj-attributes>`".to_owned(),
+        (_, valid_parents) => format!("move it into {valid_parents}"),
     };
     format!("`<{name}>` is not allowed in `<{parent}>`: {advice}")
 }

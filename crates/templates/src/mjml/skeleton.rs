@@ -87,8 +87,8 @@ impl<'a> MjmlSkeleton<'a> {
     /// Replaces the placeholders in the HTML that `mrml` produced.
     pub(super) fn fill_placeholders(&self, layout: &str) -> Result<String, OutputFullError> {
         let mut html = BoundedOutput::new(BODY_BYTES_MAX);
-        for (place, piece) in layout.split(MARK).enumerate() {
-            let number = if place % 2 == 1 { piece.parse::<usize>().ok() } else { None };
+        for (position, piece) in layout.split(MARK).enumerate() {
+            let number = if position % 2 == 1 { piece.parse::<usize>().ok() } else { None };
             html.push(number.and_then(|number| self.extracted.get(number)).map_or(piece, |kept| kept))?;
         }
         Ok(html.finish())

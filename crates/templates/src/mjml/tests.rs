@@ -51,7 +51,7 @@ fn render(mjml: &str, name: &str) -> Result<String, String> {
     assert_eq!(set.errors(), [], "{mjml}");
     match set.render(&request(name)).map_err(|error| error.to_string())? {
         RenderedMessage::Email(email) => Ok(email.html.unwrap()),
-        other => panic!("a mail is asked for: {other:?}"),
+        other => panic!("expected an email: {other:?}"),
     }
 }
 

@@ -137,7 +137,7 @@ impl LiquidRenderer<'_, '_> {
             LiquidValue::List(items) => LoopItems::List(items.clone()),
             LiquidValue::Map(fields) => {
                 self.budget.charge_each(fields.len(), 2 * VALUE_BYTES)?;
-                LoopItems::List(Arc::new(fields.iter().map(pair).collect()))
+                LoopItems::List(Arc::new(fields.iter().map(|(name, value)| pair(name, value)).collect()))
             }
             LiquidValue::Range(first, last) => LoopItems::Range(*first, range_length(*first, *last)),
             LiquidValue::Text(text) if !text.is_empty() => LoopItems::List(Arc::new(vec![list.clone()])),

@@ -115,7 +115,7 @@ fn html_escapes_customer_data_but_not_document_literals() {
     let offer = Value::from("<b>10 % off</b>");
     request.variables.vars.insert("link".to_owned(), offer.clone());
     request.variables.vars.insert("list".to_owned(), Value::List(vec![offer, Value::from("<b>free</b>")]));
-    let RenderedMessage::Email(email) = set.render(&request).unwrap() else { panic!("a mail is asked for") };
+    let RenderedMessage::Email(email) = set.render(&request).unwrap() else { panic!("expected an email") };
     assert_eq!(email.subject, "<a href='//evil.example'>Ada</a> Bcc: all");
     assert_eq!(email.text.unwrap(), "<a href='//evil.example'>Ada</a>\r\nBcc: all");
     assert_eq!(
@@ -172,7 +172,7 @@ fn templates_render_shared_parts() {
     ]);
     let mut request = request("letter", EMAIL);
     request.variables.vars.insert("list".to_owned(), Value::List(vec![Value::from("a"), Value::from("<b>")]));
-    let RenderedMessage::Email(email) = set.render(&request).unwrap() else { panic!("a mail is asked for") };
+    let RenderedMessage::Email(email) = set.render(&request).unwrap() else { panic!("expected an email") };
     assert_eq!(email.text.unwrap(), "Hi-- shop://cart Ada & co 1a 2<b>");
     assert_eq!(email.html.unwrap(), "Hi<i>shop://cart</i> Ada &amp; coa&lt;b&gt;");
 }

@@ -39,7 +39,7 @@ fn node<'a>(node: &'a LiquidNode, visit: Visitor<'_, 'a>) {
         }
         LiquidNode::If(branches) => {
             for branch in branches {
-                branch.condition.iter().for_each(|asked| condition(asked, visit));
+                branch.condition.iter().for_each(|predicate| condition(predicate, visit));
                 walk(&branch.body, visit);
             }
         }
@@ -79,9 +79,9 @@ fn filtered<'a>(value: &'a FilteredExpression, visit: Visitor<'_, 'a>) {
 
 fn call<'a>(call: &'a FilterCall, visit: Visitor<'_, 'a>) {
     call.arguments.iter().chain(&call.allow_false).for_each(|argument| expression(argument, visit));
-    if let Some((item, asked)) = &call.condition {
+    if let Some((item, predicate)) = &call.condition {
         visit(SyntaxItem::Assigned(item));
-        condition(asked, visit);
+        condition(predicate, visit);
     }
 }
 

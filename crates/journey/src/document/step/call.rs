@@ -55,7 +55,7 @@ pub struct CallDocument {
 /// An HTTP method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "UPPERCASE")]
-#[expect(missing_docs, reason = "the methods of HTTP")]
+#[expect(missing_docs, reason = "the variants are the HTTP methods")]
 #[schemars(rename = "HttpMethod")]
 pub enum MethodDocument {
     Get,

@@ -52,8 +52,8 @@ pub(crate) fn compile(
         on_success,
         on_refusal,
         on_timeout,
-        channels: vec![CALL_CHANNEL.parse().expect("it is an id")],
-        template: CALL_CHANNEL.parse().expect("it is an id"),
+        channels: vec![CALL_CHANNEL.parse().expect("the built-in id is valid")],
+        template: CALL_CHANNEL.parse().expect("the built-in id is valid"),
     })
 }
 

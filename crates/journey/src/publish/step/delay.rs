@@ -56,8 +56,8 @@ fn until_deadline(
             due_date::compile(&date, RuleSite::STEP, path, cx).map(DelayDeadline::At)
         }
         (None, Some(time)) => {
-            for (field, stands) in [("offset", until.offset.is_some()), ("every", until.every.is_some())] {
-                if stands {
+            for (field, is_set) in [("offset", until.offset.is_some()), ("every", until.every.is_some())] {
+                if is_set {
                     cx.error(
                         &path.field(field),
                         format!("`{field}` can only be used with `at`: add `at` with a date, or remove `{field}`"),

@@ -89,12 +89,12 @@ fn control(document: &SplitDocument, path: &DocumentPath, cx: &mut CompileContex
     let Some(control) = &document.control else {
         return 0;
     };
-    let place = document.variants.iter().position(|variant| variant.id == *control);
-    if place.is_none() {
+    let position = document.variants.iter().position(|variant| variant.id == *control);
+    if position.is_none() {
         let known = document.variants.iter().map(|variant| variant.id.as_str());
         cx.report_unknown(&path.field("control"), "variant", control, known);
     }
-    place.unwrap_or(0)
+    position.unwrap_or(0)
 }
 
 /// The index of the `winner`, if there is one. Gives the variants the weights of its roll-out.

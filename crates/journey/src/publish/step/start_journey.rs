@@ -54,7 +54,7 @@ pub(crate) fn compile(
     }
     let mut properties = cx.bindings(&context, &path.field("context"))?;
     properties.insert(JOURNEY_PROPERTY.to_owned(), ValueBinding::Literal(Value::from(journey.as_str())));
-    Some(EmitStep { event: JOURNEY_STARTED.parse().expect("it is a name"), properties })
+    Some(EmitStep { event: JOURNEY_STARTED.parse().expect("the built-in name is valid"), properties })
 }
 
 /// Implements `wait: until_exit` by adding two steps: one waits for the start event, and the other until the customer
@@ -87,11 +87,11 @@ pub(crate) fn add_wait_steps(
     let started =
         RuleDocument::Expr(format!("event.properties.{JOURNEY_PROPERTY} == {}", Value::from(journey.as_str())));
     let filter = Some(cx.rule(&started, RuleSite::WHERE, &path)?);
-    let event = JOURNEY_STARTED.parse().expect("it is a name");
+    let event = JOURNEY_STARTED.parse().expect("the built-in name is valid");
     let exited = RuleDocument::Not(Box::new(RuleDocument::InJourney(journey.clone())));
     let exited = cx.rule(&exited, RuleSite::WAIT, &path)?;
     let started = WaitCondition::Event(EventPattern { event, filter, match_key: false });
-    steps.push(wait_step(begun, started, second, Some(START_TIMEOUT.parse().expect("it is a duration"))));
+    steps.push(wait_step(begun, started, second, Some(START_TIMEOUT.parse().expect("the built-in duration is valid"))));
     steps.push(wait_step(ended, WaitCondition::When(exited), next, None));
     Some(())
 }

@@ -29,8 +29,8 @@ pub(crate) fn compile(
     if on_timeout.is_some() && timeout.is_none() {
         cx.error(path, "`on_timeout` needs a `timeout`: add one, or remove `on_timeout`");
     }
-    let place = if step.on_timeout.is_some() { path } else { &inside };
-    let on_timeout = cx.target_or(on_timeout, next, &place.field("on_timeout"));
+    let parent_path = if step.on_timeout.is_some() { path } else { &inside };
+    let on_timeout = cx.target_or(on_timeout, next, &parent_path.field("on_timeout"));
     let branches = branches(document, next, &inside, cx)?;
     let resets = branches.iter().any(|branch| branch.on_repeat == OnRepeat::Reset);
     if resets && timeout.is_none() {

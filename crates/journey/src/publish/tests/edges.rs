@@ -20,10 +20,10 @@ steps:
 fn outline_includes_on_error_edges() {
     let definitions = publish_files(&[("tiers.yaml", JOURNEY)]).unwrap();
     let journey = definitions.journeys.values().next().unwrap();
-    let ways: Vec<_> = journey
+    let edges: Vec<_> = journey
         .edges(&journey.steps[0])
         .iter()
-        .map(|way| format!("{}: {}", way.when, way.to.as_ref().unwrap()))
+        .map(|edge| format!("{}: {}", edge.when, edge.to.as_ref().unwrap()))
         .collect();
-    assert_eq!(ways, ["a: gold", "b: plain", "error: unknown"]);
+    assert_eq!(edges, ["a: gold", "b: plain", "error: unknown"]);
 }

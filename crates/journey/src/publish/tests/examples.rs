@@ -51,8 +51,8 @@ fn every_file_names_the_schema() {
 
 #[test]
 fn every_example_file_is_listed() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../journeys");
-    let names = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../journeys");
+    let names = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let mut documents: Vec<_> = names.filter(|name| name.ends_with(".yaml")).collect();
     documents.sort();
     let mut known: Vec<_> = FILES.iter().map(|(name, _)| *name).collect();

@@ -67,31 +67,31 @@ enum Mutation {
 }
 
 fn change() -> impl Strategy<Value = Mutation> {
-    let place = any::<prop::sample::Index>().prop_map(|index| index.index(usize::MAX));
+    let offset = any::<prop::sample::Index>().prop_map(|index| index.index(usize::MAX));
     prop_oneof![
-        (place.clone(), prop::sample::select(FRAGMENTS)).prop_map(|(at, piece)| Mutation::Insert(at, piece)),
-        (place.clone(), 1_usize..40).prop_map(|(at, len)| Mutation::Remove(at, len)),
-        (place.clone(), 1_usize..60, place).prop_map(|(from, len, to)| Mutation::Copy(from, len, to)),
+        (offset.clone(), prop::sample::select(FRAGMENTS)).prop_map(|(at, piece)| Mutation::Insert(at, piece)),
+        (offset.clone(), 1_usize..40).prop_map(|(at, len)| Mutation::Remove(at, len)),
+        (offset.clone(), 1_usize..60, offset).prop_map(|(from, len, to)| Mutation::Copy(from, len, to)),
     ]
 }
 
 /// Applies a mutation to `text`.
 fn apply(text: &mut Vec<char>, change: &Mutation) {
-    let place = |at: usize| at % (text.len() + 1);
+    let offset = |at: usize| at % (text.len() + 1);
     let piece = |from: usize, len: usize| text[from..text.len().min(from + len)].to_vec();
     match *change {
         Mutation::Insert(at, new) => {
-            let at = place(at);
+            let at = offset(at);
             text.splice(at..at, new.chars());
         }
         Mutation::Remove(at, len) => {
-            let at = place(at);
+            let at = offset(at);
             let end = text.len().min(at + len);
             text.drain(at..end);
         }
         Mutation::Copy(from, len, to) => {
-            let copied = piece(place(from), len);
-            let to = place(to);
+            let copied = piece(offset(from), len);
+            let to = offset(to);
             text.splice(to..to, copied);
         }
     }

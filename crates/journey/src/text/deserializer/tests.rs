@@ -8,7 +8,7 @@ use crate::text::yaml::parse;
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[expect(dead_code, reason = "only errors are looked at")]
+#[expect(dead_code, reason = "the tests check only the errors")]
 struct Sample {
     name: String,
     #[serde(default)]
@@ -21,7 +21,7 @@ struct Sample {
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-#[expect(dead_code, reason = "only errors are looked at")]
+#[expect(dead_code, reason = "the tests check only the errors")]
 enum Inner {
     Plain,
     Deep { when: bool },

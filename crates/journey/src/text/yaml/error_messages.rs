@@ -155,63 +155,64 @@ const DIRECTIVE: &str = "a line that starts with `%` is a YAML directive: remove
 /// Explains a scanner error about punctuation or indentation. Returns `None` for errors that hand-written documents do
 /// not cause.
 fn scanner_message(kind: &ErrorKind, site: &ErrorSite<'_>) -> Option<String> {
-    use ErrorKind as Kind;
     let explanation = match kind {
-        Kind::UnexpectedCharacter { character } if character.is_control() => {
+        ErrorKind::UnexpectedCharacter { character } if character.is_control() => {
             return Some(format!("found an invisible character, U+{:04X}: remove it", u32::from(*character)));
         }
-        Kind::UnexpectedCharacter { character: '`' } => {
+        ErrorKind::UnexpectedCharacter { character: '`' } => {
             "an unquoted string cannot start with a backtick in YAML: put it in quotes"
         }
-        Kind::UnexpectedCharacter { character } => {
+        ErrorKind::UnexpectedCharacter { character } => {
             return Some(format!("an unquoted string cannot start with `{character}` in YAML: put it in quotes"));
         }
-        Kind::UnclosedFlowCollection { open } | Kind::MismatchedFlowCollectionEnd { open, .. } => {
+        ErrorKind::UnclosedFlowCollection { open } | ErrorKind::MismatchedFlowCollectionEnd { open, .. } => {
             return Some(format!(
                 "`{open}` is not closed: add the closing bracket, or put the value in quotes if it is a string"
             ));
         }
-        Kind::TabNotAllowed
-        | Kind::TabInBlockIndentation
-        | Kind::TabInIndentation
-        | Kind::TabInPlainScalar
-        | Kind::TabAtBlockScalarStart => TAB,
-        Kind::MappingValueNotAllowed if site.is_first_colon() => INDENTED,
-        Kind::MappingValueNotAllowed | Kind::InvalidMappingValueWhitespace => COLON,
-        Kind::ExpectedBlockMappingKey | Kind::ExpectedBlockSequenceEntry if site.is_at_start() => INDENTED,
-        Kind::InvalidIndentation | Kind::InvalidBlockScalarIndent | Kind::InvalidFlowScalarIndent => INDENTED,
-        Kind::ExpectedBlockMappingKey
-        | Kind::ExpectedBlockSequenceEntry
-        | Kind::InvalidTrailingDoubleQuotedScalar
-        | Kind::InvalidDocumentEnd => ENDED,
-        Kind::InvalidTrailingSingleQuotedScalar => {
+        ErrorKind::TabNotAllowed
+        | ErrorKind::TabInBlockIndentation
+        | ErrorKind::TabInIndentation
+        | ErrorKind::TabInPlainScalar
+        | ErrorKind::TabAtBlockScalarStart => TAB,
+        ErrorKind::MappingValueNotAllowed if site.is_first_colon() => INDENTED,
+        ErrorKind::MappingValueNotAllowed | ErrorKind::InvalidMappingValueWhitespace => COLON,
+        ErrorKind::ExpectedBlockMappingKey | ErrorKind::ExpectedBlockSequenceEntry if site.is_at_start() => INDENTED,
+        ErrorKind::InvalidIndentation | ErrorKind::InvalidBlockScalarIndent | ErrorKind::InvalidFlowScalarIndent => {
+            INDENTED
+        }
+        ErrorKind::ExpectedBlockMappingKey
+        | ErrorKind::ExpectedBlockSequenceEntry
+        | ErrorKind::InvalidTrailingDoubleQuotedScalar
+        | ErrorKind::InvalidDocumentEnd => ENDED,
+        ErrorKind::InvalidTrailingSingleQuotedScalar => {
             "`'` ends a single-quoted string: write `''` for an apostrophe, or use double quotes"
         }
-        Kind::SimpleKeyExpected | Kind::InvalidSimpleKey => NO_FIELD,
-        Kind::ExpectedFlowMappingSeparator
-        | Kind::ExpectedFlowSequenceSeparator
-        | Kind::InvalidColonPlacement
-        | Kind::UnexpectedEofFlowSequence
-        | Kind::UnexpectedEofFlowMapping => "a closing bracket or a comma is missing before this point",
-        Kind::UnexpectedEofImplicitFlowMapping | Kind::ExpectedNodeContent => {
+        ErrorKind::SimpleKeyExpected | ErrorKind::InvalidSimpleKey => NO_FIELD,
+        ErrorKind::ExpectedFlowMappingSeparator
+        | ErrorKind::ExpectedFlowSequenceSeparator
+        | ErrorKind::InvalidColonPlacement
+        | ErrorKind::UnexpectedEofFlowSequence
+        | ErrorKind::UnexpectedEofFlowMapping => "a closing bracket or a comma is missing before this point",
+        ErrorKind::UnexpectedEofImplicitFlowMapping | ErrorKind::ExpectedNodeContent => {
             "expected a value: add one, or remove the extra comma"
         }
-        Kind::MisplacedFlowCollectionEnd => {
+        ErrorKind::MisplacedFlowCollectionEnd => {
             "unmatched closing bracket: remove it, or put the value in quotes if it is a string"
         }
-        Kind::BlockEntryInFlowCollection
-        | Kind::BlockSequenceEntryNotAllowed
-        | Kind::InvalidBlockEntryWhitespace
-        | Kind::PlainScalarStartsWithDashFlowIndicator => {
+        ErrorKind::BlockEntryInFlowCollection
+        | ErrorKind::BlockSequenceEntryNotAllowed
+        | ErrorKind::InvalidBlockEntryWhitespace
+        | ErrorKind::PlainScalarStartsWithDashFlowIndicator => {
             "`-` starts a list item, which needs its own line: put a string that starts with `-` in quotes"
         }
-        Kind::MappingKeyNotAllowed => "an unquoted string cannot start with `? ` in YAML: put it in quotes",
-        Kind::ZeroBlockScalarIndent | Kind::InvalidBlockScalarHeader => BLOCK,
-        Kind::CommentNotSeparated | Kind::CommentInterceptedScalar => {
+        ErrorKind::MappingKeyNotAllowed => "an unquoted string cannot start with `? ` in YAML: put it in quotes",
+        ErrorKind::ZeroBlockScalarIndent | ErrorKind::InvalidBlockScalarHeader => BLOCK,
+        ErrorKind::CommentNotSeparated | ErrorKind::CommentInterceptedScalar => {
             "`#` starts a comment: add a space before it, or put the whole string in quotes"
         }
-        Kind::BomInsideDocument => "found an invisible byte order mark: delete the line and type it again",
-        Kind::RecursionLimitExceeded => "the document is too deeply nested: use fewer levels of brackets",
+        ErrorKind::BomInsideDocument => "found an invisible byte order mark: delete the line and type it again",
+        ErrorKind::RecursionLimitExceeded => "the document is too deeply nested: use fewer levels of brackets",
         other => return indicator_message(other).map(str::to_owned),
     };
     Some(explanation.to_owned())
@@ -219,38 +220,37 @@ fn scanner_message(kind: &ErrorKind, site: &ErrorSite<'_>) -> Option<String> {
 
 /// Explains a scanner error about one of YAML's lesser-known indicator characters.
 fn indicator_message(kind: &ErrorKind) -> Option<&'static str> {
-    use ErrorKind as Kind;
     Some(match kind {
-        Kind::UnknownQuotedScalarEscape
-        | Kind::InvalidQuotedScalarHexEscape
-        | Kind::InvalidLowSurrogateHexEscape
-        | Kind::InvalidLowSurrogate
-        | Kind::MissingLowSurrogate
-        | Kind::UnpairedLowSurrogate
-        | Kind::InvalidUnicodeEscape => ESCAPE,
-        Kind::MissingAnchorOrAliasName => ANCHOR,
-        Kind::UndeclaredTagHandle
-        | Kind::ExpectedTagBang
-        | Kind::InvalidTagTerminator
-        | Kind::MissingTagUri
-        | Kind::UnclosedVerbatimTag
-        | Kind::InvalidTagEscape
-        | Kind::InvalidTagUtf8LeadingByte
-        | Kind::InvalidTagUtf8TrailingByte
-        | Kind::InvalidTagUtf8 => TAG,
-        Kind::ExpectedDocumentStart
-        | Kind::DuplicateVersionDirective
-        | Kind::UnsupportedYamlMajorVersion
-        | Kind::DuplicateTagDirective
-        | Kind::InvalidDirectiveTerminator
-        | Kind::MissingYamlVersionSeparator
-        | Kind::MissingDirectiveName
-        | Kind::InvalidDirectiveName
-        | Kind::YamlVersionTooLong
-        | Kind::MissingYamlVersion
-        | Kind::InvalidTagDirectiveTerminator
-        | Kind::ExpectedTagDirectiveBang
-        | Kind::InvalidGlobalTagCharacter => DIRECTIVE,
+        ErrorKind::UnknownQuotedScalarEscape
+        | ErrorKind::InvalidQuotedScalarHexEscape
+        | ErrorKind::InvalidLowSurrogateHexEscape
+        | ErrorKind::InvalidLowSurrogate
+        | ErrorKind::MissingLowSurrogate
+        | ErrorKind::UnpairedLowSurrogate
+        | ErrorKind::InvalidUnicodeEscape => ESCAPE,
+        ErrorKind::MissingAnchorOrAliasName => ANCHOR,
+        ErrorKind::UndeclaredTagHandle
+        | ErrorKind::ExpectedTagBang
+        | ErrorKind::InvalidTagTerminator
+        | ErrorKind::MissingTagUri
+        | ErrorKind::UnclosedVerbatimTag
+        | ErrorKind::InvalidTagEscape
+        | ErrorKind::InvalidTagUtf8LeadingByte
+        | ErrorKind::InvalidTagUtf8TrailingByte
+        | ErrorKind::InvalidTagUtf8 => TAG,
+        ErrorKind::ExpectedDocumentStart
+        | ErrorKind::DuplicateVersionDirective
+        | ErrorKind::UnsupportedYamlMajorVersion
+        | ErrorKind::DuplicateTagDirective
+        | ErrorKind::InvalidDirectiveTerminator
+        | ErrorKind::MissingYamlVersionSeparator
+        | ErrorKind::MissingDirectiveName
+        | ErrorKind::InvalidDirectiveName
+        | ErrorKind::YamlVersionTooLong
+        | ErrorKind::MissingYamlVersion
+        | ErrorKind::InvalidTagDirectiveTerminator
+        | ErrorKind::ExpectedTagDirectiveBang
+        | ErrorKind::InvalidGlobalTagCharacter => DIRECTIVE,
         _ => return None,
     })
 }

@@ -6,9 +6,13 @@ use super::*;
 
 /// Renders an HTML part with `name` as `customer.name`.
 fn render(source: &str, name: &str) -> Result<String, RenderPartError> {
-    let names = Plain::List(vec![name.into(), "Bo".into()]);
+    let names = Value::List(vec![name.into(), "Bo".into()]);
     let customer = fields([("name", name.into()), ("names", names), (name, 1_i64.into())]);
-    compile_part(MessagePart::Html, source).expect("it compiles").render(&roots_of(&customer), &|_| None, None)
+    compile_part(MessagePart::Html, source).expect("the template is valid").render(
+        &roots_of(&customer),
+        &|_| None,
+        None,
+    )
 }
 
 fn check(source: &str, name: &str, expected: &str) {
