@@ -92,9 +92,9 @@ impl EngagementFit {
     pub fn chance_on(&self, channel: &ChannelId, own: &[(ChannelId, bool)]) -> u32 {
         let rates = || self.channels.values().map(|rate| u64::from(*rate));
         let mean = || rates().sum::<u64>().checked_div(rates().len() as u64).unwrap_or(u64::from(WHOLE / 2));
-        let everybody = self.channels.get(channel).map_or_else(mean, |rate| u64::from(*rate));
+        let overall_rate = self.channels.get(channel).map_or_else(mean, |rate| u64::from(*rate));
         let (hits, sent) = hits_on(channel, own);
-        let blended = hits * u64::from(WHOLE) + everybody * u64::from(PRIOR_WEIGHT);
+        let blended = hits * u64::from(WHOLE) + overall_rate * u64::from(PRIOR_WEIGHT);
         (blended / (sent + u64::from(PRIOR_WEIGHT))).try_into().unwrap_or(WHOLE)
     }
 }
@@ -122,8 +122,8 @@ impl EngagementCounts {
         history.hours.iter().for_each(|hour| self.hours[hour % HOURS] += 1);
         for (channel, is_hit) in &history.messages {
             let (hits, sent) = self.channels.entry(channel.clone()).or_default();
-            *hits = *hits + u64::from(*is_hit);
-            *sent = *sent + 1;
+            *hits += u64::from(*is_hit);
+            *sent += 1;
         }
     }
 

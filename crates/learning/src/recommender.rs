@@ -113,8 +113,8 @@ impl ItemSimilarityModel {
         kept.sort_by_key(|(_, (all, _))| Reverse(all.len()));
         kept.truncate(ITEMS_MAX);
         kept.sort_by_key(|(id, _)| *id);
-        let place_of = |id: &String| kept.binary_search_by_key(&id.as_str(), |(id, _)| id).ok();
-        let indexes: Vec<Vec<_>> = latest().map(|(items, _)| items.iter().filter_map(place_of).collect()).collect();
+        let index_of = |id: &String| kept.binary_search_by_key(&id.as_str(), |(id, _)| id).ok();
+        let indexes: Vec<Vec<_>> = latest().map(|(items, _)| items.iter().filter_map(index_of).collect()).collect();
         let item = |(own, (id, (customers, recent))): (usize, &(&str, (Vec<usize>, u32)))| {
             let mut others: Vec<_> =
                 customers.iter().flat_map(|it| &indexes[*it]).filter(|other| **other != own).collect();
@@ -188,12 +188,12 @@ mod tests {
         let basket = |items: &str| Basket { items: ids(items), recent: 2, newest: ids(items)[..1].to_vec() };
         let baskets: Vec<_> = groups.iter().flat_map(|(items, customers)| vec![basket(items); *customers]).collect();
         let (learned, quality) = ItemSimilarityModel::learn(&baskets);
-        let told = |picks: Vec<RankedItem<'_>>| {
+        let describe = |picks: Vec<RankedItem<'_>>| {
             picks.iter().map(|it| format!("{}<{}", it.id, it.because.unwrap_or(""))).collect::<Vec<_>>().join(" ")
         };
-        assert_eq!(told(learned.for_customer(&ids("tea coffee"), 9)), "filter<coffee pot<tea bag<");
-        assert_eq!(told(learned.similar_to(&ids("pot unknown"), 2)), "tea<pot bag<");
-        assert_eq!(told(learned.for_customer(&[], 1)), "bag<");
+        assert_eq!(describe(learned.for_customer(&ids("tea coffee"), 9)), "filter<coffee pot<tea bag<");
+        assert_eq!(describe(learned.similar_to(&ids("pot unknown"), 2)), "tea<pot bag<");
+        assert_eq!(describe(learned.for_customer(&[], 1)), "bag<");
         assert_eq!(quality.unwrap().cases, 11);
     }
 }

@@ -156,8 +156,8 @@ fn auc(patterns: &[SignalPattern], rank: impl Fn(u64) -> f64) -> f64 {
         let outcomes: f64 = tie.iter().map(|(_, it)| to_f64(it.outcomes)).sum();
         let others: f64 = tie.iter().map(|(_, it)| to_f64(it.customers - it.outcomes)).sum();
         wins += outcomes * (without + others / 2.0);
-        with = with + outcomes;
-        without = without + others;
+        with += outcomes;
+        without += others;
     }
     if with * without > 0.0 { wins / (with * without) } else { 0.5 }
 }

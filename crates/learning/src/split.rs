@@ -97,7 +97,7 @@ pub fn learn(
     let chances = chances_of_being_best(&running.iter().map(|it| (means[*it], errors[*it])).collect::<Vec<_>>());
     let rest = 1.0 - floor * to_f64(running.len() as u64);
     let weight = |(index, (variant, _)): (usize, &(&str, bool))| {
-        let chance = running.iter().position(|known| *known == index).map_or(0.0, |place| chances[place]);
+        let chance = running.iter().position(|known| *known == index).map_or(0.0, |position| chances[position]);
         LearnedWeight {
             segment: segment.cloned(),
             variant: (*variant).to_owned(),

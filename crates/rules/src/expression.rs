@@ -1,7 +1,7 @@
 //! Expressions over customer data in the Common Expression Language (CEL), such as `event.properties.total * 2`.
 //!
 //! ```text
-//! text ──parse (cel)──▶ syntax tree ──lower──▶ Node ──evaluate──▶ Datum, and when a comparison with `now` changes
+//! text ──parse (cel)──▶ syntax tree ──lower──▶ ExpressionNode ──evaluate──▶ Datum, and when time next changes it
 //! ```
 //!
 //! The language and its parser are CEL's; the evaluation is our own, because it must borrow the customer's data instead

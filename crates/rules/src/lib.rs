@@ -5,8 +5,8 @@
 //! ([`RuleScope`]):
 //!
 //! ```text
-//! RuleDocument ──compile──▶ Rule ──evaluate──▶ Outcome { value, next_flip }
-//!                                └──explain───▶ Explain: the same value, with every operand that was read
+//! RuleDocument ──compile──▶ Rule ──evaluate──▶ RuleOutcome { value, next_flip }
+//!                                └──explain───▶ RuleExplanation: the same value, with every operand that was read
 //! ```
 //!
 //! Evaluation is:

@@ -14,7 +14,7 @@ use jiff::tz::TimeZone;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, schemars::JsonSchema)]
 #[schemars(rename = "DateOrTime", with = "String")]
 pub enum DateOrInstant {
-    /// The same for everybody.
+    /// The same for all customers.
     Instant(Timestamp),
     /// What the customer's clock shows.
     Local(DateTime),

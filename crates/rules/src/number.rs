@@ -107,7 +107,7 @@ impl Visitor<'_> for NumberVisitor {
         Ok(RuleNumber::Whole(number))
     }
 
-    #[expect(clippy::cast_precision_loss, reason = "a number beyond 64 bits is only kept roughly")]
+    #[expect(clippy::cast_precision_loss, reason = "a number beyond 64 bits is approximated by a float")]
     fn visit_u64<E: de::Error>(self, number: u64) -> Result<RuleNumber, E> {
         Ok(i64::try_from(number).map_or(RuleNumber::Fraction(number as f64), RuleNumber::Whole))
     }

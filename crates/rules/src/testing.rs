@@ -98,7 +98,7 @@ pub(crate) fn stored_event(name: &str, number: u64, at: Timestamp, properties: &
 pub(crate) fn fields(json: &str) -> Fields {
     match serde_json::from_str(json).unwrap() {
         Value::Map(fields) => fields,
-        other => panic!("{other} is no object"),
+        other => panic!("expected an object, got {other}"),
     }
 }
 

@@ -73,8 +73,8 @@ impl RecordingTrace {
     /// Returns the named operand, and adds it if it is new. Returns `None` if there are too many.
     fn get_or_add_operand(&mut self, name: &str, value: impl FnOnce() -> Value) -> Option<&mut RuleOperand> {
         let operands = &mut self.node.operands;
-        if let Some(place) = operands.iter().position(|known| known.name == name) {
-            return operands.get_mut(place);
+        if let Some(position) = operands.iter().position(|known| known.name == name) {
+            return operands.get_mut(position);
         }
         if operands.len() >= Self::OPERANDS_MAX {
             return None;

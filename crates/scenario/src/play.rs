@@ -133,7 +133,7 @@ impl<'s> ScenarioRunner<'s> {
             checks_names: false,
         };
         if let Some(project) = &scenario.project {
-            runner.documents = project.documents.clone();
+            runner.documents.clone_from(&project.documents);
             runner.shard.render = Some(project.render);
         }
         if let Some(source) = &scenario.documents {
@@ -212,8 +212,8 @@ impl<'s> ScenarioRunner<'s> {
                  resume, end, resend, retry, operator, kill-switch, down or publish"
             ),
         };
-        let answer = self.shard.command(command).map_err(|fault| anyhow!(fault))?;
-        support::check_refusal(line, &answer)
+        let response = self.shard.command(command).map_err(|fault| anyhow!(fault))?;
+        support::check_refusal(line, &response)
     }
 
     /// Executes the rest of an `if-sent` or `if-waits` line, if its step has sent a message or waits for an approval.
@@ -222,13 +222,13 @@ impl<'s> ScenarioRunner<'s> {
             bail!("write `if-sent report opened email`, or `if-waits approve check`: a line about a step");
         };
         self.advance(self.at)?;
-        let asks = |one: &Enrolment| {
+        let awaits_approval = |one: &Enrolment| {
             let waits = matches!(one.position.waiting, WaitState::Approval { .. }) && one.paused_departure.is_none();
             waits && one.position.step.as_str() == step
         };
         let is_so = match line.verb.as_str() {
             "if-sent" => sends_of(&self.shard.customer, step).first().is_some_and(|send| was_attempted(&send.state)),
-            _ => self.shard.customer.sections().enrolments.live.values().any(asks),
+            _ => self.shard.customer.sections().enrolments.live.values().any(awaits_approval),
         };
         if !is_so {
             return Ok(());
@@ -299,10 +299,10 @@ impl<'s> ScenarioRunner<'s> {
     fn approve(&self, line: &ScenarioLine) -> Result<CustomerCommand> {
         let (step, reason) = line.words.split_first().context("write `approve check`: a step, and why")?;
         let mut live = self.shard.customer.sections().enrolments.live.values();
-        let asks = |one: &&Enrolment| {
+        let awaits_approval = |one: &&Enrolment| {
             matches!(one.position.waiting, WaitState::Approval { .. }) && one.paused_departure.is_none()
         };
-        let waits = live.find(|enrolment| asks(enrolment) && enrolment.position.step.as_str() == step);
+        let waits = live.find(|enrolment| awaits_approval(enrolment) && enrolment.position.step.as_str() == step);
         let enrolment = waits.with_context(|| format!("no approval is waiting at step `{step}`"))?.id;
         let approved = line.verb == "approve";
         let reason = reason.join(" ");

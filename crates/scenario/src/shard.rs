@@ -126,9 +126,9 @@ impl ScenarioShard {
 
     /// Applies a command, and then makes all delivery attempts that are possible at this instant.
     pub fn command(&mut self, command: CustomerCommand) -> Result<CommandResponse, String> {
-        let answer = self.decide(command)?;
+        let response = self.decide(command)?;
         self.deliver()?;
-        Ok(answer)
+        Ok(response)
     }
 
     /// Makes all delivery attempts that are possible at this instant.
@@ -218,11 +218,11 @@ impl ScenarioShard {
             return Err(format!("nothing would wake {}: {}", violation.enrolment, violation.detail));
         }
         for change in &decision.timers {
-            let (fine, row) = match change {
+            let (has_changed, row) = match change {
                 TimerChange::Disarm { due, timer } => (self.timers.remove(&(*due, *timer)), (due, timer)),
                 TimerChange::Arm { due, timer } => (self.timers.insert((*due, *timer)), (due, timer)),
             };
-            if !fine {
+            if !has_changed {
                 return Err(format!("timer row {row:?} is changed twice: {change:?}"));
             }
         }
@@ -257,11 +257,9 @@ impl ScenarioShard {
         replayed.retain(|record| record.number != 0);
         let differs = self.records.iter().zip(&replayed).find(|(then, now)| then != now);
         match differs {
-            Some((then, now)) => Err(format!("lived again, another decision is made:\n{then:?}\n{now:?}")),
+            Some((then, now)) => Err(format!("the replay made a different decision:\n{then:?}\n{now:?}")),
             None if self.records.len() == replayed.len() => self.check_permits(),
-            None => {
-                Err(format!("lived again, there are {} decisions instead of {}", replayed.len(), self.records.len()))
-            }
+            None => Err(format!("the replay made {} decisions instead of {}", replayed.len(), self.records.len())),
         }
     }
 
@@ -281,7 +279,7 @@ impl ScenarioShard {
             match replayed.map_err(|error| error.to_string())? {
                 ReplayedPermit::Given { permitted, .. } if *permitted == *used => {}
                 other => {
-                    return Err(format!("permitted again, {send} is written from\n{other:?}\ninstead of\n{used:?}"));
+                    return Err(format!("the replay renders {send} from\n{other:?}\ninstead of\n{used:?}"));
                 }
             }
         }
@@ -334,8 +332,8 @@ impl ScenarioShard {
         self.customer = Customer::restore(self.customer.id().clone(), stored);
         match (same, armed == self.timers) {
             (true, true) => Ok(()),
-            (false, _) => Err("the customer is another one after it was restored".to_owned()),
-            (true, false) => Err("the timer rows are not the timers that are armed".to_owned()),
+            (false, _) => Err("the customer differs after being restored from their rows".to_owned()),
+            (true, false) => Err("the timer rows differ from the armed timers".to_owned()),
         }
     }
 

@@ -84,9 +84,9 @@ impl StatsChecker {
             ("opened", status(MessageStatus::Opened), messages(&|send| send.engagement.get().opened.is_some())),
             ("bounced", status(MessageStatus::Bounced), messages(&|send| send.engagement.get().bounced.is_some())),
         ];
-        let wrong = sums.into_iter().find(|(_, counted, are)| usize::try_from(*counted) != Ok(*are));
-        wrong.map_or(Ok(()), |(what, counted, are)| {
-            Err(format!("the figures have {counted} as {what}, and there are {are}"))
+        let wrong = sums.into_iter().find(|(_, counted, actual)| usize::try_from(*counted) != Ok(*actual));
+        wrong.map_or(Ok(()), |(what, counted, actual)| {
+            Err(format!("the statistics count {counted} as {what}, but the customer's state has {actual}"))
         })
     }
 }

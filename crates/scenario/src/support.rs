@@ -48,9 +48,9 @@ pub(super) fn end(line: &ScenarioLine) -> Result<CustomerCommand> {
 }
 
 /// Checks that the line expects any refusal of its command, as in `report opened bill refused="never sent"`.
-pub(super) fn check_refusal(line: &ScenarioLine, answer: &CommandResponse) -> Result<()> {
+pub(super) fn check_refusal(line: &ScenarioLine, response: &CommandResponse) -> Result<()> {
     let expected = line.named.get("refused").filter(|_| ["report", "resend", "retry"].contains(&line.verb.as_str()));
-    match (answer, expected) {
+    match (response, expected) {
         (CommandResponse::Refused(why), Some(expected)) if why.contains(expected) => Ok(()),
         (CommandResponse::Refused(why), _) => bail!("it is refused: {why}"),
         (_, Some(expected)) => bail!("it is not refused: {expected}"),

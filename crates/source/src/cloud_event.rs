@@ -68,8 +68,8 @@ fn binary(payload: &SourcePayload) -> Result<Fields, String> {
 
 /// Adds the event's data as JSON, text or binary, whichever it is.
 fn add_data(fields: &mut Fields, bytes: &[u8]) -> Result<(), String> {
-    let said = fields.get("datacontenttype").and_then(Value::as_str).map(str::to_owned);
-    let media_type = body::media_type(said.as_ref());
+    let declared_type = fields.get("datacontenttype").and_then(Value::as_str).map(str::to_owned);
+    let media_type = body::media_type(declared_type.as_ref());
     let is_json = media_type.ends_with("/json") || media_type.ends_with("+json");
     let may_be_json = is_json || matches!(media_type.as_str(), "" | "application/x-www-form-urlencoded");
     let json = may_be_json.then(|| body::read(bytes, &media_type));

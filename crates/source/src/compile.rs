@@ -76,15 +76,15 @@ impl CompileContext {
         match (&document.webhook, &document.kafka, &document.nats) {
             (Some(webhook), None, None) => Some(SourceOrigin::Webhook(self.signature(webhook))),
             (None, Some(kafka), None) => {
-                Some(self.topic(BrokerKind::Kafka, &kafka.connection, ("topic", &kafka.topic), kafka.start))
+                Some(self.topic(BrokerKind::Kafka, &kafka.connection, "topic", &kafka.topic, kafka.start))
             }
             (None, None, Some(nats)) => {
-                Some(self.topic(BrokerKind::Nats, &nats.connection, ("stream", &nats.stream), nats.start))
+                Some(self.topic(BrokerKind::Nats, &nats.connection, "stream", &nats.stream, nats.start))
             }
             _ => {
-                let ways =
+                let origins =
                     "`webhook: {}`, `kafka: {connection: ..., topic: ...}` or `nats: {connection: ..., stream: ...}`";
-                self.report("", format!("a source needs exactly one of {ways}"));
+                self.report("", format!("a source needs exactly one of {origins}"));
                 None
             }
         }
@@ -94,7 +94,8 @@ impl CompileContext {
         &mut self,
         kind: BrokerKind,
         connection: &str,
-        (field, name): (&str, &str),
+        field: &str,
+        name: &str,
         start: StartPosition,
     ) -> SourceOrigin {
         self.check_name(&format!("{}.connection", kind.name()), connection, "-_");
@@ -169,13 +170,13 @@ impl CompileContext {
     fn event_mapping(&mut self, path: &str, document: &EventMappingDocument, format: BodyFormat) -> EventMapping {
         let at = |field: &str| format!("{path}.{field}");
         let is_cloud = format == BodyFormat::CloudEvents;
-        let says_traits_only = document.traits.is_some() && document.properties.is_none();
+        let has_only_traits = document.traits.is_some() && document.properties.is_none();
         let name = match &document.event {
             Some(StringOrMap::Text(name)) => self.name(&at("event"), name),
             Some(StringOrMap::Map(NameDocument { expr })) => {
                 self.formula(&at("event.expr"), expr, &[ValueKind::Text]).map(EventNameSpec::Computed)
             }
-            None if says_traits_only => None,
+            None if has_only_traits => None,
             None if is_cloud => self.formula(path, "body.type", &[]).map(EventNameSpec::Computed),
             None => {
                 self.report(
@@ -186,8 +187,9 @@ impl CompileContext {
             }
         };
         let subject = [StringOrMap::Text("body.subject".to_owned())];
-        let ways = document.customer.as_ref().map_or(if is_cloud { &subject } else { &[][..] }, |ways| &ways.0);
-        if ways.is_empty() {
+        let lookups =
+            document.customer.as_ref().map_or(if is_cloud { &subject } else { &[][..] }, |lookups| &lookups.0);
+        if lookups.is_empty() {
             let examples = "`item.user_id` or `{trait: email, is: item.email}`";
             self.report(
                 &at("customer"),
@@ -201,7 +203,7 @@ impl CompileContext {
         };
         EventMapping {
             when: document.when.as_ref().and_then(|when| self.formula(&at("when"), when, &[ValueKind::Bool])),
-            customer: ways
+            customer: lookups
                 .iter()
                 .enumerate()
                 .filter_map(|(index, lookup)| self.lookup(&at("customer"), index, lookup))

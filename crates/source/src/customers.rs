@@ -44,9 +44,9 @@ impl FromIterator<(LookupAddress, Vec<CustomerId>)> for CustomerResolver {
     fn from_iter<I: IntoIterator<Item = (LookupAddress, Vec<CustomerId>)>>(found: I) -> Self {
         let mut customers = Self::default();
         for (address, holders) in found {
-            let held =
+            let current_address =
                 |holder: &CustomerId| ((holder.clone(), address.kind()), (Some(address.clone()), Timestamp::MIN));
-            customers.addresses.extend(holders.iter().map(held));
+            customers.addresses.extend(holders.iter().map(current_address));
             customers.holders.insert(address, holders.into_iter().collect());
         }
         customers
@@ -93,16 +93,17 @@ impl CustomerResolver {
         let traits = &draft.event.traits;
         let at = draft.event.timestamp.unwrap_or(Timestamp::MAX);
         for kind in AddressKind::ALL.into_iter().filter(|kind| traits.contains_key(kind.name())) {
-            let (held, since) = self.addresses.entry((customer.clone(), kind)).or_insert((None, Timestamp::MIN));
+            let (current_address, since) =
+                self.addresses.entry((customer.clone(), kind)).or_insert((None, Timestamp::MIN));
             if at < *since {
                 continue;
             }
-            if let Some(holders) = held.as_ref().and_then(|old| self.holders.get_mut(old)) {
+            if let Some(holders) = current_address.as_ref().and_then(|old| self.holders.get_mut(old)) {
                 holders.remove(customer);
             }
-            *held = LookupAddress::from_traits(kind, traits);
+            *current_address = LookupAddress::from_traits(kind, traits);
             *since = at;
-            if let Some(holders) = held.as_ref().and_then(|new| self.holders.get_mut(new)) {
+            if let Some(holders) = current_address.as_ref().and_then(|new| self.holders.get_mut(new)) {
                 holders.insert(customer.clone());
             }
         }

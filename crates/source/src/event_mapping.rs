@@ -233,18 +233,18 @@ impl EventMapping {
             }
             id => self.message_ids(input, id),
         };
-        let said = self.timestamp.as_ref().and_then(|timestamp| evaluator.value("timestamp", timestamp));
-        let said = said.and_then(|said| {
+        let stated_time = self.timestamp.as_ref().and_then(|timestamp| evaluator.value("timestamp", timestamp));
+        let stated_time = stated_time.and_then(|stated_time| {
             let unfit = || {
                 FormulaError::InvalidOperand(format!(
-                    "invalid timestamp {said}: expected RFC 3339, or seconds or milliseconds since 1970"
+                    "invalid timestamp {stated_time}: expected RFC 3339, or seconds or milliseconds since 1970"
                 ))
             };
-            parse_timestamp(&said)
+            parse_timestamp(&stated_time)
                 .ok_or_else(|| evaluator.omitted_fields.push(OmittedField::new("timestamp", &unfit())))
                 .ok()
         });
-        let timestamp = said.or(input.at).map(to_millis);
+        let timestamp = stated_time.or(input.at).map(to_millis);
         let mut object = |field, shape: &'a Option<FieldTemplate>| {
             shape.as_ref().map_or_else(|| Ok(Fields::new()), |shape| shape.object(field, evaluator))
         };
@@ -285,7 +285,10 @@ impl EventMapping {
             Some(EventNameSpec::Computed(formula)) => formula,
             Some(EventNameSpec::Fixed(name)) => return Ok((EventKind::Track, name.clone())),
             None => {
-                return Ok((EventKind::Identify, EventName::new(EventKind::Identify.name()).expect("it is a name")));
+                return Ok((
+                    EventKind::Identify,
+                    EventName::new(EventKind::Identify.name()).expect("the built-in name is valid"),
+                ));
             }
         };
         let known = evaluator.omitted_fields.len();
@@ -319,7 +322,7 @@ fn message_id(prefix: &str, id: &str) -> MessageId {
     let hashed = || MessageId::new(&format!("{prefix}#{:032x}", xxh3_128(id.as_bytes()))).ok();
     let is_kept = !id.ends_with(char::is_whitespace);
     let whole = MessageId::new(&format!("{prefix}{id}")).ok().filter(|_| is_kept);
-    whole.or_else(hashed).expect("source, line, place and a hash are an id")
+    whole.or_else(hashed).expect("the generated message id is valid")
 }
 
 /// Parses a date and time (UTC by default), or a Unix time in whichever unit puts it between 1973 and 2286.

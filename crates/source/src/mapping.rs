@@ -87,7 +87,7 @@ impl Source {
             let mut position = ItemPosition { batch_index: in_batch, items: Vec::new() };
             match body {
                 Ok(ParsedBody { name, value }) => {
-                    mapper.visit_items(&name, &mut position, &[&value, &headers, &key, &value])?
+                    mapper.visit_items(&name, &mut position, &[&value, &headers, &key, &value])?;
                 }
                 Err(reason) => mapper.skip_item(SkippedItemKind::SetAside, &position, &reason)?,
             }

@@ -34,7 +34,7 @@ pub fn renew_opt_outs<'a>(events: impl DoubleEndedIterator<Item = (&'a CustomerI
             opted_in_later.insert((customer, name));
         } else if !has_id && !is_overridden {
             let renewed = MessageId::new(&format!("{}+{nonce:016x}", event.message_id));
-            event.message_id = renewed.expect("source, line, position and two hashes are an id");
+            event.message_id = renewed.expect("the generated message id is valid");
         }
     }
 }

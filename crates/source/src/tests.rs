@@ -17,8 +17,8 @@ pub(crate) fn compile(mut fields: Value) -> Result<Source, String> {
     document.entry("id").or_insert(json!("shop"));
     document.entry("webhook").or_insert(json!({}));
     let document: SourceDocument = serde_json::from_value(fields).map_err(|error| error.to_string())?;
-    let told = |error: &baton_rules::RuleError| format!("{}: {}", error.path, error.message);
-    document.compile().map_err(|errors| errors.iter().map(told).collect::<Vec<_>>().join("\n"))
+    let describe = |error: &baton_rules::RuleError| format!("{}: {}", error.path, error.message);
+    document.compile().map_err(|errors| errors.iter().map(describe).collect::<Vec<_>>().join("\n"))
 }
 
 fn payload(body: impl Into<Vec<u8>>, headers: &[(&str, &str)]) -> SourcePayload {

@@ -77,7 +77,7 @@ pub struct CounterKey {
     /// without a channel.
     pub channel: Option<ChannelId>,
     /// The weights under which the units of an experiment were assigned, if the subject's version does not determine
-    /// them. The value of [`Measure::Units`] is then the sum of the chances with which the units got their arm.
+    /// them. The value of [`CounterKind::Units`] is then the sum of the chances with which the units got their arm.
     pub weighting: Option<Arc<AssignmentWeighting>>,
 }
 
@@ -98,7 +98,7 @@ pub enum AssignmentWeighting {
         /// The share for which the policy is waived, in ten-thousandths.
         waived: u32,
     },
-    /// The participants of one arm, for [`Measure::Participants`].
+    /// The participants of one arm, for [`CounterKind::Participants`].
     Arm {
         /// The cohort within which they are compared.
         cohort: ExperimentCohort,

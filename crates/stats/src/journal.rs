@@ -41,8 +41,8 @@ impl StatsJournalEntry {
 
     /// Adds a later entry.
     pub fn merge(&mut self, later: Self) {
-        for (place, more) in later.0 {
-            let counts = self.0.entry(place).or_default();
+        for (row_key, more) in later.0 {
+            let counts = self.0.entry(row_key).or_default();
             for (key, amount) in more {
                 counts.entry(key).or_default().add(&amount);
             }

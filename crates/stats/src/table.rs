@@ -107,7 +107,8 @@ impl StatsCell {
 
     /// Adds a count, its value and example customers.
     pub fn add(&mut self, count: i64, value: f64, customers: impl IntoIterator<Item = CustomerId>) {
-        (self.count, self.value) = (self.count.saturating_add(count), add_values(self.value, value));
+        self.count = self.count.saturating_add(count);
+        self.value = add_values(self.value, value);
         for customer in customers {
             if self.customers.len() < Self::CUSTOMERS_MAX && !self.customers.contains(&customer) {
                 self.customers.push(customer);

@@ -60,7 +60,7 @@ pub fn train(
     let part = |is_test| -> Vec<_> {
         all.iter()
             .enumerate()
-            .filter(|(place, _)| (place % TEST_ONE_IN == 0) == is_test)
+            .filter(|(position, _)| (position % TEST_ONE_IN == 0) == is_test)
             .map(|(_, case)| *case)
             .collect()
     };
@@ -120,7 +120,7 @@ fn fit(cases: &[TokenisedExample<'_>], counts: &BTreeMap<&str, u64>, cost: f32) 
     let vectors: Vec<_> = texts.iter().map(|words| vocabulary.vector(words)).collect();
     let shuffled = |pass| {
         let mut order: Vec<_> = (0..cases.len()).collect();
-        order.sort_by_cached_key(|place| xxh3_64_with_seed(&(*place as u64).to_be_bytes(), pass));
+        order.sort_by_cached_key(|position| xxh3_64_with_seed(&(*position as u64).to_be_bytes(), pass));
         order
     };
     let orders: Vec<_> = (0..PASSES_MAX).map(shuffled).collect();
@@ -267,11 +267,11 @@ fn best_cut(mut cases: Vec<(f32, i64)>, objective: impl Fn(i64, usize) -> f64) -
     cases.sort_by(|one, other| other.0.total_cmp(&one.0));
     let mut best = (cases.first().map_or(0.0, |(margin, _)| margin.max(0.0)), objective(0, 0));
     let mut sum = 0;
-    for (place, (margin, gain)) in cases.iter().enumerate() {
+    for (position, (margin, gain)) in cases.iter().enumerate() {
         sum += gain;
-        let next = cases.get(place + 1).map_or(margin - 0.01, |(next, _)| *next);
-        if next < *margin && objective(sum, place + 1) > best.1 {
-            best = (margin.midpoint(next), objective(sum, place + 1));
+        let next = cases.get(position + 1).map_or(margin - 0.01, |(next, _)| *next);
+        if next < *margin && objective(sum, position + 1) > best.1 {
+            best = (margin.midpoint(next), objective(sum, position + 1));
         }
     }
     best

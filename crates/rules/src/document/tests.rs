@@ -17,7 +17,7 @@ fn bare_string_is_an_expression() {
 fn one_severity_needs_no_list() {
     let severity = |json: &str| match parse(json).unwrap() {
         RuleDocument::Ticket(ticket) => ticket.severity,
-        other => panic!("{other:?} is no ticket"),
+        other => panic!("expected a ticket rule, got {other:?}"),
     };
     assert_eq!(severity(r#"{"ticket": {"open": true, "severity": "high"}}"#), OneOrMany(vec!["high".to_owned()]));
     assert_eq!(severity(r#"{"ticket": {"open": true, "severity": ["a", "b"]}}"#).0.len(), 2);

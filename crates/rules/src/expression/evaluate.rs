@@ -128,12 +128,13 @@ impl<'a, T: EvaluationTrace> ExpressionEvaluator<'a, '_, T> {
         let outside =
             || EvaluationError::InvalidOperand(format!("the index or key does not exist in {}", operand.kind()));
         match (&operand, index.value()) {
-            (Datum::Value(Cow::Borrowed(Value::List(items))), Some(Value::Int(place))) => {
-                let item = usize::try_from(*place).ok().and_then(|place| items.get(place));
+            (Datum::Value(Cow::Borrowed(Value::List(items))), Some(Value::Int(position))) => {
+                let item = usize::try_from(*position).ok().and_then(|position| items.get(position));
                 item.map(Datum::borrowed).ok_or_else(outside)
             }
-            (Datum::Value(Cow::Owned(Value::List(items))), Some(Value::Int(place))) => {
-                let item = usize::try_from(*place).ok().and_then(|place| items.get(place)).ok_or_else(outside)?;
+            (Datum::Value(Cow::Owned(Value::List(items))), Some(Value::Int(position))) => {
+                let item =
+                    usize::try_from(*position).ok().and_then(|position| items.get(position)).ok_or_else(outside)?;
                 self.charge(steps(item.weight()))?;
                 Ok(Datum::owned(item.clone()))
             }
@@ -206,7 +207,7 @@ impl<'a, T: EvaluationTrace> ExpressionEvaluator<'a, '_, T> {
     /// no value.
     fn iterate(&mut self, each: &'a Comprehension, items: impl Iterator<Item = Datum<'a>>) -> EvaluationResult<'a> {
         let mut fault = None;
-        let mut held = 0_usize;
+        let mut match_count = 0_usize;
         let mut results = Vec::new();
         for item in items {
             self.charge(item.steps())?;
@@ -217,9 +218,9 @@ impl<'a, T: EvaluationTrace> ExpressionEvaluator<'a, '_, T> {
                 (LoopKind::All, Ok(false)) => return Ok(Datum::owned(false)),
                 (LoopKind::Exists, Ok(true)) => return Ok(Datum::owned(true)),
                 (LoopKind::Filter, Ok(true)) => results.extend(item.map(Datum::into_value)),
-                (_, Ok(holds)) => held += usize::from(holds),
+                (_, Ok(holds)) => match_count += usize::from(holds),
                 (LoopKind::All | LoopKind::Exists, Err(error)) if error != EvaluationError::Exhausted => {
-                    fault = Some(error)
+                    fault = Some(error);
                 }
                 (_, Err(error)) => return Err(error),
             }
@@ -228,7 +229,7 @@ impl<'a, T: EvaluationTrace> ExpressionEvaluator<'a, '_, T> {
             (_, Some(fault)) => Err(fault),
             (LoopKind::All, None) => Ok(Datum::owned(true)),
             (LoopKind::Exists, None) => Ok(Datum::owned(false)),
-            (LoopKind::ExistsOne, None) => Ok(Datum::owned(held == 1)),
+            (LoopKind::ExistsOne, None) => Ok(Datum::owned(match_count == 1)),
             (LoopKind::Map | LoopKind::Filter, None) => Ok(Datum::owned(Value::List(results))),
         }
     }

@@ -112,7 +112,7 @@ impl fmt::Display for FormulaError<'_> {
 
 /// A placeholder for the customer that the evaluator requires. A formula cannot refer to it.
 static EMPTY_CUSTOMER: LazyLock<EmptyCustomer> = LazyLock::new(|| EmptyCustomer {
-    id: CustomerId::new("nobody").expect("it is an id"),
+    id: CustomerId::new("nobody").expect("the built-in id is valid"),
     profile: Profile::default(),
     history: EventHistory::default(),
     sends: CustomerSends::default(),

@@ -99,7 +99,7 @@ impl<T: EvaluationTrace> ExpressionEvaluator<'_, '_, T> {
         let Some(first) = path.fields.first() else {
             return;
         };
-        let of_packed = |object: &EncodedFields| {
+        let from_encoded = |object: &EncodedFields| {
             let name = similar_name(object.names(), first)?;
             Some((name.to_owned(), object.get(name)?))
         };
@@ -110,9 +110,9 @@ impl<T: EvaluationTrace> ExpressionEvaluator<'_, '_, T> {
                 ("customer.traits", name.and_then(|name| Some((name.to_owned(), traits.get(name)?.clone()))))
             }
             PathRoot::EventProperties => {
-                ("event.properties", self.scope.event.and_then(|event| of_packed(&event.properties)))
+                ("event.properties", self.scope.event.and_then(|event| from_encoded(&event.properties)))
             }
-            PathRoot::Context => ("context", self.scope.context.and_then(of_packed)),
+            PathRoot::Context => ("context", self.scope.context.and_then(from_encoded)),
             _ => return,
         };
         if let Some((field, value)) = found {

@@ -229,8 +229,8 @@ fn a_loop_cannot_outrun_its_budget() {
 
 #[test]
 fn unavailable_variables_are_rejected() {
-    let check = |source: &str, place: RuleSite, expected: &str| {
-        let errors = Expression::compile(source, place).unwrap_err();
+    let check = |source: &str, site: RuleSite, expected: &str| {
+        let errors = Expression::compile(source, site).unwrap_err();
         assert!(errors[0].message.contains(expected), "{source}: {errors:?}");
     };
     check("event.name == 'a'", RuleSite::SEGMENT, "there is no current event");

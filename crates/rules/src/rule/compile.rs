@@ -199,8 +199,8 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
         }
         self.refer_to_window(within.map(ReferenceTarget::EventWindow));
         let window = EventWindow::compile(within.as_ref(), None, None, self.errors);
-        let filter = |(place, step): (usize, &SequenceStepDocument)| {
-            self.at(format!("steps[{place}]"), |compiler| {
+        let filter = |(index, step): (usize, &SequenceStepDocument)| {
+            self.at(format!("steps[{index}]"), |compiler| {
                 compiler.refer_to_event(&step.event);
                 compiler.filter(step.filter.as_deref())
             })
@@ -328,22 +328,16 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
     }
 
     /// Compiles an optional `where`. The outer `None` means that an error was recorded.
-    #[expect(clippy::option_option, reason = "the outer one is that of every compilation here")]
+    #[expect(clippy::option_option, reason = "all methods of the compiler return `None` for an error")]
     fn filter(&mut self, filter: Option<&RuleDocument>) -> Option<Option<(RuleCondition, RuleReads)>> {
         let Some(filter) = filter else {
             return Some(None);
         };
         let mut reads = RuleReads::default();
         let condition = self.errors.at("where", |errors| {
-            let place = RuleSite { event: true, vars: false, ..self.site };
-            let inner = RuleCompiler {
-                site: place,
-                names: self.names,
-                errors,
-                reads: &mut reads,
-                in_filter: true,
-                depth: self.depth,
-            };
+            let site = RuleSite { event: true, vars: false, ..self.site };
+            let inner =
+                RuleCompiler { site, names: self.names, errors, reads: &mut reads, in_filter: true, depth: self.depth };
             { inner }.condition(filter)
         });
         // In a filter, `event` is each event of the history in turn, not the event being processed.

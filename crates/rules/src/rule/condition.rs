@@ -87,9 +87,9 @@ impl RuleEvaluator<'_, '_> {
             RuleCondition::Sequence(sequence) => self.sequence(sequence, trace),
             RuleCondition::Score(scored) => self.score(scored, trace),
             RuleCondition::Random(RandomSample { seed, below }) => {
-                let place = HashVersion::V2.bucket(seed, self.facts.customer.as_str());
-                trace.operand("place", || place.into());
-                RuleOutcome::steady(place < *below)
+                let bucket = HashVersion::V2.bucket(seed, self.facts.customer.as_str());
+                trace.operand("place", || bucket.into());
+                RuleOutcome::steady(bucket < *below)
             }
         };
         if self.budget.is_exhausted() { RuleOutcome::steady(false) } else { outcome }

@@ -109,7 +109,7 @@ fn search_jump(span: &CalendarSpan, at: Timestamp, begin: Timestamp, zone: &Time
 }
 
 /// Returns the nominal duration: a day is 24 hours, and months are counted from 2024-01-01.
-#[expect(clippy::cast_possible_truncation, reason = "a float beyond i64 saturates, and so does what is added to it")]
+#[expect(clippy::cast_possible_truncation, reason = "the cast and the following arithmetic saturate")]
 fn nominal(span: &CalendarSpan) -> SignedDuration {
     SignedDuration::from_secs(span.nominal_seconds() as i64)
 }

@@ -11,21 +11,22 @@ pub(super) enum SignedPart {
 }
 
 pub(super) fn parse(text: &str) -> Result<Vec<SignedPart>, String> {
-    const PLACES: &str = "`{body}`, `{timestamp}`, `{url}` or `{headers.NAME}`";
+    const PLACEHOLDERS: &str = "`{body}`, `{timestamp}`, `{url}` or `{headers.NAME}`";
     if text == "body" {
         return Ok(vec![SignedPart::Body]);
     }
     let mut pieces = Vec::new();
     let mut rest = text;
     while let Some((before, opened)) = rest.split_once('{') {
-        let (place, after) = opened.split_once('}').ok_or_else(|| format!("unclosed `{{`: expected {PLACES}"))?;
+        let (placeholder, after) =
+            opened.split_once('}').ok_or_else(|| format!("unclosed `{{`: expected {PLACEHOLDERS}"))?;
         pieces.push(SignedPart::Text(before.to_owned()));
-        pieces.push(match (place.trim(), place.trim().strip_prefix("headers.")) {
+        pieces.push(match (placeholder.trim(), placeholder.trim().strip_prefix("headers.")) {
             (_, Some(name)) => SignedPart::Header(header_name(name)?),
             ("body", _) => SignedPart::Body,
             ("timestamp", _) => SignedPart::Timestamp,
             ("url", _) => SignedPart::Url,
-            _ => return Err(format!("unknown placeholder `{{{place}}}`: expected {PLACES}")),
+            _ => return Err(format!("unknown placeholder `{{{placeholder}}}`: expected {PLACEHOLDERS}")),
         });
         rest = after;
     }

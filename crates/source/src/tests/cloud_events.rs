@@ -36,8 +36,8 @@ fn default_mapping_uses_subject_as_customer_and_source_and_id_as_message_id() {
     assert_eq!(draft.lookups, [CustomerLookup::Id("123".parse().unwrap())]);
     assert_eq!(draft.event.name.as_str(), "com.github.pull_request.opened");
     assert_eq!(draft.event.timestamp, "2018-04-05T17:31:00Z".parse().ok());
-    let nobody = source.map(&example!("structured-object.json"), DataFormat::NEWEST).unwrap();
-    assert_eq!(reasons(&nobody), ["events[0].customer: body.subject is missing"]);
+    let without_subject = source.map(&example!("structured-object.json"), DataFormat::NEWEST).unwrap();
+    assert_eq!(reasons(&without_subject), ["events[0].customer: body.subject is missing"]);
 }
 
 #[test]

@@ -114,16 +114,16 @@ fn an_id_is_the_same_however_it_is_written() {
 #[test]
 fn times_are_read_as_senders_write_them() {
     let source = compile(json!({"events": [mapping_with(&json!({"timestamp": "item.at"}))]})).unwrap();
-    let said = "2024-01-08T09:00:00Z";
+    let stated_time = "2024-01-08T09:00:00Z";
     let of_record = "2025-01-01T00:00:00Z";
     for (at, meant) in [
-        (json!("2024-01-08T10:00:00+01:00"), said),
-        (json!("2024-01-08T09:00:00.000000123Z"), said),
-        (json!("2024-01-08 09:00:00"), said),
-        (json!(1_704_704_400), said),
-        (json!("1704704400"), said),
-        (json!(1_704_704_400_000_i64), said),
-        (json!(1_704_704_400_000_000_i64), said),
+        (json!("2024-01-08T10:00:00+01:00"), stated_time),
+        (json!("2024-01-08T09:00:00.000000123Z"), stated_time),
+        (json!("2024-01-08 09:00:00"), stated_time),
+        (json!(1_704_704_400), stated_time),
+        (json!("1704704400"), stated_time),
+        (json!(1_704_704_400_000_i64), stated_time),
+        (json!(1_704_704_400_000_000_i64), stated_time),
         (json!(0), of_record),
         (json!("0001-01-01T00:00:00Z"), of_record),
         (json!("yesterday"), of_record),

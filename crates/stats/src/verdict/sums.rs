@@ -31,9 +31,9 @@ impl<'e> Strata<'e> {
     pub(super) fn from_evidence(evidence: &'e ExperimentEvidence, names: &[&str]) -> Self {
         let mut cohorts = BTreeMap::new();
         let mut add = |counts: &'e CounterMap, part: fn(&mut ArmSums) -> &mut Sums| {
-            for (figure, amount) in counts {
-                if let Some(AssignmentWeighting::Arm { cohort, name }) = figure.weighting.as_deref()
-                    && let CounterKind::Participants(horizon, statistic) = figure.measure
+            for (counter_key, amount) in counts {
+                if let Some(AssignmentWeighting::Arm { cohort, name }) = counter_key.weighting.as_deref()
+                    && let CounterKind::Participants(horizon, statistic) = counter_key.measure
                     && let Some(arm) = names.iter().position(|known| known == name)
                 {
                     let arms = cohorts.entry(cohort).or_insert_with(|| vec![ArmSums::default(); names.len()]);

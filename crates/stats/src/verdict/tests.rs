@@ -15,11 +15,11 @@ fn analyse(buyers: [&[(usize, f64)]; 2], other: &[(ParticipantStat, i64)], margi
         let cohort =
             ExperimentCohort { design: 1, version: DefinitionsVersion(1), fit: None, group: None, is_returning: false };
         let weighting = Some(Arc::new(AssignmentWeighting::Arm { cohort, name: name.to_owned() }));
-        let figure = CounterKey {
+        let counter_key = CounterKey {
             weighting,
             ..CounterKey::new(CounterKind::Participants(ObservationHorizon::FirstWindow, statistic))
         };
-        counts.entry(figure).or_default().add(&amount);
+        counts.entry(counter_key).or_default().add(&amount);
     };
     for (name, buyers) in ["a", "b"].into_iter().zip(buyers) {
         add(name, ParticipantStat::Units, CounterValue { value: 500.0, ..CounterValue::from_count(1_000) });

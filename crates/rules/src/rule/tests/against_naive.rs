@@ -123,7 +123,8 @@ impl TestFilter {
         }
     }
 
-    fn passes(self, (_, time, value): TestEvent, at: Timestamp) -> bool {
+    fn passes(self, event: TestEvent, at: Timestamp) -> bool {
+        let (_, time, value) = event;
         match self {
             Self::Everything => true,
             Self::Value(bound) => value.is_some_and(|value| value > bound),

@@ -196,8 +196,8 @@ proptest! {
         let Ok(document) = serde_json::from_str::<RuleDocument>(&json) else { return Ok(()) };
         let customer = customer();
         let now = if free { NowUse::Free } else { NowUse::Restricted };
-        let place = RuleSite { now, event: true, context: true, vars: true };
-        let Ok(rule) = Rule::compile(&document, place, &customer.names()) else { return Ok(()) };
+        let site = RuleSite { now, event: true, context: true, vars: true };
+        let Ok(rule) = Rule::compile(&document, site, &customer.names()) else { return Ok(()) };
         let at = baton_model::time::from_millis(at);
         let event = stored_event("Order Completed", 1, instant("2026-03-01T10:00:00Z"), r#"{"total": 20}"#);
         let context = fields(r#"{"plan": 1}"#).into();

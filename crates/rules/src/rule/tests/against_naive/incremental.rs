@@ -37,7 +37,7 @@ struct FakeHistory {
 
 impl HistorySource for FakeHistory {
     fn events(&self) -> &EventHistory {
-        panic!("a rule scans the history")
+        panic!("an incremental rule must not scan the history")
     }
 }
 
@@ -94,8 +94,8 @@ impl Fixture {
         let customer = customer(&[], zone);
         let sources = plans.iter().map(TestRule::json).chain(DYNAMIC.map(str::to_owned));
         let compile = |(index, json): (usize, String)| {
-            let place = if index % 3 == 2 { RuleSite::STEP } else { RuleSite::WAIT };
-            Rule::compile(&document(&json), place, &customer.names()).unwrap()
+            let site = if index % 3 == 2 { RuleSite::STEP } else { RuleSite::WAIT };
+            Rule::compile(&document(&json), site, &customer.names()).unwrap()
         };
         let rules = sources.enumerate().map(compile).collect();
         let log = FakeHistory::default();
