@@ -349,6 +349,7 @@ impl ScenarioShard {
             (SectionSet::MARKS, before.marks == after.marks, "marks"),
             (SectionSet::TIMERS, before.timers == after.timers, "timers"),
             (SectionSet::FAILURES, before.failures == after.failures, "failures"),
+            (SectionSet::IDENTITY, before.identity == after.identity, "identity"),
         ];
         let silent = parts.into_iter().find(|(section, same, _)| !same && !changed.contains(*section));
         silent.map_or(Ok(()), |(_, _, name)| Err(format!("section {name} changed and would not be written")))
