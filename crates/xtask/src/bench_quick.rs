@@ -89,22 +89,22 @@ fn compiler(root: &Path) -> anyhow::Result<String> {
 
 /// Builds the program in release mode, and returns its path.
 fn build(root: &Path) -> anyhow::Result<PathBuf> {
-    let folder = root.join("target");
+    let directory = root.join("target");
     let mut command = cargo_in(root);
     command.args(["build", "--quiet", "--locked", "--release", "--package", "benches-core", "--bin", PROGRAM]);
-    let built = command.arg("--target-dir").arg(&folder).status().context("cargo cannot be started")?;
+    let built = command.arg("--target-dir").arg(&directory).status().context("cargo cannot be started")?;
     ensure!(built.success(), "the program `{PROGRAM}` does not compile");
-    Ok(folder.join("release").join(PROGRAM))
+    Ok(directory.join("release").join(PROGRAM))
 }
 
 /// Runs the program under callgrind, which writes one file for each time that `counted` ended.
 fn count(root: &Path, program: &Path) -> anyhow::Result<InstructionCounts> {
-    let folder = root.join("target").join("callgrind");
-    if folder.exists() {
-        fs::remove_dir_all(&folder)?;
+    let directory = root.join("target").join("callgrind");
+    if directory.exists() {
+        fs::remove_dir_all(&directory)?;
     }
-    fs::create_dir_all(&folder)?;
-    let out = folder.join("out");
+    fs::create_dir_all(&directory)?;
+    let out = directory.join("out");
     let output = Command::new("valgrind")
         .args(["--tool=callgrind", "--collect-atstart=no"])
         .args([format!("--toggle-collect={COUNTED_FUNCTION}"), format!("--dump-after={COUNTED_FUNCTION}")])

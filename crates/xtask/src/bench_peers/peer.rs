@@ -36,8 +36,8 @@ impl PeerProcess {
         let log = directory.join("front.log");
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(File::create(&log)?);
         let mut child = command.spawn().with_context(|| format!("{program} cannot be started"))?;
-        let said = BufReader::new(child.stdout.take().context("it has an output")?).lines().next();
-        if said.is_none() {
+        let first_line = BufReader::new(child.stdout.take().context("it has an output")?).lines().next();
+        if first_line.is_none() {
             child.wait()?;
             let why = fs::read_to_string(&log)?;
             // With RUST_BACKTRACE set, a long backtrace follows the message.

@@ -24,6 +24,6 @@ fn cargo_does_not_inherit_xtask_package_variables() {
     let cargo = cargo_in(Path::new("."));
     for name in ["CARGO_MANIFEST_DIR", "CARGO_PKG_NAME", "CARGO_PKG_VERSION_MAJOR"] {
         assert!(std::env::var_os(name).is_some(), "cargo says so to a test");
-        assert!(cargo.get_envs().any(|told| told == (OsStr::new(name), None)), "{name}");
+        assert!(cargo.get_envs().any(|variable| variable == (OsStr::new(name), None)), "{name}");
     }
 }

@@ -1,17 +1,18 @@
 //! The checks, one file each. A check looks at a tree and returns findings; it neither reads nor prints.
 
-mod arrows;
 mod banned_calls;
+mod crate_dependencies;
 mod file_names;
 mod frameworks;
 mod inheritance;
 mod links;
+mod machine_specific_paths;
 mod module_doc;
-mod private_places;
 mod pure_crates;
 mod quoted_commands;
 mod quoted_names;
 mod quoted_paths;
+mod readability;
 mod silenced;
 mod unfinished;
 
@@ -23,15 +24,16 @@ pub type TidyCheck = fn(&SourceTree) -> Vec<TidyFinding>;
 pub const ALL: &[(&str, TidyCheck)] = &[
     ("module_doc", module_doc::check),
     ("file_names", file_names::check),
-    ("arrows", arrows::check),
+    ("crate_dependencies", crate_dependencies::check),
     ("frameworks", frameworks::check),
     ("pure_crates", pure_crates::check),
     ("inheritance", inheritance::check),
     ("banned_calls", banned_calls::check),
     ("silenced", silenced::check),
     ("unfinished", unfinished::check),
+    ("readability", readability::check),
     ("quoted_commands", quoted_commands::check),
-    ("private_places", private_places::check),
+    ("machine_specific_paths", machine_specific_paths::check),
     ("links", links::check),
     ("quoted_paths", quoted_paths::check),
     ("quoted_names", quoted_names::check),

@@ -23,7 +23,7 @@ struct AllowedWords<'a> {
 
 impl CliGrammar {
     pub fn for_program(program: &'static QuotedProgram, tree: &SourceTree) -> Self {
-        let is_part = |path: &str| program.directories.iter().any(|folder| path.starts_with(folder));
+        let is_part = |path: &str| program.directories.iter().any(|directory| path.starts_with(directory));
         let sources = tree.sources.iter().filter(|source| is_part(&source.path) && !source.is_test);
         Self { program: program.name, declarations: sources.flat_map(declaration::read).collect() }
     }

@@ -27,8 +27,8 @@ fn each_check_reports_the_expected_findings() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("src/tidy/cases/{name}.txt"));
         let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         let cases = parse(&text);
-        assert!(cases.iter().any(|case| !case.findings.is_empty()), "{name}: no case is in breach of the rule");
-        assert!(cases.iter().any(|case| case.findings.is_empty()), "{name}: no case is in order");
+        assert!(cases.iter().any(|case| !case.findings.is_empty()), "{name}: no case fails the check");
+        assert!(cases.iter().any(|case| case.findings.is_empty()), "{name}: no case passes the check");
         failures.extend(cases.into_iter().filter_map(|case| failure(name, *check, case)));
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
@@ -71,7 +71,7 @@ fn parse(text: &str) -> Vec<Case> {
 fn expand_repetition(line: &str) -> String {
     let repeat = line.strip_prefix("<<< ").and_then(|rest| rest.split_once(" times: "));
     match repeat {
-        Some((times, text)) => format!("{text}\n").repeat(times.parse().expect("a count stands before `times`")),
+        Some((times, text)) => format!("{text}\n").repeat(times.parse().expect("a number precedes `times`")),
         None => format!("{line}\n"),
     }
 }
@@ -81,7 +81,7 @@ fn the_table_of_crates_has_no_cycle() {
     for (height, row) in CRATES.iter().enumerate() {
         for known in row.dependencies {
             let below = CRATES[..height].iter().any(|lower| lower.name == *known);
-            assert!(below, "`{}` knows `{known}`, which is not above it in the table", row.name);
+            assert!(below, "`{}` depends on `{known}`, which is not above it in the table", row.name);
         }
     }
 }

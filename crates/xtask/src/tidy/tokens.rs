@@ -42,7 +42,7 @@ fn push_all(stream: TokenStream, tokens: &mut Vec<RustToken>) {
             TokenTree::Ident(word) => tokens.push(token(RustTokenKind::Word, &word.to_string(), word.span())),
             TokenTree::Literal(literal) => tokens.push(token(RustTokenKind::Literal, "", literal.span())),
             TokenTree::Punct(sign) => {
-                push_punctuation(token(RustTokenKind::Punctuation, &sign.as_char().to_string(), sign.span()), tokens)
+                push_punctuation(token(RustTokenKind::Punctuation, &sign.as_char().to_string(), sign.span()), tokens);
             }
         }
     }

@@ -32,7 +32,7 @@ pub const EXCEPTIONS: &[TidyException] = &[
         reason: "the OpenTelemetry SDK reads its standard variables there, but lacks `OTEL_SDK_DISABLED`",
     },
     TidyException {
-        check: "private_places",
+        check: "machine_specific_paths",
         path: "crates/xtask/src/tidy/",
         mentions: "",
         reason: "the check itself and its cases spell out what they look for",

@@ -17,8 +17,9 @@ pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
             findings.push(TidyFinding::new(&member.manifest.path, line, what, format!("add its row to {TABLE}")));
             continue;
         };
-        let arrows = member.manifest.dependencies();
-        findings.extend(arrows.iter().filter_map(|dependency| check_dependency(member, row_index, row, dependency)));
+        let dependencies = member.manifest.dependencies();
+        findings
+            .extend(dependencies.iter().filter_map(|dependency| check_dependency(member, row_index, row, dependency)));
     }
     findings
 }
