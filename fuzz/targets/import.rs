@@ -2,9 +2,9 @@
 
 #![no_main]
 
-use baton_importer::{SourceFile, import};
+use baton_importer::{VendorFile, import};
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
-    let files = [SourceFile { name: "input.json".to_owned(), text: text.to_owned() }];
+    let files = [VendorFile { name: "input.json".to_owned(), text: text.to_owned() }];
     drop(import(&files).map(|imported| imported.to_yaml()));
 });

@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-use baton_templates::{TemplateSet, TemplateSource};
-use baton_journey::template::Texts;
+use baton_journey::template::TemplateContent;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::value::Value;
-use baton_ports::channel::{Form, RenderRequest, Variables};
+use baton_ports::channel::{MessageFormat, RenderRequest, TemplateVariables};
+use baton_templates::{TemplateSet, TemplateSource};
 
 const CUSTOMER: &str = r#"{"id": "ada", "name": "Zoë <&>", "stars": 2700000, "since": "2025-03-30T00:30:00Z", "none": null,
     "items": [{"name": "tea", "price": 4.5}, {"name": "cup", "price": -9223372036854775808}, [1e308, true]]}"#;
@@ -19,12 +19,12 @@ static REQUEST: LazyLock<RenderRequest> = LazyLock::new(|| {
     let Ok(Value::Map(customer)) = serde_json::from_str(CUSTOMER) else { panic!("the customer is an object") };
     RenderRequest {
         version: DefinitionsVersion(1),
-        template: "input".parse().expect("it is an id"),
-        form: Form::Email { from: None },
+        template: "input".parse().expect("the id is valid"),
+        form: MessageFormat::Email { from: None },
         to: "ada@example.org".to_owned(),
         language: None,
         unsubscribe: None,
-        variables: Variables { customer, ..Variables::default() },
+        variables: TemplateVariables { customer, ..TemplateVariables::default() },
     }
 });
 
@@ -32,11 +32,17 @@ fn template(id: &str, source: &str) -> TemplateSource {
     let markup = Some(source.to_owned());
     let (html, mjml) = if source.starts_with("<mj") { (None, markup) } else { (markup, None) };
     TemplateSource {
-        id: id.parse().expect("it is an id"),
-        texts: Texts { subject: Some("s".to_owned()), text: source.to_owned(), html, mjml, ..Texts::default() },
+        id: id.parse().expect("the id is valid"),
+        content: TemplateContent {
+            subject: Some("s".to_owned()),
+            text: source.to_owned(),
+            html,
+            mjml,
+            ..TemplateContent::default()
+        },
         languages: BTreeMap::new(),
         variables: BTreeSet::new(),
-        written: BTreeSet::new(),
+        trusted_literals: BTreeSet::new(),
     }
 }
 
