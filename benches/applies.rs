@@ -44,14 +44,13 @@ struct Options {
     /// Rows of one batch
     #[arg(long, default_value_t = 32)]
     rows: usize,
-    /// Batches in a second, by the clock; by default what a node writes that takes some tens of thousands of events a
-    /// second
+    /// Batches per second; the default matches a node that ingests tens of thousands of events per second
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..))]
     rate: u32,
-    /// Length of each of the four measurements
+    /// Duration of each of the four measurements
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     seconds: u64,
-    /// Given by `cargo bench`
+    /// Passed by `cargo bench`, and ignored
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -79,7 +78,7 @@ struct LoadedStore {
 fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     // The target directory is on a disk, whereas the system's temporary directory may be in memory.
-    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("cannot create a temporary directory")?;
     let store = StorageEngine::Fjall.open(directory.path(), CACHE_BYTES)?;
     let mut out = std::io::stdout();
     writeln!(out, "{} batches a second, of {} rows of {ROW_BYTES} bytes", options.rate, options.rows)?;

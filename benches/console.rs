@@ -65,10 +65,10 @@ const TURNS: usize = 100;
 /// Times the pages of the console.
 #[derive(Debug, Clone, Copy, Parser)]
 struct Options {
-    /// The customers at the second look
+    /// Number of customers in the second measurement
     #[arg(long, default_value_t = 1_000_000)]
     customers: usize,
-    /// Given by `cargo bench`
+    /// Passed by `cargo bench`, and ignored
     #[arg(long, hide = true)]
     bench: bool,
 }

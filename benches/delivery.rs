@@ -44,19 +44,19 @@ const ACCEPTED: &str =
 
 const CAMPAIGN: &str = "resend, twilio, whatsapp, telegram";
 
-/// Compares the ways in which messages go out.
+/// Compares the methods of delivering messages.
 #[derive(Debug, Clone, Copy, Parser)]
 struct Options {
-    /// Messages of one turn
+    /// Messages per round
     #[arg(long, default_value_t = 30_000)]
     messages: u32,
-    /// Turns of each way
+    /// Rounds per method
     #[arg(long, default_value_t = 3)]
     rounds: usize,
-    /// Whom the campaign writes to
+    /// Number of customers in the campaign
     #[arg(long, default_value_t = 100_000)]
     customers: u32,
-    /// Given by `cargo bench`
+    /// Passed by `cargo bench`, and ignored
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -65,18 +65,18 @@ struct Options {
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
-    let mut ways: Vec<_> = PROVIDERS[..4].iter().map(|(name, ..)| (*name, Vec::new())).collect();
+    let mut methods: Vec<_> = PROVIDERS[..4].iter().map(|(name, ..)| (*name, Vec::new())).collect();
     for _ in 0..options.rounds {
-        for (name, turns) in &mut ways {
+        for (name, turns) in &mut methods {
             turns.push(Fixture::start(&binary, name, options.messages).await?.measure().await?);
             turns.sort_by(|one: &(f64, f64), other| one.0.total_cmp(&other.0));
         }
     }
     let median = |turns: &[(f64, f64)]| turns.get(turns.len() / 2).copied().unwrap_or_default();
     let mut out = std::io::stdout();
-    for (name, turns) in &ways {
+    for (name, turns) in &methods {
         let (rate, time) = median(turns);
-        let (smtp_rate, smtp_time) = median(&ways[0].1);
+        let (smtp_rate, smtp_time) = median(&methods[0].1);
         writeln!(
             out,
             "{name:<7} {rate:>6.0} messages/s ({:.2} of SMTP)  {time:>4.0} µs each ({:.2})",
@@ -144,11 +144,11 @@ impl Fixture {
         let mut settings = vec!["public.url = 'https://news.shop.example'".to_owned()];
         let mut documents = Vec::new();
         for (name, kind, keys) in PROVIDERS {
-            let way = match name {
+            let method = match name {
                 "smtp" => format!("type = 'smtp', port = {}", relay.address().port()),
                 _ => format!("type = 'http', recipe = '{name}', endpoint = '{}'", api.origin()),
             };
-            settings.push(format!("delivery.providers.{name} = {{{way}, per_second = 1000000, {keys}}}"));
+            settings.push(format!("delivery.providers.{name} = {{{method}, per_second = 1000000, {keys}}}"));
             documents.push(format!("{{kind: Channel, id: {name}, type: {kind}, providers: [{name}]}}"));
         }
         let text = "Some tea for you, {{ customer.name }}. ".repeat(4);

@@ -93,7 +93,7 @@ struct Options {
     /// last 4 to 8 MiB
     #[arg(long, default_value_t = 1_000)]
     percent: u64,
-    /// Given by `cargo bench`
+    /// Passed by `cargo bench`, and ignored
     #[arg(long, hide = true)]
     bench: bool,
 }

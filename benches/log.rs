@@ -27,13 +27,13 @@ struct Options {
     /// Bytes of an entry; each append has one
     #[arg(long, default_value_t = 256)]
     bytes: usize,
-    /// Appends of one group under way at once: what a shard's writer allows itself
+    /// Concurrent appends per group; the default is the limit of a shard's writer
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..))]
     in_flight: u32,
-    /// Length of the measurement
+    /// Duration of the measurement
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..))]
     seconds: u64,
-    /// Given by `cargo bench`
+    /// Passed by `cargo bench`, and ignored
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -48,7 +48,7 @@ struct AppendResults {
 fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     // The target directory is on a disk, whereas the system's temporary directory may be in memory.
-    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("cannot create a temporary directory")?;
     let open =
         || anyhow::Ok(RaftLog::open(RaftLogConfig::default(), Arc::new(DirectoryDisk::open(directory.path())?))?);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;

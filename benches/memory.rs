@@ -18,10 +18,10 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 /// Bytes of a customer in memory.
 #[derive(Debug, Parser)]
 struct Options {
-    /// How many are made of each kind.
+    /// Number of customers of each kind
     #[arg(long, default_value = "5000")]
     customers: NonZeroU32,
-    /// What cargo passes to every bench.
+    /// Passed by `cargo bench`, and ignored
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -70,7 +70,7 @@ fn build_customer(shop: &ExampleShop, kind: &CustomerKind) -> Customer {
 
 /// The resident set of this process, in bytes.
 fn resident_set() -> Result<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").context("only Linux tells what a process takes")?;
+    let status = std::fs::read_to_string("/proc/self/status").context("process statistics need Linux")?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("the kernel names VmRSS")?;
     let kib: u64 = line.trim().trim_end_matches(" kB").parse().context("VmRSS is a number")?;
     Ok(kib * 1024)

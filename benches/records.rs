@@ -45,7 +45,7 @@ struct Options {
     /// Customers that are read after each million
     #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..))]
     reads: u32,
-    /// Given by `cargo bench`
+    /// Passed by `cargo bench`, and ignored
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -53,7 +53,7 @@ struct Options {
 fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     // The target directory is on a disk, whereas the system's temporary directory may be in memory.
-    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("cannot create a temporary directory")?;
     let store = StorageEngine::Fjall.open(directory.path(), CACHE_BYTES)?;
     let name = |shard| KeyspaceName::new(format!("group-{shard}.replica-1.generation-1")).context("not a name");
     let shards = (0..SHARDS).map(|shard| store.open(&name(shard)?).context("no keyspace"));

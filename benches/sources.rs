@@ -20,22 +20,22 @@ use tokio::time::{Instant, sleep};
 const EVENT_MAPPING: &str =
     "{customer: item.user, event: Product Viewed, id: item.id, timestamp: item.at, properties: item.properties}";
 
-/// Compares the ways in which events come.
+/// Compares ingestion through gRPC, Kafka and NATS.
 #[derive(Debug, Clone, Copy, Parser)]
 struct Options {
-    /// Events of one turn; the test broker of Kafka keeps about a million
+    /// Events per round; the Kafka test broker keeps about a million
     #[arg(long, default_value_t = 300_000)]
     events: usize,
-    /// Whose they are
+    /// Number of customers that the events are spread over
     #[arg(long, default_value_t = 10_000)]
     customers: usize,
     /// Nodes of the cluster
     #[arg(long, default_value_t = 1)]
     nodes: usize,
-    /// Turns of each way
+    /// Rounds per method
     #[arg(long, default_value_t = 3)]
     rounds: usize,
-    /// Given by `cargo bench`
+    /// Passed by `cargo bench`, and ignored
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -44,7 +44,7 @@ struct Options {
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
-    #[expect(clippy::disallowed_methods, reason = "events of today")]
+    #[expect(clippy::disallowed_methods, reason = "the events need current timestamps")]
     let at = Timestamp::now().to_string();
     let record = |n: usize| {
         let properties = json!({"sku": format!("SKU-{}", n % 500), "price": n % 100, "currency": "EUR"});
@@ -52,25 +52,26 @@ async fn main() -> anyhow::Result<()> {
         (user.clone(), json!({"user": user, "id": n.to_string(), "at": at, "properties": properties}))
     };
     let records: Vec<_> = (0..options.events).map(record).collect();
-    let mut ways = vec![("gRPC", None, Vec::new())];
+    let mut transports = vec![("gRPC", None, Vec::new())];
     for (name, kind) in [("Kafka", TestBrokerKind::Kafka), ("NATS", TestBrokerKind::Nats)] {
-        #[expect(clippy::default_trait_access, reason = "its crate is no dependency")]
+        #[expect(clippy::default_trait_access, reason = "the type's crate is not a direct dependency")]
         let server = BrokerProcess::start(kind, Default::default()).await.map_err(|missing| anyhow!(missing))?;
         server.produce(records.iter().map(|(key, value)| (key.clone(), value.to_string())).collect()).await;
-        ways.push((name, Some(server), Vec::new()));
+        transports.push((name, Some(server), Vec::new()));
     }
     for _ in 0..options.rounds {
-        for (_, server, times) in &mut ways {
+        for (_, server, times) in &mut transports {
             times.push(time_ingestion(&binary, options.nodes, server.as_ref(), &records).await?);
             times.sort();
         }
     }
-    #[expect(clippy::cast_precision_loss, reason = "there are few")]
+    #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
     let rate = |time: &Duration| options.events as f64 / time.as_secs_f64();
     let median = |times: &[Duration]| times.get(times.len() / 2).map_or(0.0, rate);
-    for (name, _, times) in &ways {
+    for (name, _, times) in &transports {
         let all: Vec<String> = times.iter().map(|time| format!("{:.0}", rate(time))).collect();
-        let (median, ratio) = (median(times), median(times) / median(&ways[0].2));
+        let ratio = median(times) / median(&transports[0].2);
+        let median = median(times);
         writeln!(std::io::stdout(), "{name:<6} {median:>7.0} events/s  {ratio:.2} of gRPC  ({})", all.join(", "))?;
     }
     Ok(())
@@ -83,7 +84,7 @@ async fn time_ingestion(
     server: Option<&BrokerProcess>,
     records: &[(String, Value)],
 ) -> anyhow::Result<Duration> {
-    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("cannot create a temporary directory")?;
     let mut config = LocalClusterConfig::new(binary, nodes);
     config.directory = Some(directory.path().join("cluster"));
     if let Some(server) = server {

@@ -58,7 +58,7 @@ struct Options {
     /// One-line edits
     #[arg(long, default_value_t = 1_000)]
     edits: u32,
-    /// Given by `cargo bench`
+    /// Passed by `cargo bench`, and ignored
     #[arg(long, hide = true, global = true)]
     bench: bool,
 }

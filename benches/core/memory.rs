@@ -20,7 +20,7 @@ impl InMemoryRows {
     pub fn for_customer(shop: &ExampleShop, events: usize) -> (Self, CustomerId) {
         let mut memory = Self::default();
         let (customer, _) = shop.build_history(events, |customer, decision| {
-            memory.write(decision_writes(customer, decision, DataFormat::NEWEST))
+            memory.write(decision_writes(customer, decision, DataFormat::NEWEST));
         });
         (memory, customer.id().clone())
     }

@@ -38,7 +38,7 @@ pub struct RuleFixture {
 impl RuleFixture {
     /// Creates a customer with `count` events, at most 10,000.
     pub fn with_events(count: u32) -> Self {
-        let now: Timestamp = "2026-06-01T12:00:00Z".parse().expect("it is an instant");
+        let now: Timestamp = "2026-06-01T12:00:00Z".parse().expect("the timestamp is valid");
         let mut history = EventHistory::default();
         for place in 0..count {
             let at = now - YEAR * i32::try_from(place).expect("few events") / i32::try_from(count).expect("few events");

@@ -62,10 +62,10 @@ impl ExampleShop {
         let texts = paths.iter().map(|path| std::fs::read_to_string(path).expect("it can be read"));
         let mut documents = Vec::new();
         for text in texts.chain([RECEIPT.to_owned(), more.to_owned()]) {
-            let parsed = baton_journey::parse(&SourceText::new("example", &text)).expect("examples are right");
+            let parsed = baton_journey::parse(&SourceText::new("example", &text)).expect("the example is valid");
             documents = overlay(documents, parsed);
         }
-        let history = "400d".parse().expect("it is a span");
+        let history = "400d".parse().expect("the duration is valid");
         let definitions =
             baton_journey::publish(&documents, DefinitionsVersion(1), history).expect("they fit together");
         let mut library = DefinitionsLibrary::new();
@@ -75,7 +75,7 @@ impl ExampleShop {
 
     /// A Monday at ten, outside of quiet hours.
     pub fn morning() -> Timestamp {
-        "2026-06-01T10:00:00Z".parse().expect("it is an instant")
+        "2026-06-01T10:00:00Z".parse().expect("the timestamp is valid")
     }
 
     /// Everything a decision at that instant needs.

@@ -26,7 +26,7 @@ fn ticks(processes: &[u32]) -> anyhow::Result<Vec<u32>> {
         let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).context("the benches run on Linux")?;
         let (_, after_name) = stat.rsplit_once(')').context("/proc names no process")?;
         let fields = after_name.split_whitespace().skip(11).take(2).map(str::parse::<u32>);
-        fields.sum::<Result<u32, _>>().context("/proc tells no times")
+        fields.sum::<Result<u32, _>>().context("/proc has no CPU times")
     };
     processes.iter().map(of).collect()
 }

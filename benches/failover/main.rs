@@ -30,13 +30,13 @@ const SETTLE_MAX: Duration = Duration::from_mins(1);
 /// The pause between faults, in which leadership returns to the preferred nodes and replicas catch up.
 const PAUSE: Duration = Duration::from_secs(8);
 
-/// Kills and stops nodes of a real cluster and reports for how long their shards took nothing.
+/// Kills and stops nodes of a real cluster and reports how long their shards accepted no events.
 #[derive(Debug, Clone, Copy, Parser)]
 struct Options {
     /// Nodes killed, one after the other
     #[arg(long, default_value_t = 20)]
     kills: usize,
-    /// Nodes stopped in order, one after the other
+    /// Nodes shut down gracefully, one after the other
     #[arg(long, default_value_t = 6)]
     stops: usize,
     /// Shards of the cluster
@@ -51,7 +51,7 @@ struct Options {
     /// Keep the logs and the data of the nodes
     #[arg(long)]
     keep: bool,
-    /// Given by `cargo bench`
+    /// Passed by `cargo bench`, and ignored
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -64,7 +64,7 @@ async fn main() -> anyhow::Result<()> {
     if options.moving {
         return report_moving(&mut out, moving::measure(binary, options.shards).await?);
     }
-    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("cannot create a temporary directory")?;
     let mut config = LocalClusterConfig::new(binary, NODES);
     config.directory = Some(directory.path().join("cluster"));
     config.shard_count = options.shards;
@@ -87,22 +87,22 @@ async fn main() -> anyhow::Result<()> {
         let began = Instant::now();
         cluster.node_mut(number).kill().await?;
         // All shards of the killed node are unavailable. The last to recover counts.
-        kills.extend(writers.longest_waits(&led, (began, Instant::now())).await?.into_iter().max());
+        kills.extend(writers.longest_waits(&led, began, Instant::now()).await?.into_iter().max());
         cluster.node_mut(number).start()?;
         cluster.wait_until_ready(SETTLE_MAX).await?;
     }
-    report(&mut out, "kill -9 of a node, until its last shard goes on", &mut kills)?;
+    report(&mut out, "kill -9 of a node, until its last shard recovers", &mut kills)?;
     let mut stops = Vec::new();
     for number in (1..=NODES).cycle().take(options.stops) {
         sleep(PAUSE).await;
         let led = led_by(&client, &cluster, number).await?;
         let began = Instant::now();
         cluster.node_mut(number).stop().await?;
-        stops.extend(writers.longest_waits(&led, (began, Instant::now())).await?);
+        stops.extend(writers.longest_waits(&led, began, Instant::now()).await?);
         cluster.node_mut(number).start()?;
         cluster.wait_until_ready(SETTLE_MAX).await?;
     }
-    report(&mut out, "a node stopped in order, each of its shards", &mut stops)?;
+    report(&mut out, "graceful shutdown of a node, each of its shards", &mut stops)?;
     let failed = writers.end().await;
     writeln!(out, "events that were not taken in the end: {failed}")?;
     anyhow::ensure!(failed == 0, "the client gave up on events");
@@ -113,7 +113,7 @@ async fn main() -> anyhow::Result<()> {
 /// Returns the shards that a node leads. Fails if there are none, because its loss would measure nothing.
 async fn led_by(client: &Client, cluster: &LocalCluster, number: usize) -> anyhow::Result<Vec<ShardId>> {
     let led = writers::led_by(client, cluster.node(number)).await?;
-    anyhow::ensure!(!led.is_empty(), "node {number} leads no shard {PAUSE:?} after everybody was ready");
+    anyhow::ensure!(!led.is_empty(), "node {number} leads no shard {PAUSE:?} after all nodes were ready");
     Ok(led)
 }
 

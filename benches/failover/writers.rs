@@ -71,12 +71,17 @@ impl ShardWriters {
     }
 
     /// The longest that an event of each of those shards waited, from when a fault began until after it was over.
-    pub async fn longest_waits(&self, shards: &[ShardId], fault: (Instant, Instant)) -> anyhow::Result<Vec<Duration>> {
+    pub async fn longest_waits(
+        &self,
+        shards: &[ShardId],
+        began: Instant,
+        ended: Instant,
+    ) -> anyhow::Result<Vec<Duration>> {
         let mut silences = Vec::new();
         for shard in shards {
             let around = async {
                 loop {
-                    if let Some(silence) = self.longest_wait(*shard, fault) {
+                    if let Some(silence) = self.longest_wait(*shard, began, ended) {
                         return silence;
                     }
                     sleep(PAUSE).await;
@@ -90,11 +95,11 @@ impl ShardWriters {
 
     /// Returns the longest wait from the first event acknowledged after the fault began to the second after it ended.
     /// The first after the end may already have been in flight.
-    fn longest_wait(&self, shard: ShardId, (began, over): (Instant, Instant)) -> Option<Duration> {
+    fn longest_wait(&self, shard: ShardId, began: Instant, ended: Instant) -> Option<Duration> {
         let taken = self.accepted.lock().expect("no writer panics");
         let taken = taken.get(&shard)?;
         let first = taken.partition_point(|event| event.acknowledged <= began);
-        let last = taken.partition_point(|event| event.acknowledged <= over) + 1;
+        let last = taken.partition_point(|event| event.acknowledged <= ended) + 1;
         taken.get(first..=last)?.iter().map(|event| event.acknowledged - event.sent).max()
     }
 

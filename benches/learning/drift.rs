@@ -30,10 +30,12 @@ fn experiment(seed: u64) -> [bool; 2] {
         let mut arms: Vec<_> =
             weights.iter().map(|share| ArmTotals { share: *share, ..ArmTotals::default() }).collect();
         for number in period * PARTICIPANTS..(period + 1) * PARTICIPANTS {
-            let luck = xxh3_64_with_seed(&number.to_be_bytes(), seed);
-            let [place, chance] = [luck >> 32, luck & 0xffff_ffff].map(|half| to_f64(half) / to_f64(1 << 32));
-            let arm = &mut arms[usize::from(place >= weights[0]) + usize::from(place >= weights[0] + weights[1])];
-            (arm.units, arm.goals) = (arm.units + 1, arm.goals + u64::from(chance < rate));
+            let hash = xxh3_64_with_seed(&number.to_be_bytes(), seed);
+            let [assignment, chance] = [hash >> 32, hash & 0xffff_ffff].map(|half| to_f64(half) / to_f64(1 << 32));
+            let arm =
+                &mut arms[usize::from(assignment >= weights[0]) + usize::from(assignment >= weights[0] + weights[1])];
+            arm.units += 1;
+            arm.goals += u64::from(chance < rate);
         }
         let tally = |&ArmTotals { units, goals, .. }| VariantTally {
             units,

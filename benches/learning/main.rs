@@ -28,7 +28,7 @@ const CONTENT: &str = "{kind: Channel, id: bell, type: inbox}\n---\n{kind: Templ
 /// Prints each result beside its baselines.
 #[derive(Debug, Parser)]
 struct Options {
-    /// Directory with the folders `banking77`, `cdnow`, `goemotions`, `hillstrom` and `online-retail`
+    /// Directory that contains `banking77`, `cdnow`, `goemotions`, `hillstrom` and `online-retail`
     #[arg(long, env = "BATON_DATA")]
     data: PathBuf,
     /// Runs of each experiment with splits, in different random orders
@@ -52,7 +52,7 @@ struct Options {
     /// Only compare classifiers with and without the embeddings endpoint at this URL
     #[arg(long, value_name = "URL")]
     embeddings: Option<String>,
-    /// Given by `cargo bench`
+    /// Passed by `cargo bench`, and ignored
     #[arg(long, hide = true)]
     bench: bool,
 }

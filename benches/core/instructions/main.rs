@@ -31,7 +31,7 @@ fn case<S, R>(name: &str, set_up: impl Fn() -> S, work: impl Fn(S) -> R) {
     let mut result = None;
     counted(&mut || result = black_box(state.take()).map(&work));
     black_box(result);
-    writeln!(std::io::stdout(), "{name}").expect("somebody reads the names");
+    writeln!(std::io::stdout(), "{name}").expect("stdout is open");
 }
 
 /// Callgrind knows this function by its name.

@@ -1,9 +1,8 @@
-//! The servers of Baton's API, of which a peer needs to answer only what `baton bench` calls. Messages are those of
-//! `baton-wire`.
+//! Generates servers for the services that `baton bench` calls. The message types come from `baton-wire`.
 
 use std::error::Error;
 
-/// The contract, and what of it the bench calls.
+/// The directory of Baton's Protobuf files.
 const PROTO_ROOT: &str = "../../../proto";
 const PROTO_FILES: [&str; 3] = ["baton/v1/event.proto", "baton/v1/definition.proto", "baton/admin/v1/cluster.proto"];
 

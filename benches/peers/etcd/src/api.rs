@@ -7,7 +7,7 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
 use tonic_prost::ProstCodec;
 
-/// The call.
+/// The gRPC path of the transaction method.
 const TXN: &str = "/etcdserverpb.KV/Txn";
 
 /// `Compare.target`: the revision at which the key was made, which is 0 while there is none.
@@ -27,7 +27,7 @@ struct Compare {
     target: i32,
     #[prost(bytes = "vec", tag = "3")]
     key: Vec<u8>,
-    /// Said although it is 0: the value to compare with is one of several.
+    /// Optional so that 0 is encoded too: in etcd's schema the field is part of a `oneof`.
     #[prost(int64, optional, tag = "5")]
     create_revision: Option<i64>,
 }
@@ -54,16 +54,16 @@ struct TxnResponse {
 
 /// A connection.
 #[derive(Debug, Clone)]
-pub struct Puts(Grpc<Channel>);
+pub struct EtcdClient(Grpc<Channel>);
 
-impl Puts {
+impl EtcdClient {
     /// Connects to a server on this machine.
     pub async fn connect(port: u16) -> anyhow::Result<Self> {
         let endpoint = Endpoint::from_shared(format!("http://127.0.0.1:{port}"))?.tcp_nodelay(true);
         Ok(Self(Grpc::new(endpoint.connect().await?)))
     }
 
-    /// Puts a key that is not there yet; returns whether it was not.
+    /// Stores the key unless it exists. Returns whether it was new.
     pub async fn put_new(&self, key: &str, value: &[u8]) -> anyhow::Result<bool> {
         let key = key.as_bytes().to_vec();
         let put = PutRequest { key: key.clone(), value: value.to_vec() };

@@ -9,12 +9,12 @@ use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures::future::try_join_all;
-use peers_front::{Event, Peer, Place, Post, Server};
+use peers_front::{Event, Peer, PeerOptions, Server, SinkClient};
 use tokio::net::TcpStream;
 
-use api::Puts;
+use api::EtcdClient;
 
-/// Connections to each server, taken in turn.
+/// Connections per server, used round-robin.
 const CONNECTIONS: usize = 2;
 
 /// More than any run writes.
@@ -22,16 +22,16 @@ const QUOTA_BYTES: &str = "8000000000";
 
 #[derive(Debug)]
 struct Etcd {
-    connections: Vec<Puts>,
+    connections: Vec<EtcdClient>,
     calls: AtomicUsize,
 }
 
 impl Peer for Etcd {
     const NODES_MAX: u16 = 3;
 
-    async fn start(place: &Place, _: Post) -> anyhow::Result<(Self, Vec<Server>)> {
-        let count = place.nodes;
-        let ports = |node: u16| (place.server_port(2 * node - 1), place.server_port(2 * node));
+    async fn start(options: &PeerOptions, _: SinkClient) -> anyhow::Result<(Self, Vec<Server>)> {
+        let count = options.nodes;
+        let ports = |node: u16| (options.server_port(2 * node - 1), options.server_port(2 * node));
         let cluster: Vec<String> =
             (1..=count).map(|node| format!("n{node}=http://127.0.0.1:{}", ports(node).1)).collect();
         let mut servers = Vec::new();
@@ -40,28 +40,32 @@ impl Peer for Etcd {
             let (client, peer) = ports(node);
             let client_url = format!("http://127.0.0.1:{client}");
             let peer_url = format!("http://127.0.0.1:{peer}");
-            let mut command = Command::new(place.program("etcd", None));
-            command.arg("--name").arg(format!("n{node}")).arg("--data-dir").arg(place.data().join(format!("n{node}")));
+            let mut command = Command::new(options.program("etcd", None));
+            command
+                .arg("--name")
+                .arg(format!("n{node}"))
+                .arg("--data-dir")
+                .arg(options.data().join(format!("n{node}")));
             command.args(["--listen-client-urls", &client_url, "--advertise-client-urls", &client_url]);
             command.args(["--listen-peer-urls", &peer_url, "--initial-advertise-peer-urls", &peer_url]);
             command.args(["--initial-cluster", &cluster.join(","), "--quota-backend-bytes", QUOTA_BYTES]);
             command.args(["--log-level", "error"]);
-            let log = place.data().join(format!("n{node}.log"));
+            let log = options.data().join(format!("n{node}.log"));
             servers.push(Server::start(command, &log, "install it (apt-get install etcd-server)")?);
         }
         for (node, server) in (1..).zip(&mut servers) {
             let client = ports(node).0;
-            server.until(async || TcpStream::connect(("127.0.0.1", client)).await.is_ok()).await?;
+            server.wait_until(async || TcpStream::connect(("127.0.0.1", client)).await.is_ok()).await?;
             for _ in 0..CONNECTIONS {
-                let puts = Puts::connect(client).await?;
-                server.until(async || puts.put_new("ready", b"").await.is_ok()).await?;
+                let puts = EtcdClient::connect(client).await?;
+                server.wait_until(async || puts.put_new("ready", b"").await.is_ok()).await?;
                 connections.push(puts);
             }
         }
         Ok((Self { connections, calls: AtomicUsize::new(0) }, servers))
     }
 
-    async fn take(&self, events: Vec<Event>) -> anyhow::Result<Vec<bool>> {
+    async fn ingest(&self, events: Vec<Event>) -> anyhow::Result<Vec<bool>> {
         try_join_all(events.into_iter().map(|event| self.put(event))).await
     }
 }

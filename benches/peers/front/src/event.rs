@@ -1,4 +1,4 @@
-//! An event, as far as the peers look into it.
+//! The parts of an event that the compared systems use.
 
 use std::time::SystemTime;
 
@@ -6,20 +6,20 @@ use baton_wire::json::from_value;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Map, Value, json};
 
-/// What happened to a customer.
+/// A customer's event.
 #[derive(Debug, Clone)]
 pub struct Event {
-    /// The client's name for it; a second event of this name is a repeat.
+    /// The id that the client assigned. A second event with this id is a duplicate.
     pub message_id: String,
-    /// Whose.
+    /// The customer's id.
     pub customer: String,
-    /// What happened.
+    /// The event's name.
     pub name: String,
-    /// When, RFC 3339.
+    /// The event's time, in RFC 3339.
     pub happened: String,
-    /// What it tells of the customer, if anything.
+    /// The customer's `plan` trait, if the event sets it.
     pub plan: Option<String>,
-    /// All the rest.
+    /// The event's properties, traits and context.
     pub body: Value,
     /// Set if a message is to follow.
     pub message: Option<Message>,
@@ -28,7 +28,7 @@ pub struct Event {
 /// The message that an event causes.
 #[derive(Debug, Clone)]
 pub struct Message {
-    /// The number of the event: all that the receiver wants to know.
+    /// The event's sequence number, which is all that the sink reads.
     pub number: u64,
     /// When it is due; at once if there is none.
     pub due: Option<SystemTime>,

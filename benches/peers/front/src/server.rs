@@ -13,11 +13,11 @@ use anyhow::{Context, bail};
 /// How long a server may take to serve.
 const START_MAX: Duration = Duration::from_secs(60);
 
-/// Between two looks whether it serves.
-const LOOK_EACH: Duration = Duration::from_millis(20);
+/// The interval between checks of whether a server is ready, or has exited.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Looks whether its processes have ended: 5 s, which only a process that hangs in the kernel takes.
-const END_LOOKS_MAX: u32 = 250;
+/// Limits the wait for killed processes to 5 s, which only a process that hangs in the kernel exceeds.
+const EXIT_POLLS_MAX: u32 = 250;
 
 /// A running server.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub struct Server {
     log: PathBuf,
 }
 
-/// Who runs a server that refuses to be run by root.
+/// The system user for a server that refuses to run as root.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct User {
     id: u32,
@@ -34,7 +34,7 @@ pub struct User {
 }
 
 impl User {
-    /// That user if this process is root's, or else nobody but who runs it.
+    /// Looks up the user `name`. Returns `None` if this process does not run as root.
     pub fn instead_of_root(name: &str) -> anyhow::Result<Option<Self>> {
         let status = fs::read_to_string("/proc/self/status")?;
         let own = status.lines().find_map(|line| line.strip_prefix("Uid:")).unwrap_or_default();
@@ -48,7 +48,7 @@ impl User {
         Ok(Some(Self { id: number()?, group: number()? }))
     }
 
-    /// Gives a folder to the user.
+    /// Makes the user the owner of a directory.
     pub fn own(self, folder: &Path) -> io::Result<()> {
         chown(folder, Some(self.id), Some(self.group))
     }
@@ -60,23 +60,23 @@ impl User {
 }
 
 impl Server {
-    /// Starts it. What it says goes into `log`; the advice is for somebody who does not have it.
-    pub fn start(mut command: Command, log: &Path, advice: &str) -> anyhow::Result<Self> {
+    /// Starts the server, with its output appended to `log`. If it cannot start, the error includes `install_hint`.
+    pub fn start(mut command: Command, log: &Path, install_hint: &str) -> anyhow::Result<Self> {
         let output = File::options().create(true).append(true).open(log)?;
         command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output).process_group(0);
         let program = command.get_program().to_string_lossy().into_owned();
-        let child = command.spawn().with_context(|| format!("{program} does not start; {advice}"))?;
+        let child = command.spawn().with_context(|| format!("{program} does not start; {install_hint}"))?;
         Ok(Self { child, log: log.to_path_buf() })
     }
 
     /// Waits until it serves.
-    pub async fn until(&mut self, mut serves: impl AsyncFnMut() -> bool) -> anyhow::Result<()> {
+    pub async fn wait_until(&mut self, mut serves: impl AsyncFnMut() -> bool) -> anyhow::Result<()> {
         let began = tokio::time::Instant::now();
         while !serves().await {
             if self.child.try_wait()?.is_some() || began.elapsed() > START_MAX {
-                bail!("the server does not serve; it says why in {}", self.log.display());
+                bail!("the server did not become ready; see {}", self.log.display());
             }
-            tokio::time::sleep(LOOK_EACH).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
@@ -87,15 +87,15 @@ impl Server {
             return Ok(());
         }
         let id = self.child.id();
-        // Stopped, it starts nothing more.
+        // Stop the server first, so that it cannot start more children.
         signal("STOP", &[id])?;
         let children = children(id);
         signal("KILL", &children)?;
-        for _ in 0..END_LOOKS_MAX {
+        for _ in 0..EXIT_POLLS_MAX {
             if !children.iter().copied().any(is_alive) {
                 break;
             }
-            std::thread::sleep(LOOK_EACH);
+            std::thread::sleep(POLL_INTERVAL);
         }
         self.child.kill()?;
         self.child.wait().map(drop)
@@ -125,7 +125,7 @@ fn children(process: u32) -> Vec<u32> {
     lists.flat_map(|list| list.split_whitespace().filter_map(|id| id.parse().ok()).collect::<Vec<_>>()).collect()
 }
 
-/// Whether it is more than an entry in the table of processes. Its state follows its name, which stands in brackets.
+/// Whether the process exists and is not a zombie. In `stat`, the state follows the name in parentheses.
 fn is_alive(process: u32) -> bool {
     let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
     stat.rsplit_once(") ").is_some_and(|(_, state)| !state.starts_with(['Z', 'X']))

@@ -19,9 +19,9 @@ create index if not exists outbox_by_time on outbox (fire_at);
 /// What a timeline or a rule needs to find the events of a customer.
 pub const INDEX: &str = "create index if not exists events_by_customer on events (customer_id, happened)";
 
-/// Takes a batch in one commit; returns the message ids that were new. Events and customers are written in the order of
-/// their ids, so that writers do not wait for each other in a circle.
-pub const TAKE: &str = "
+/// Stores a batch in one commit, and returns the message ids that were new. Events and customers are written in the
+/// order of their ids, so that writers cannot deadlock.
+pub const INGEST: &str = "
 with given as (
     select * from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::jsonb[], $6::text[], $7::bigint[], $8::timestamptz[])
         as given (message_id, customer_id, name, happened, body, plan, number, fire_at)
@@ -47,10 +47,10 @@ delete from outbox where id = any (array(
     select id from outbox where fire_at <= now() order by fire_at limit 200 for update skip locked
 )) returning number";
 
-/// A connection of its own.
+/// Opens a new connection.
 pub async fn connect(port: u16) -> Result<Client, tokio_postgres::Error> {
-    let place = format!("host=127.0.0.1 port={port} user=postgres dbname=postgres");
-    let (client, connection) = tokio_postgres::connect(&place, NoTls).await?;
+    let parameters = format!("host=127.0.0.1 port={port} user=postgres dbname=postgres");
+    let (client, connection) = tokio_postgres::connect(&parameters, NoTls).await?;
     // It ends with the client.
     tokio::spawn(connection);
     Ok(client)

@@ -15,16 +15,16 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::Context;
-use peers_front::{Event, Peer, Place, Post, Server, User};
+use peers_front::{Event, Peer, PeerOptions, Server, SinkClient, User};
 
 use database::{SCHEMA, connect};
 use writer::Writers;
 
-/// Where Debian's packages have a folder for each version, whose programs are not on the PATH.
+/// Debian installs each version in a subdirectory of this one, which is not on the PATH.
 const VERSIONS: &str = "/usr/lib/postgresql";
 
-/// For somebody who does not have it.
-const ADVICE: &str = "install PostgreSQL (apt-get install postgresql)";
+/// Shown if the server cannot be started.
+const INSTALL_HINT: &str = "install PostgreSQL (apt-get install postgresql)";
 
 /// The user whom packages make for the server.
 const USER: &str = "postgres";
@@ -49,38 +49,39 @@ struct Postgres {
 }
 
 impl Peer for Postgres {
-    async fn start(place: &Place, post: Post) -> anyhow::Result<(Self, Vec<Server>)> {
-        let folder = place.data().join("data");
+    async fn start(options: &PeerOptions, post: SinkClient) -> anyhow::Result<(Self, Vec<Server>)> {
+        let directory = options.data().join("data");
         let user = User::instead_of_root(USER)?;
-        if !place.recovers {
-            fs::create_dir(&folder)?;
-            let mut make = Command::new(program(place, "initdb"));
-            make.args(["--auth=trust", "--username=postgres", "--no-sync", "--pgdata"]).arg(&folder);
+        if !options.recovers {
+            fs::create_dir(&directory)?;
+            let mut make = Command::new(program(options, "initdb"));
+            make.args(["--auth=trust", "--username=postgres", "--no-sync", "--pgdata"]).arg(&directory);
             if let Some(user) = user {
-                user.own(&folder)?;
+                user.own(&directory)?;
                 user.run(&mut make);
             }
-            let made = make.current_dir("/").output().with_context(|| format!("initdb does not start; {ADVICE}"))?;
+            let made =
+                make.current_dir("/").output().with_context(|| format!("initdb does not start; {INSTALL_HINT}"))?;
             anyhow::ensure!(made.status.success(), "initdb: {}", String::from_utf8_lossy(&made.stderr));
         }
-        let port = place.server_port(1);
-        let mut command = Command::new(program(place, "postgres"));
-        command.arg("-D").arg(&folder).arg("-p").arg(port.to_string()).current_dir("/");
+        let port = options.server_port(1);
+        let mut command = Command::new(program(options, "postgres"));
+        command.arg("-D").arg(&directory).arg("-p").arg(port.to_string()).current_dir("/");
         command.args(SETTINGS.iter().flat_map(|setting| ["-c", setting]));
         if let Some(user) = user {
             user.run(&mut command);
         }
-        let mut server = Server::start(command, &place.data().join("server.log"), ADVICE)?;
-        server.until(async || connect(port).await.is_ok()).await?;
+        let mut server = Server::start(command, &options.data().join("server.log"), INSTALL_HINT)?;
+        server.wait_until(async || connect(port).await.is_ok()).await?;
         connect(port).await?.batch_execute(SCHEMA).await?;
-        if place.indexed {
+        if options.indexed {
             connect(port).await?.batch_execute(database::INDEX).await?;
         }
         sender::start(port, &post);
-        Ok((Self { writers: Writers::start(port), has_random_ids: place.indexed }, vec![server]))
+        Ok((Self { writers: Writers::start(port), has_random_ids: options.indexed }, vec![server]))
     }
 
-    async fn take(&self, mut events: Vec<Event>) -> anyhow::Result<Vec<bool>> {
+    async fn ingest(&self, mut events: Vec<Event>) -> anyhow::Result<Vec<bool>> {
         if self.has_random_ids {
             // The load generator's ids ascend, so unlike UUIDs they would all go to the last page of the primary key.
             for event in &mut events {
@@ -88,14 +89,14 @@ impl Peer for Postgres {
                 event.message_id = format!("{:012x}{}", hash >> 16, event.message_id);
             }
         }
-        self.writers.take(events).await
+        self.writers.ingest(events).await
     }
 }
 
-/// Of the newest package, unless somebody named a folder.
-fn program(place: &Place, name: &str) -> PathBuf {
+/// Returns the path of a program of the newest installed version, unless `--programs` is set.
+fn program(options: &PeerOptions, name: &str) -> PathBuf {
     let versions = fs::read_dir(VERSIONS).into_iter().flatten().flatten().map(|version| version.path().join("bin"));
-    place.program(name, versions.filter(|folder| folder.join(name).is_file()).max().as_deref())
+    options.program(name, versions.filter(|directory| directory.join(name).is_file()).max().as_deref())
 }
 
 #[tokio::main]

@@ -1,32 +1,32 @@
-//! Posts what is due.
+//! Posts the due messages of the outbox.
 
 use std::time::Duration;
 
-use peers_front::Post;
+use peers_front::SinkClient;
 use tokio::task::JoinSet;
 
 use crate::database::{DUE, connect};
 
-/// Senders at work: one posts while the other asks.
+/// Concurrent senders: one posts while the other queries.
 const SENDERS: usize = 2;
 
-/// Between two looks into an outbox in which nothing was due.
-const LOOK_EACH: Duration = Duration::from_millis(20);
+/// The delay after a query that found no due message.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Starts them. What one had taken when it fails is due again.
-pub fn start(port: u16, post: &Post) {
+/// Starts the senders. If one fails, its transaction rolls back and its messages are due again.
+pub fn start(port: u16, post: &SinkClient) {
     for _ in 0..SENDERS {
         let post = post.clone();
         tokio::spawn(async move {
             while let Err(error) = send(port, &post).await {
-                eprintln!("a sender begins anew: {error:#}");
-                tokio::time::sleep(LOOK_EACH).await;
+                eprintln!("a sender restarts: {error:#}");
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         });
     }
 }
 
-async fn send(port: u16, post: &Post) -> anyhow::Result<()> {
+async fn send(port: u16, post: &SinkClient) -> anyhow::Result<()> {
     let mut client = connect(port).await?;
     let due = client.prepare(DUE).await?;
     loop {
@@ -41,7 +41,7 @@ async fn send(port: u16, post: &Post) -> anyhow::Result<()> {
         posts.join_all().await;
         transaction.commit().await?;
         if rows.is_empty() {
-            tokio::time::sleep(LOOK_EACH).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Group commit: whoever writes takes all events that wait.
+//! Group commit: a free writer stores the waiting events in one transaction.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,9 +10,9 @@ use serde_json::Value;
 use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio_postgres::{Client, Statement};
 
-use crate::database::{TAKE, connect};
+use crate::database::{INGEST, connect};
 
-/// Connections that write. More wait for the same customers and for the same disk.
+/// Concurrent writers. More would only contend for the same customers and the same disk.
 const WRITERS: usize = 4;
 
 /// Events in one commit.
@@ -27,14 +27,14 @@ const RETRY_WAIT: Duration = Duration::from_millis(20);
 /// The events of one call, and where to say which of them are new.
 type Call = (Vec<Event>, oneshot::Sender<Vec<bool>>);
 
-/// The way to the writers.
+/// A handle to the writers' queue.
 #[derive(Debug)]
 pub struct Writers {
     calls: mpsc::Sender<Call>,
 }
 
 impl Writers {
-    /// Starts them. One that fails ends with its connection, and the calls that it had are of unknown outcome.
+    /// Starts the writers. A writer that fails reconnects, and the outcome of its current calls is unknown.
     pub fn start(port: u16) -> Self {
         let (calls, waiting) = mpsc::channel(WAITING_MAX);
         let waiting = Arc::new(Mutex::new(waiting));
@@ -42,7 +42,7 @@ impl Writers {
             let waiting = Arc::clone(&waiting);
             tokio::spawn(async move {
                 while let Err(error) = write(port, &waiting).await {
-                    eprintln!("a writer begins anew: {error:#}");
+                    eprintln!("a writer restarts: {error:#}");
                     tokio::time::sleep(RETRY_WAIT).await;
                 }
             });
@@ -50,17 +50,17 @@ impl Writers {
         Self { calls }
     }
 
-    /// Takes the events of one call.
-    pub async fn take(&self, events: Vec<Event>) -> anyhow::Result<Vec<bool>> {
+    /// Stores the events of one call, and returns whether each was new.
+    pub async fn ingest(&self, events: Vec<Event>) -> anyhow::Result<Vec<bool>> {
         let (answer, answered) = oneshot::channel();
-        self.calls.send((events, answer)).await.context("nobody writes")?;
+        self.calls.send((events, answer)).await.context("all writers have stopped")?;
         answered.await.context("the commit failed")
     }
 }
 
 async fn write(port: u16, waiting: &Mutex<mpsc::Receiver<Call>>) -> anyhow::Result<()> {
     let client = connect(port).await?;
-    let statement = client.prepare(TAKE).await?;
+    let statement = client.prepare(INGEST).await?;
     loop {
         let mut calls = Vec::new();
         {
@@ -80,7 +80,7 @@ async fn write(port: u16, waiting: &Mutex<mpsc::Receiver<Call>>) -> anyhow::Resu
         for (events, answer) in calls {
             // An event that came twice in one commit is new once.
             let taken = events.iter().map(|event| new.remove(&event.message_id)).collect();
-            // Whoever has gone asks again.
+            // A caller that has disconnected will retry.
             let _ = answer.send(taken);
         }
     }

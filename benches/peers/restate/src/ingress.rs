@@ -1,4 +1,4 @@
-//! The way into the server: a call for each event, many at a time over a few connections.
+//! A client of Restate's ingress. It makes one call per event, many at a time over a few connections.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
@@ -9,13 +9,13 @@ use peers_front::Event;
 use reqwest::Client;
 use serde::Deserialize;
 
-use crate::customer::Happened;
+use crate::customer::CustomerEvent;
 
 /// HTTP/2 connections, taken in turn.
 const CONNECTIONS: usize = 4;
 
 /// How long the server may take to answer. Right after a crash it lets some calls wait for ever; they are sent again.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Connections to the server.
 #[derive(Debug)]
@@ -25,9 +25,9 @@ pub struct Ingress {
     calls: AtomicUsize,
 }
 
-/// What the server says of a call that it took.
+/// The server's response to an accepted call.
 #[derive(Deserialize)]
-struct Taken {
+struct SendResponse {
     status: Status,
 }
 
@@ -39,14 +39,14 @@ enum Status {
 
 impl Ingress {
     /// Connects when it is first used.
-    pub fn to(port: u16) -> anyhow::Result<Self> {
-        let client = || Client::builder().no_proxy().http2_prior_knowledge().timeout(ANSWER_MAX).build();
+    pub fn new(port: u16) -> anyhow::Result<Self> {
+        let client = || Client::builder().no_proxy().http2_prior_knowledge().timeout(RESPONSE_TIMEOUT).build();
         let clients = std::iter::repeat_with(client).take(CONNECTIONS).collect::<Result<_, _>>()?;
         Ok(Self { clients, port, calls: AtomicUsize::new(0) })
     }
 
-    /// Calls the objects of all customers at once. Events of one customer may change places.
-    pub async fn take(&self, events: Vec<Event>) -> anyhow::Result<Vec<bool>> {
+    /// Calls the objects of all customers concurrently, so the events of one customer may be reordered.
+    pub async fn ingest(&self, events: Vec<Event>) -> anyhow::Result<Vec<bool>> {
         try_join_all(events.into_iter().map(|event| self.call(event))).await
     }
 
@@ -54,7 +54,7 @@ impl Ingress {
         let client = &self.clients[self.calls.fetch_add(1, Ordering::Relaxed) % CONNECTIONS];
         let due = event.message.as_ref().and_then(|message| message.due);
         let wait = due.map(|due| due.duration_since(SystemTime::now()).unwrap_or_default());
-        let happened = Happened {
+        let happened = CustomerEvent {
             happened: event.happened,
             plan: event.plan,
             body: event.body,
@@ -65,7 +65,7 @@ impl Ingress {
         let request = client.post(url).header("idempotency-key", &event.message_id).json(&happened);
         let answer = request.send().await.context("the server does not answer")?;
         ensure!(answer.status().is_success(), "the server answers {}", answer.status());
-        let taken: Taken = answer.json().await?;
+        let taken: SendResponse = answer.json().await?;
         Ok(taken.status == Status::Accepted)
     }
 }

@@ -10,15 +10,14 @@ mod ingress;
 use std::process::Command;
 use std::time::Duration;
 
-use peers_front::{Event, Peer, Place, Post, Server};
+use peers_front::{Event, Peer, PeerOptions, Server, SinkClient};
 use reqwest::Client;
 use serde_json::json;
 
 use ingress::Ingress;
 
-/// For somebody who does not have the server.
-const ADVICE: &str =
-    "run `npm install` in the folder of its package.json, and name the folder with the server by `--programs`";
+/// Shown if the server cannot be started.
+const INSTALL_HINT: &str = "run `npm install` beside its package.json, and pass the server's directory as `--programs`";
 
 /// How long the server may take to answer while it starts: it may let a call wait that came too early.
 const CALL_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -29,38 +28,38 @@ struct Restate {
 }
 
 impl Peer for Restate {
-    async fn start(place: &Place, post: Post) -> anyhow::Result<(Self, Vec<Server>)> {
-        let [node, ingress, admin, handlers] = [1, 2, 3, 4].map(|number| place.server_port(number));
-        let settings = place.data().join("restate.toml");
-        std::fs::write(&settings, configuration(place, [node, ingress, admin]))?;
-        let mut command = Command::new(place.program("restate-server", None));
+    async fn start(options: &PeerOptions, post: SinkClient) -> anyhow::Result<(Self, Vec<Server>)> {
+        let [node, ingress, admin, handlers] = [1, 2, 3, 4].map(|number| options.server_port(number));
+        let settings = options.data().join("restate.toml");
+        std::fs::write(&settings, configuration(options, [node, ingress, admin]))?;
+        let mut command = Command::new(options.program("restate-server", None));
         command.arg("--config-file").arg(&settings);
-        // They are there first: after a crash the server goes on at once, and after a call in vain it waits.
+        // Start the handlers first: after a crash the server calls them at once, and backs off if that fails.
         customer::serve(handlers, post);
-        let mut server = Server::start(command, &place.data().join("server.log"), ADVICE)?;
+        let mut server = Server::start(command, &options.data().join("server.log"), INSTALL_HINT)?;
         let client = Client::builder().no_proxy().timeout(CALL_WAIT_MAX).build()?;
         let health = format!("http://127.0.0.1:{ingress}/restate/health");
         server
-            .until(async || client.get(&health).send().await.is_ok_and(|answer| answer.status().is_success()))
+            .wait_until(async || client.get(&health).send().await.is_ok_and(|answer| answer.status().is_success()))
             .await?;
-        if !place.recovers {
-            // The server asks the handlers what there is, and remembers it.
+        if !options.recovers {
+            // The server discovers the handlers once, and stores the deployment.
             let deployment = json!({"uri": format!("http://127.0.0.1:{handlers}")});
             let register = || client.post(format!("http://127.0.0.1:{admin}/deployments")).json(&deployment).send();
-            server.until(async || register().await.is_ok_and(|answer| answer.status().is_success())).await?;
+            server.wait_until(async || register().await.is_ok_and(|answer| answer.status().is_success())).await?;
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
-        Ok((Self { ingress: Ingress::to(ingress)? }, vec![server]))
+        Ok((Self { ingress: Ingress::new(ingress)? }, vec![server]))
     }
 
-    async fn take(&self, events: Vec<Event>) -> anyhow::Result<Vec<bool>> {
-        self.ingress.take(events).await
+    async fn ingest(&self, events: Vec<Event>) -> anyhow::Result<Vec<bool>> {
+        self.ingress.ingest(events).await
     }
 }
 
 /// The defaults of the server (24 partitions, its log synced to the disk), on loopback.
-fn configuration(place: &Place, [node, ingress, admin]: [u16; 3]) -> String {
-    let data = place.data().join("data");
+fn configuration(options: &PeerOptions, [node, ingress, admin]: [u16; 3]) -> String {
+    let data = options.data().join("data");
     format!(
         "node-name = \"n1\"
 cluster-name = \"peers\"

@@ -1,23 +1,23 @@
-//! Where a peer lives on this machine.
+//! The command-line options that all peers share.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 
-/// The folder for the data, inside of the one that was named, so that nothing else is ever thrown away.
+/// The data's subdirectory of `--folder`. Only this subdirectory is ever deleted.
 const DATA: &str = "peer";
 
-/// Ports and folders. They stay the same over a crash.
+/// A peer's ports and directories. They stay the same after a crash.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Place {
+pub struct PeerOptions {
     /// Where `baton bench` calls, on loopback; the ports after it are for the servers
     #[arg(long)]
     pub port: u16,
     /// Where messages are posted
     #[arg(long, value_name = "URL")]
     pub sink: String,
-    /// Where the data lies, in a folder `peer` that is made anew at the start
+    /// Directory for the data; its subdirectory `peer` is emptied at the start
     #[arg(long, value_name = "FOLDER")]
     folder: PathBuf,
     /// Where the programs of the server are, if they are not where a package puts them
@@ -29,20 +29,20 @@ pub struct Place {
     /// Index events by customer, and store them under random ids (PostgreSQL only)
     #[arg(long)]
     pub indexed: bool,
-    /// After a crash: the data stays
+    /// Keep the data, because this is a restart after a crash
     #[arg(long, hide = true)]
     pub recovers: bool,
 }
 
-impl Place {
-    /// Makes the folder for the data, an empty one unless this is the start after a crash.
+impl PeerOptions {
+    /// Creates the data directory, and empties it unless this is a restart after a crash.
     pub(crate) fn prepare(&mut self) -> anyhow::Result<()> {
         let data = self.folder.join(DATA);
         if !self.recovers && data.exists() {
             fs::remove_dir_all(&data).with_context(|| format!("{} cannot be emptied", data.display()))?;
         }
         fs::create_dir_all(&data).with_context(|| format!("{} cannot be made", data.display()))?;
-        // Servers have working folders of their own.
+        // Paths must be absolute, because servers may run in other working directories.
         self.folder = self.folder.canonicalize()?;
         if let Some(programs) = &mut self.programs {
             *programs = programs.canonicalize().with_context(|| format!("there is no {}", programs.display()))?;
@@ -55,12 +55,12 @@ impl Place {
         self.port + number
     }
 
-    /// The folder for the data.
+    /// Returns the data directory.
     pub fn data(&self) -> PathBuf {
         self.folder.join(DATA)
     }
 
-    /// A program of the server: in the folder that was named, or else in that one, or else on the PATH.
+    /// Returns the path of a server program: in `--programs`, or else in `usual`, or else on the PATH.
     pub fn program(&self, name: &str, usual: Option<&Path>) -> PathBuf {
         self.programs.as_deref().or(usual).map_or_else(|| name.into(), |folder| folder.join(name))
     }

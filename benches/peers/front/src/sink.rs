@@ -1,27 +1,27 @@
-//! Posts messages to whoever counts them, in the form in which Baton posts its own.
+//! Posts messages to the benchmark's sink, in the format of Baton's webhooks.
 
 use std::time::Duration;
 
 use reqwest::Client;
 use serde_json::json;
 
-/// Before a message that was not taken is posted again.
+/// The delay before a failed request is retried.
 const RETRY_WAIT: Duration = Duration::from_millis(50);
 
-/// Posts to one place. Clones share the connections.
+/// An HTTP client for the sink. Clones share the connections.
 #[derive(Debug, Clone)]
-pub struct Post {
+pub struct SinkClient {
     client: Client,
     sink: String,
 }
 
-impl Post {
-    pub(crate) fn to(sink: String) -> Self {
+impl SinkClient {
+    pub(crate) fn new(sink: String) -> Self {
         let client = Client::builder().no_proxy().build().expect("a client without TLS has nothing that could fail");
         Self { client, sink }
     }
 
-    /// Posts the message that an event caused, until it is taken. The number of the event is the idempotency key, too.
+    /// Posts an event's message until the sink accepts it. The event's number is also the idempotency key.
     pub async fn send(&self, number: u64) {
         let body = json!({"type": "message.send", "data": {"message": {"body": format!("{number:012}")}}}).to_string();
         loop {
