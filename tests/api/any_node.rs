@@ -69,9 +69,9 @@ async fn calls_are_answered_whichever_node_receives_them() {
         let checked = call("/baton.admin.v1.ClusterService/Check", json!({})).await.json();
         assert_eq!(checked["customers"], CUSTOMERS, "{checked}");
         for other in [1, 2] {
-            let told = call("/baton.admin.v1.ClusterService/GetDiagnostics", json!({"node": other})).await;
-            assert!(told.body.contains(&format!("node-{other}")), "{told:?}");
-            assert!(!told.body.contains(&format!("node-{}", 3 - other)), "{told:?}");
+            let diagnostics = call("/baton.admin.v1.ClusterService/GetDiagnostics", json!({"node": other})).await;
+            assert!(diagnostics.body.contains(&format!("node-{other}")), "{diagnostics:?}");
+            assert!(!diagnostics.body.contains(&format!("node-{}", 3 - other)), "{diagnostics:?}");
         }
     }
 }

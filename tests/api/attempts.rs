@@ -174,5 +174,5 @@ async fn customer_messages_are_paged_stably_newest_first() {
 fn token(customer: &str, cursor: &str) -> String {
     let list = format!("messages {customer}\0\0\0\0{cursor}");
     let sum = list.bytes().fold(0x811c_9dc5_u32, |sum, byte| (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193));
-    cursor.bytes().map(|byte| format!("{byte:02x}")).chain([format!("{sum:08x}")]).collect()
+    format!("{}{sum:08x}", hex::encode(cursor))
 }

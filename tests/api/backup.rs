@@ -69,9 +69,9 @@ async fn interrupted_backup_is_ignored() {
     assert_eq!(back_up(&node, &backups, &[]).await["unchanged"], SHARDS, "since the newest that is whole");
     let node = NodeProcess::start().await;
     let output = node.command(&["restore", cut_off["place"].as_str().unwrap()]).await;
-    let said = String::from_utf8(output.stderr).unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(4));
-    assert!(said.contains(" is not a backup, or is incomplete"), "{said}");
+    assert!(stderr.contains(" is not a backup, or is incomplete"), "{stderr}");
     let (code, restored) = run(&node, &["restore", all]).await;
     assert_eq!((code, &restored["decides"]), (0, &json!(true)));
 }
@@ -141,8 +141,8 @@ async fn back_up(node: &NodeProcess, to: &Path, flags: &[&str]) -> Value {
 /// Runs a CLI command, and returns its exit code and JSON output.
 async fn run(node: &NodeProcess, args: &[&str]) -> (i32, Value) {
     let output = node.command(args).await;
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    let answer = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{args:?}: {said}"));
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    let answer = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{args:?}: {stderr}"));
     (output.status.code().unwrap(), answer)
 }
 

@@ -2,7 +2,7 @@
 
 use baton_wire::document_faults;
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use serde_json::json;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
@@ -33,11 +33,11 @@ async fn refused(node: &NodeProcess, text: &str, position: (u64, u64), path: &st
     let apply = pb::ApplyRequest { files: files(text), ..Default::default() };
     let status = definitions.apply(apply).await.unwrap_err();
     assert_eq!(reason(&status), (Code::InvalidArgument, "INVALID_DOCUMENTS".to_owned()), "{text}");
-    let told = document_faults::find(status.details()).unwrap().errors;
+    let errors = document_faults::find(status.details()).unwrap().errors;
     let validate = pb::ValidateRequest { files: files(text), ..Default::default() };
     let validated = definitions.validate(validate).await.unwrap().into_inner().errors;
-    assert_eq!(told, validated, "{text}");
-    let fault = &told[0];
+    assert_eq!(errors, validated, "{text}");
+    let fault = &errors[0];
     assert_eq!((fault.file.as_str(), fault.line, fault.column), ("test.yaml", position.0, position.1), "{fault:?}");
     assert_eq!(fault.path, path, "{fault:?}");
     assert!(fault.message.contains(message), "{fault:?}");
@@ -70,8 +70,8 @@ async fn invalid_event_is_rejected_without_affecting_its_batch() {
     for (number, answer) in answers.iter().enumerate() {
         let fault = number.checked_sub(1).filter(|position| position % 2 == 0).map(|position| bad[position / 2].0);
         match (fault, answer) {
-            (None, Answer::Accepted(_)) => {}
-            (Some(field), Answer::Rejected(rejected)) => {
+            (None, EventResult::Accepted(_)) => {}
+            (Some(field), EventResult::Rejected(rejected)) => {
                 assert_eq!((rejected.reason.as_str(), rejected.field.as_str()), ("invalid_event", field));
                 assert!(!rejected.message.is_empty(), "{rejected:?}");
             }
@@ -80,7 +80,7 @@ async fn invalid_event_is_rejected_without_affecting_its_batch() {
     }
     let old = pb::Event { timestamp: "2001-01-01T00:00:00Z".to_owned(), ..good("old") };
     match &ingest(connection, vec![old]).await.unwrap()[..] {
-        [Answer::Rejected(rejected)] => assert_eq!(rejected.reason, "too_old", "{rejected:?}"),
+        [EventResult::Rejected(rejected)] => assert_eq!(rejected.reason, "too_old", "{rejected:?}"),
         other => panic!("{other:?}"),
     }
     let timeline = read_timeline(connection, "ana").await;

@@ -27,9 +27,9 @@ async fn changing_a_setting_fixed_at_bootstrap_is_reported() {
 
     let log = std::fs::read_to_string(node.sink().with_file_name("node.log")).unwrap();
     let lines = log.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-    let told: Vec<Value> = lines.filter(|line| line["setting"].is_string()).collect();
-    assert_eq!(told.len(), 1, "{told:?}");
-    let of = |field: &str| told[0][field].as_str().unwrap().to_owned();
+    let logged: Vec<Value> = lines.filter(|line| line["setting"].is_string()).collect();
+    assert_eq!(logged.len(), 1, "{logged:?}");
+    let of = |field: &str| logged[0][field].as_str().unwrap().to_owned();
     assert_eq!(
         [of("level"), of("setting"), of("configured"), of("cluster")],
         ["WARN", "cluster.records_days", "30", "90"]

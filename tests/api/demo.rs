@@ -21,10 +21,10 @@ const PERSONAL: [&str; 5] = ["cdnow-", "browser-0", "cart-0", "@shop.example", "
 fn demo(log: &str) -> Value {
     let output =
         Command::new(baton()).args(["demo", "--customers", "20", "-o", "json", "--log", log]).output().unwrap();
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "baton demo --customers 20 -o json ended with {}: {told}", output.status);
-    assert_eq!(told.contains("TRACE"), log == TRACE_FILTER);
-    assert_no_personal_data(&told, &PERSONAL);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "baton demo --customers 20 -o json ended with {}: {stderr}", output.status);
+    assert_eq!(stderr.contains("TRACE"), log == TRACE_FILTER);
+    assert_no_personal_data(&stderr, &PERSONAL);
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
@@ -60,8 +60,8 @@ fn the_demo_decides_the_same_on_every_run() {
     assert_eq!(count(&first, "wake_source_violations"), 0);
     assert_eq!(count(&first, "visitors_signed_in"), 2);
     assert_eq!(count(&first, "enrolments_continued"), count(&first["journeys"], "cart-recovery"));
-    for told in ["p50", "p99", "max"] {
-        assert!(first["timer_lateness_ms"][told].is_number(), "timer_lateness_ms.{told}");
+    for stderr in ["p50", "p99", "max"] {
+        assert!(first["timer_lateness_ms"][stderr].is_number(), "timer_lateness_ms.{stderr}");
     }
     assert!(first["events_per_second"].as_f64().unwrap() > 0.0);
     the_results_add_up(&first);

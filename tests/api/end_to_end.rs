@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use baton_providers::file::read;
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use baton_wire::pb::v1::explain_request::Subject;
 use serde_json::json;
 use tonic::transport::Endpoint;
@@ -75,7 +75,7 @@ async fn an_event_becomes_a_message_that_explains_itself_and_outlives_a_restart(
     let after = read_timeline(node.connection(), "ana").await;
     assert_eq!(after.entries, before.entries, "a restart keeps everything");
     assert_eq!(delivered(&node, "ana").await, message);
-    assert!(matches!(result(node.connection(), signed_up()).await, Answer::Duplicate(_)));
+    assert!(matches!(result(node.connection(), signed_up()).await, EventResult::Duplicate(_)));
     assert_eq!(apply(&node, DOCUMENTS).await, 1, "what is published already makes no version");
 
     let subject = Some(Subject::Message(message.id.clone()));
@@ -83,8 +83,8 @@ async fn an_event_becomes_a_message_that_explains_itself_and_outlives_a_restart(
         pb::ExplainRequest { workspace: 0, customer_id: "ana".to_owned(), subject, stale: false, as_of: None };
     let explained = node.connection().customers().explain(request).await.unwrap().into_inner();
     assert_eq!(explained.message, Some(pb::Message { shard: None, ..message.clone() }), "the shard is said in lists");
-    let fates: Vec<&str> = explained.records.iter().map(|record| record.fate.as_str()).collect();
-    assert_eq!(fates, ["released", "permitted", "accepted"]);
+    let outcomes: Vec<&str> = explained.records.iter().map(|record| record.fate.as_str()).collect();
+    assert_eq!(outcomes, ["released", "permitted", "accepted"]);
     let released = &explained.records[0];
     assert!(released.cause.contains("m-1"), "{}", released.cause);
     assert!(released.checks.iter().any(|check| check.name == "reachability" && check.passed), "{:?}", released.checks);
@@ -101,10 +101,10 @@ async fn duplicate_is_reported_and_changes_nothing() {
     let before = read_timeline(connection, "ana").await;
     let again = track("ana", "m-1", "Something Else", &json!({}));
     for event in [signed_up(), again] {
-        assert!(matches!(result(connection, event).await, Answer::Duplicate(_)));
+        assert!(matches!(result(connection, event).await, EventResult::Duplicate(_)));
     }
     let of_another = track("ben", "m-1", "Signed Up", &json!({"plan": "free"}));
-    assert!(matches!(result(connection, of_another).await, Answer::Accepted(_)), "an id is one customer's");
+    assert!(matches!(result(connection, of_another).await, EventResult::Accepted(_)), "an id is one customer's");
     assert_eq!(read_timeline(connection, "ana").await.entries, before.entries);
 }
 

@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use serde_json::json;
 
 use crate::harness::{NodeProcess, eventually, identify, ingest, result};
@@ -23,19 +23,19 @@ async fn node_exits_with_a_reason_when_a_write_fails() {
     eventually("it ends", async || {
         sent += 1;
         let answer = ingest(node.connection(), vec![event(sent)]).await;
-        taken.extend(matches!(answer.as_deref(), Ok([Answer::Accepted(_)])).then_some(sent));
+        taken.extend(matches!(answer.as_deref(), Ok([EventResult::Accepted(_)])).then_some(sent));
         node.has_exited().then_some(())
     })
     .await;
     let log = node.log();
-    let told = log.lines().find(|line| line.contains("this node cannot continue: "));
-    assert!(told.is_some_and(|told| told.contains("File too large")), "{log}");
+    let fatal_line = log.lines().find(|line| line.contains("this node cannot continue: "));
+    assert!(fatal_line.is_some_and(|fatal_line| fatal_line.contains("File too large")), "{log}");
 
     // The file size limit applied only to the old process.
     node.start_again().await;
     assert!(!taken.is_empty());
     for number in taken {
         let again = result(node.connection(), event(number)).await;
-        assert!(matches!(again, Answer::Duplicate(_)), "event {number} was acknowledged: {again:?}");
+        assert!(matches!(again, EventResult::Duplicate(_)), "event {number} was acknowledged: {again:?}");
     }
 }

@@ -73,11 +73,11 @@ async fn segment_spec_payloads_are_imported() {
     };
     let payloads: Vec<Value> = payloads.lines().map(payload).collect();
     // Some payloads share a message id, which makes them duplicates for the same customer.
-    let mut lives = BTreeMap::<&str, BTreeSet<String>>::new();
+    let mut histories = BTreeMap::<&str, BTreeSet<String>>::new();
     for payload in &payloads {
         if let Some(customer) = ["userId", "user_id", "anonymousId"].iter().find_map(|name| payload[*name].as_str()) {
             let id = payload["messageId"].as_str().map_or_else(|| payload.to_string(), str::to_owned);
-            lives.entry(customer).or_default().insert(id);
+            histories.entry(customer).or_default().insert(id);
         }
     }
 
@@ -85,14 +85,14 @@ async fn segment_spec_payloads_are_imported() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("payloads.jsonl");
     std::fs::write(&file, payloads.iter().fold(String::new(), |text, payload| format!("{text}{payload}\n"))).unwrap();
-    let told = parse_report(&node.command(&["event", "import", file.to_str().unwrap()]).await, 6);
-    let calls: usize = lives.values().map(BTreeSet::len).sum();
+    let summary = parse_report(&node.command(&["event", "import", file.to_str().unwrap()]).await, 6);
+    let calls: usize = histories.values().map(BTreeSet::len).sum();
     assert_eq!(
-        (&told["accepted"], &told["rejected"], &told["unreadable"]),
+        (&summary["accepted"], &summary["rejected"], &summary["unreadable"]),
         (&calls.into(), &0.into(), &4.into()),
-        "{told}"
+        "{summary}"
     );
-    for (customer, calls) in lives {
+    for (customer, calls) in histories {
         let entries = read_timeline(node.connection(), customer).await.entries;
         assert_eq!(entries.len(), calls.len(), "{customer}: {entries:?}");
     }
@@ -111,7 +111,8 @@ async fn progress_file_of_other_rows_skips_nothing() {
         let args = [&["event", "import", file.to_str().unwrap(), "--set", "name=Seen"][..], &mapping].concat();
         parse_report(&node.command(&[&args[..], &["--resume", note.to_str().unwrap()]].concat()).await, 0)
     };
-    let taken = |told: &Value| ["accepted", "duplicates", "resumed_after"].map(|name| told[name].as_u64().unwrap());
+    let taken =
+        |summary: &Value| ["accepted", "duplicates", "resumed_after"].map(|name| summary[name].as_u64().unwrap());
     assert_eq!(taken(&import("a,1\na,2\n").await), [2, 0, 0]);
     assert_eq!(taken(&import("a,1\na,2\nb,1\n").await), [3, 0, 3], "it has grown");
     let anew = import("a,3\na,1\na,2\n").await;
@@ -132,7 +133,7 @@ async fn check(name: &str, rows: &str, mapping: &[&str], signal: &str) {
     let resumed = parse_report(&node.command(&resumable).await, 6);
     assert!(resumed["resumed_after"].as_u64().unwrap() > 0, "{resumed}");
     let good = u64::try_from(ROWS - 2).unwrap();
-    let taken = |told: &Value| (told["accepted"].as_u64().unwrap(), told["duplicates"].as_u64().unwrap());
+    let taken = |summary: &Value| (summary["accepted"].as_u64().unwrap(), summary["duplicates"].as_u64().unwrap());
     let (accepted, duplicates) = taken(&resumed);
     // A row that the killed import sent but did not record is now a duplicate.
     assert!(accepted + duplicates == good && duplicates <= 1, "{resumed}");

@@ -107,8 +107,8 @@ async fn context_credentials_apply_only_to_their_cluster() {
         ("cert ca".to_owned(), "already contains a CA"),
         ("cert node node-1:7401".to_owned(), "without a port"),
     ] {
-        let said = say(&words).await;
-        assert!(said.contains(expected) && !said.contains(&key), "baton {words}: {said}");
+        let printed = say(&words).await;
+        assert!(printed.contains(expected) && !printed.contains(&key), "baton {words}: {printed}");
     }
     for secret in [".config/baton/contexts.toml", "certs/ca.key", "certs/node-1.key"] {
         assert_eq!(fs::metadata(home.join(secret)).unwrap().permissions().mode() & 0o777, 0o600, "{secret}");

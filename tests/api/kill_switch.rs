@@ -77,13 +77,13 @@ async fn paused_journey_resumes_when_its_switch_is_turned_off() {
         (0..CUSTOMERS).map(|number| track(&format!("customer-{number}"), "asked", "Asked", &json!({}))).collect();
     accepted(node.connection(), asked).await;
     let sent = || sinks.webhook.receipts().sends();
-    eventually("the other journey goes on", async || (sent() >= CUSTOMERS).then_some(())).await;
+    eventually("the other journey keeps sending", async || (sent() >= CUSTOMERS).then_some(())).await;
     assert_eq!(sent(), CUSTOMERS, "the held one sends nothing");
 
     // Waiting customers have a timer for the original expiry, and must resume regardless.
     set_kill_switch(&node, journey("wrong"), 2 * HOUR).await.unwrap();
     assert_eq!(set_kill_switch(&node, journey("wrong"), 0).await.unwrap(), []);
-    eventually("what waited goes on", async || (sent() >= 3 * CUSTOMERS).then_some(())).await;
+    eventually("the paused messages are sent", async || (sent() >= 3 * CUSTOMERS).then_some(())).await;
     assert_eq!(sent(), 3 * CUSTOMERS);
 }
 
@@ -97,14 +97,14 @@ async fn messages_are_sent_when_a_long_channel_pause_is_lifted() {
     set_kill_switch(&node, channel(), 24 * 7 * HOUR).await.unwrap();
     accepted(node.connection(), vec![track("ana", "asked", "Asked", &json!({}))]).await;
     let output = node.command(&["customer", "timeline", "ana"]).await;
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains("channel paused by ada"), "{said}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(stdout.contains("channel paused by ada"), "{stdout}");
     assert_eq!(sinks.webhook.receipts().sends(), 0, "it is held");
     assert_eq!(set_kill_switch(&node, channel(), 0).await.unwrap(), []);
     eventually("it goes out", async || (sinks.webhook.receipts().sends() == 3).then_some(())).await;
 
     // An explanation as of that time still shows the pause, although it has been lifted.
-    let held = said.lines().filter(|line| line.contains("channel paused by ada")).count();
+    let held = stdout.lines().filter(|line| line.contains("channel paused by ada")).count();
     let asked = async |as_of| {
         let subject = Some(pb::explain_request::Subject::Journey("right".to_owned()));
         let request = pb::ExplainRequest { workspace: 0, customer_id: "ana".to_owned(), subject, stale: false, as_of };

@@ -53,7 +53,7 @@ async fn requests_beyond_a_limit_get_a_specific_error() {
     let is_delayed =
         async || mistyped.get(cluster.node(1).http(), "/metrics").await.1.contains("are delayed").then_some(());
     eventually("many failures are noticed", is_delayed).await;
-    assert_eq!(call(&mut channel, INGEST, &[], empty()).await, "OK", "a good key from the same address goes on");
+    assert_eq!(call(&mut channel, INGEST, &[], empty()).await, "OK", "a good key from the same address still works");
     assert_counted(&cluster, &["too_large", "compressed", "slow", "streams", "rate", "unknown_key", "many_failures"])
         .await;
 }

@@ -2,7 +2,7 @@
 //!
 //! A failing test keeps its node's directory (configuration, data, log and delivered messages), and prints the path.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod any_node;
 mod approval;

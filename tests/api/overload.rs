@@ -1,6 +1,6 @@
 //! Tests that events beyond a queue's limit are refused and counted.
 
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use serde_json::json;
 
 use crate::harness::{FILE_SINK, NodeProcess, accepted, get, ingest, track};
@@ -10,8 +10,8 @@ async fn events_refused_by_a_full_customer_queue_are_counted_and_accepted_later(
     let node = NodeProcess::start_with(&format!("{FILE_SINK}[actors]\ncustomer_queue_max = 1\n")).await;
     let seen = |number: usize| track("ana", &format!("m{number}"), "Seen", &json!({}));
     let answers = ingest(node.connection(), (0..50).map(seen).collect()).await.unwrap();
-    let taken = answers.iter().take_while(|answer| matches!(answer, Answer::Accepted(_))).count();
-    let Answer::Retry(retry) = &answers[taken] else { panic!("{answers:?}") };
+    let taken = answers.iter().take_while(|answer| matches!(answer, EventResult::Accepted(_))).count();
+    let EventResult::Retry(retry) = &answers[taken] else { panic!("{answers:?}") };
     assert_eq!(retry.reason, "customer_busy");
 
     let metrics = get(node.http(), "/metrics").await.unwrap().body;

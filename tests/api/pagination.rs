@@ -26,7 +26,7 @@ steps:
 const CUSTOMERS: usize = 7;
 
 /// The items in the field `items` of all pages of that size.
-async fn read(caller: &TestCaller, (method, items): (&str, &str), mut request: Value, page_size: usize) -> Vec<Value> {
+async fn read(caller: &TestCaller, method: &str, items: &str, mut request: Value, page_size: usize) -> Vec<Value> {
     let mut all = Vec::new();
     request["page_size"] = page_size.into();
     loop {
@@ -51,13 +51,14 @@ async fn pages_add_up_to_the_list_and_their_tokens_fit_no_other() {
     caller.client().ingest(events.collect()).await;
     let messages = ("/baton.v1.MessageService/List", "messages");
     let approvals = ("/baton.v1.ApprovalService/List", "approvals");
-    for (list, request) in [(messages, json!({"state": "accepted"})), (approvals, json!({}))] {
-        let is_complete = async || (read(caller, list, request.clone(), 100).await.len() == CUSTOMERS).then_some(());
-        eventually(list.1, is_complete).await;
+    for ((method, items), request) in [(messages, json!({"state": "accepted"})), (approvals, json!({}))] {
+        let is_complete =
+            async || (read(caller, method, items, request.clone(), 100).await.len() == CUSTOMERS).then_some(());
+        eventually(items, is_complete).await;
     }
 
     let filter = json!({"journey": "greet", "channel": "app", "state": "accepted"});
-    for (list, request, other) in [
+    for ((method, items), request, other) in [
         (
             ("/baton.v1.CustomerService/Timeline", "entries"),
             json!({"customer_id": "customer 1"}),
@@ -73,10 +74,9 @@ async fn pages_add_up_to_the_list_and_their_tokens_fit_no_other() {
         (("/baton.v1.DefinitionService/List", "definitions"), json!({}), json!({"page_token": "17"})),
         (("/baton.admin.v1.ClusterService/GetAuditLog", "entries"), json!({}), json!({"page_token": "17"})),
     ] {
-        let method = list.0;
-        let whole = read(caller, list, request.clone(), 100).await;
+        let whole = read(caller, method, items, request.clone(), 100).await;
         assert!(whole.len() > 2, "{method}: {whole:?}");
-        assert_eq!(read(caller, list, request.clone(), 2).await, whole, "{method}");
+        assert_eq!(read(caller, method, items, request.clone(), 2).await, whole, "{method}");
 
         let mut request = request.as_object().unwrap().clone();
         request.insert("page_size".to_owned(), 2.into());

@@ -2,7 +2,7 @@
 //! failures.
 
 use baton_wire::json::to_struct;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use serde_json::json;
 use tokio::process::Command;
 
@@ -42,8 +42,8 @@ steps:
 /// Panics if a line contains a planted value, as text or hex-encoded.
 pub(crate) fn assert_no_personal_data(text: &str, planted: &[&str]) {
     for plain in planted {
-        let hex = plain.bytes().fold(String::new(), |hex, byte| format!("{hex}{byte:02x}"));
-        assert_eq!(text.lines().find(|line| line.contains(plain) || line.contains(&hex)), None, "{plain} is told");
+        let hex = hex::encode(plain.as_bytes());
+        assert_eq!(text.lines().find(|line| line.contains(plain) || line.contains(&hex)), None, "{plain} was leaked");
     }
 }
 
@@ -90,7 +90,7 @@ async fn send_bad_events(node: &NodeProcess) {
         identify(CUSTOMER, "zone", &json!({"timezone": NAME})),
     ];
     let answers = ingest(node.connection(), events).await.unwrap();
-    assert!(matches!(answers[1], Answer::Rejected(_)), "{answers:?}");
+    assert!(matches!(answers[1], EventResult::Rejected(_)), "{answers:?}");
 }
 
 /// Parks the customer by making three decisions panic, and returns the log line that reports it.

@@ -52,9 +52,9 @@ async fn node(relay: SocketAddr, login: &str) -> NodeProcess {
 /// Returns whether `baton cluster health` succeeds, and its findings.
 async fn health(node: &NodeProcess) -> (bool, Vec<String>) {
     let output = node.command(&["cluster", "health"]).await;
-    let told: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(told["healthy"], output.status.success(), "{told}");
-    (output.status.success(), serde_json::from_value(told["findings"].clone()).unwrap())
+    let reported: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(reported["healthy"], output.status.success(), "{reported}");
+    (output.status.success(), serde_json::from_value(reported["findings"].clone()).unwrap())
 }
 
 /// Waits until the relay is failing and all messages are waiting, and returns the finding.
@@ -88,8 +88,8 @@ async fn relay_outage_is_reported_until_it_ends() {
             let value = metrics.lines().find_map(|line| line.strip_prefix(&format!("{name}{{provider=\"relay\"}} ")));
             value.unwrap().parse::<f64>().unwrap()
         };
-        let told = value("baton_provider_failing_seconds") > 0.0 && value("baton_provider_waiting_sends") > 2.0;
-        told.then_some(())
+        let reported = value("baton_provider_failing_seconds") > 0.0 && value("baton_provider_waiting_sends") > 2.0;
+        reported.then_some(())
     })
     .await;
     let [line] = &logged(&node, "a provider is failing")[..] else { panic!("one line a minute: {}", node.log()) };
@@ -138,8 +138,8 @@ async fn provider_response_is_reported_without_secrets_or_control_characters() {
         metrics.contains("baton_provider_answer_code{provider=\"relay\"} 535").then_some(metrics)
     })
     .await;
-    for told in [finding, node.log(), metrics] {
-        assert!(!told.contains("hunter2") && !told.contains('\u{1b}'), "{told}");
+    for reported in [finding, node.log(), metrics] {
+        assert!(!reported.contains("hunter2") && !reported.contains('\u{1b}'), "{reported}");
     }
 }
 

@@ -80,9 +80,9 @@ async fn publish_reaches_idle_customers() {
     assert_eq!(stats(&node).await, [on(1)], "nothing was published");
 
     apply(&node, AFTER).await;
-    eventually("everybody goes on", async || (stats(&node).await == [on(2)]).then_some(())).await;
+    eventually("all enrolments move to version 2", async || (stats(&node).await == [on(2)]).then_some(())).await;
     let sent = async || (sinks.webhook.receipts().send_ids().len() as u64 == CUSTOMERS).then_some(());
-    eventually("everybody is welcomed", sent).await;
+    eventually("all welcome messages are sent", sent).await;
     apply(&node, "{kind: Template, id: note, subject: A new note, text: A new note}").await;
     assert_eq!(stats(&node).await, [on(2)], "the journeys are what they were");
     let all = node.connection().journeys().get_stats(pb::GetStatsRequest::default()).await.unwrap().into_inner();
@@ -134,9 +134,9 @@ async fn invalid_documents_are_not_previewed() {
             pb::SimulateRequest { customer_id: "ada".to_owned(), files: files(text), ..pb::SimulateRequest::default() };
         let simulated = connection.journeys().simulate(simulation).await.unwrap_err();
         for refused in [previewed, simulated] {
-            let told = (refused.code(), refused.details());
+            let reported = (refused.code(), refused.details());
             let expected = (published.code(), published.details());
-            assert_eq!(told, expected, "{text}: {refused:?}");
+            assert_eq!(reported, expected, "{text}: {refused:?}");
         }
     }
 }

@@ -45,7 +45,7 @@ fn recorded_responses(directory: &Path) -> Value {
 fn normalise_numbers(value: Value) -> Value {
     match value {
         Value::Number(number) => match number.as_f64() {
-            #[expect(clippy::cast_possible_truncation, reason = "it is small and whole")]
+            #[expect(clippy::cast_possible_truncation, reason = "the value is a small integer")]
             Some(double) if double.fract() == 0.0 && double.abs() < 1e15 => (double as i64).into(),
             _ => number.into(),
         },
@@ -116,7 +116,7 @@ async fn check_statistics(node: &NodeProcess, answers: &Value) {
     let ask =
         async |args: &[&str]| -> Value { serde_json::from_slice(&node.command(args).await.stdout).unwrap_or_default() };
     let whole = async || Some(ask(&["journey", "stats"]).await).filter(|stats| stats["is_partial"] == false);
-    let stats = eventually("everybody is counted", whole).await;
+    let stats = eventually("all customers are counted", whole).await;
     let check = ask(&["cluster", "check"]).await;
     let sum = |name: &str| stats["rows"].as_array().unwrap().iter().map(|row| row[name].as_u64().unwrap()).sum::<u64>();
     let approvals = answers["approvals"]["approvals"].as_array().unwrap().len() as u64;

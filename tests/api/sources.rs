@@ -23,19 +23,23 @@ fn signature(sender: &str, secret: &str, body: &[u8], at: Timestamp) -> Vec<Stri
     let sign = |algorithm, before: &str| {
         hmac::sign(&hmac::Key::new(algorithm, secret.as_bytes()), &[before.as_bytes(), body].concat())
     };
-    let hex = |tag: hmac::Tag| format!("{:x}", bytes::Bytes::copy_from_slice(tag.as_ref()));
     let seconds = at.as_second();
     let time = format!("{at:.0}");
     match sender {
         "stripe" => {
-            vec![format!("Stripe-Signature: t={seconds},v1={}", hex(sign(hmac::HMAC_SHA256, &format!("{seconds}."))))]
+            vec![format!(
+                "Stripe-Signature: t={seconds},v1={}",
+                hex::encode(sign(hmac::HMAC_SHA256, &format!("{seconds}.")))
+            )]
         }
         "shopify" => vec![format!("X-Shopify-Hmac-Sha256: {}", BASE64_STANDARD.encode(sign(hmac::HMAC_SHA256, "")))],
         "zendesk" => vec![
             format!("X-Zendesk-Webhook-Signature: {}", BASE64_STANDARD.encode(sign(hmac::HMAC_SHA256, &time))),
             format!("X-Zendesk-Webhook-Signature-Timestamp: {time}"),
         ],
-        "intercom" => vec![format!("X-Hub-Signature: sha1={}", hex(sign(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, "")))],
+        "intercom" => {
+            vec![format!("X-Hub-Signature: sha1={}", hex::encode(sign(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, "")))]
+        }
         _ => panic!("{sender} does not sign"),
     }
 }

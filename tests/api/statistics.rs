@@ -281,9 +281,9 @@ steps: [{id: tell, message: {channel: bell, template: note, guard: customer.id !
     let consent = json!({"purpose": "news", "status": "granted"});
     shop.ingest(["ada", "ben", "dan", "eve", "finn"].map(|id| track(id, "yes", "Consent Changed", &consent))).await;
     let audience: Value = shop.caller.run("journey audience news tell -o json").await.parse().unwrap();
-    let told = |counts: &Value| columns(counts, &["name", "count", "customer_ids"]);
+    let summarise = |counts: &Value| columns(counts, &["name", "count", "customer_ids"]);
     assert_eq!(
-        json!(["sent", "held", "not_sent", "kept_out"].map(|fate| told(&audience[fate]))),
+        json!(["sent", "held", "not_sent", "kept_out"].map(|fate| summarise(&audience[fate]))),
         json!([
             [[null, 2, ["ada", "eve"]]],
             [["quiet_hours", 1, ["ben"]]],
@@ -299,7 +299,7 @@ steps: [{id: tell, message: {channel: bell, template: note, guard: customer.id !
     let row = shop.stats("news --days 1").await["rows"][0].take();
     assert_eq!(row["sent"], 2);
     for (figure, fate) in [("held", "held"), ("not_sent", "not_sent"), ("refused", "kept_out")] {
-        assert_eq!(told(&row[figure]), told(&audience[fate]));
+        assert_eq!(summarise(&row[figure]), summarise(&audience[fate]));
     }
     assert_eq!(columns(&row["held_now"], &["name", "count"]), json!([["quiet_hours", 1]]));
 }

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use baton_providers::file::read;
-use baton_providers::sink::ScriptedResponse as SinkAnswer;
+use baton_providers::sink::ScriptedResponse;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use baton_wire::{comparable, instant};
 use jiff::Timestamp;
 use serde_json::json;
@@ -121,13 +121,13 @@ async fn events_wait_while_the_clock_is_stepped() {
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![signed_up("ana")]).await;
     // The clock stops advancing at the delivery until the receiver responds.
-    sinks.webhook.script([SinkAnswer::AcceptAndStall(Duration::from_secs(2))]);
+    sinks.webhook.script([ScriptedResponse::AcceptAndStall(Duration::from_secs(2))]);
     let seen = track("ana", "seen", "Seen", &json!({}));
     let (stepped, retry) = tokio::join!(
         advance(&node, "2024-01-03T00:00:00Z"),
         eventually("an event meets the walk", async || match result(node.connection(), seen.clone()).await {
-            Answer::Retry(retry) => Some(retry),
-            Answer::Accepted(_) | Answer::Duplicate(_) => None,
+            EventResult::Retry(retry) => Some(retry),
+            EventResult::Accepted(_) | EventResult::Duplicate(_) => None,
             other => panic!("{other:?}"),
         })
     );
@@ -137,7 +137,7 @@ async fn events_wait_while_the_clock_is_stepped() {
     accepted(node.connection(), vec![track("ana", "after", "Seen", &json!({}))]).await;
     let timeline = read_timeline(node.connection(), "ana").await;
     let at = instant::from_pb(timeline.entries.last().unwrap().time.unwrap()).unwrap();
-    assert_eq!(at.to_string(), "2024-01-03T00:00:00Z", "time stands where it was stepped to");
+    assert_eq!(at.to_string(), "2024-01-03T00:00:00Z", "the clock stays at the time that it was stepped to");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -132,7 +132,7 @@ async fn one_click_unsubscribes_but_a_get_or_altered_link_does_not() {
         assert!(page.body.contains(shown), "{shown} is missing in\n{}", page.body);
     }
     assert_altered_links_fail(at, link).await;
-    assert_eq!(subscription_statements(&node).await, [""; 0], "nobody has asked for anything");
+    assert_eq!(subscription_statements(&node).await, [""; 0], "no subscription has changed");
 
     for _ in 0..2 {
         let done = post(at, link, ONE_CLICK).await;

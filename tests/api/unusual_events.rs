@@ -4,7 +4,7 @@
 use baton_providers::file::read;
 use baton_wire::pb::google::{self, Kind, Struct};
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use serde_json::{Value, json};
 
 use crate::harness::{NodeProcess, apply, eventually, get, ingest, track};
@@ -72,7 +72,7 @@ async fn imprecise_number_is_rejected_without_affecting_its_batch() {
         ..track("ana", "exact", "Seen", &json!({}))
     };
     match &ingest(node.connection(), vec![lost, exact]).await.unwrap()[..] {
-        [Answer::Rejected(rejected), Answer::Accepted(_)] => {
+        [EventResult::Rejected(rejected), EventResult::Accepted(_)] => {
             assert_eq!(rejected.field, "properties.id", "{rejected:?}");
         }
         other => panic!("{other:?}"),
@@ -89,7 +89,7 @@ async fn ids_with_spaces_around_them_are_one_customer() {
     let events = timeline["entries"].as_array().unwrap().iter().filter(|entry| entry["event"]["name"] == "Seen");
     assert_eq!(events.count(), 3, "{timeline}");
     let blank = node.command(&["event", "send", " \u{a0} ", "Seen"]).await;
-    assert!(!blank.status.success(), "a blank id is nobody's");
+    assert!(!blank.status.success(), "a blank customer id is rejected");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -100,15 +100,17 @@ async fn suspicious_event_warns_its_sender_and_operators() {
     let topic = track("ana", "2", "Subscription Changed", &json!({"topic": "nwes", "status": "unsubscribed"}));
     let fine = track("ana", "3", "Order Completed", &json!({}));
     let answers = ingest(node.connection(), vec![closed.clone(), topic, fine, closed]).await.unwrap();
-    let told: Vec<Vec<&str>> = answers
+    let reported: Vec<Vec<&str>> = answers
         .iter()
         .map(|answer| match answer {
-            Answer::Accepted(accepted) => accepted.warnings.iter().map(|warning| warning.reason.as_str()).collect(),
-            Answer::Duplicate(_) => vec!["duplicate"],
+            EventResult::Accepted(accepted) => {
+                accepted.warnings.iter().map(|warning| warning.reason.as_str()).collect()
+            }
+            EventResult::Duplicate(_) => vec!["duplicate"],
             other => panic!("{other:?}"),
         })
         .collect();
-    assert_eq!(told, [vec!["near_special_event"], vec!["not_published"], vec![], vec!["duplicate"]]);
+    assert_eq!(reported, [vec!["near_special_event"], vec!["not_published"], vec![], vec!["duplicate"]]);
 
     let health = printed(&node, &["cluster", "health"]).await;
     let listed = health["event_warnings"].to_string();

@@ -54,8 +54,8 @@ async fn an_enrolment_that_nothing_wakes_is_found_within_a_day() {
         (found.unwrap() != "0").then_some(())
     })
     .await;
-    let told = node.command(&["cluster", "check"]).await;
-    let report: Value = serde_json::from_slice(&told.stdout).unwrap();
+    let check_output = node.command(&["cluster", "check"]).await;
+    let report: Value = serde_json::from_slice(&check_output.stdout).unwrap();
     let violations = report["violations"].to_string();
     assert!(violations.contains("ana") && violations.contains("has no stored row"), "{report}");
 }

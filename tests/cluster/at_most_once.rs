@@ -99,7 +99,11 @@ impl AtMostOnceLoad {
             assert!(sends.contains(&send.to_string()), "{send} was never decided");
         }
         assert!(in_doubt > 0, "no attempt was in flight when a node died");
-        println!("at most once: {} sends, {} arrived, {in_doubt} in doubt", sends.len(), receipts.sends());
+        println!(
+            "at most once: {} sends, {} arrived, {in_doubt} with an unknown outcome",
+            sends.len(),
+            receipts.sends()
+        );
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use baton_client::{Answer, Client as Cluster};
+use baton_client::{Answer, Client};
 use baton_model::ids::Epoch;
 use baton_providers::sink::{HttpSink, SinkReceipt};
 use baton_wire::instant;
@@ -51,7 +51,7 @@ impl ConsistencyChecker {
     /// effects. Also checks that the registers are linearizable.
     pub(crate) async fn check_phase(
         &mut self,
-        cluster: &Cluster,
+        cluster: &Client,
         hook: &HttpSink,
         loaded: &FinishedLoad,
     ) -> PhaseReport {
@@ -65,8 +65,8 @@ impl ConsistencyChecker {
                     customers.push((customer, sent));
                 }
             }
-            let lives = join_all(customers.iter().map(|(customer, _)| settled(cluster, customer))).await;
-            for ((customer, sent), timeline) in customers.into_iter().zip(lives) {
+            let timelines = join_all(customers.iter().map(|(customer, _)| settled(cluster, customer))).await;
+            for ((customer, sent), timeline) in customers.into_iter().zip(timelines) {
                 check_times(customer, &timeline, loaded.began);
                 self.check_events(client, customer, sent, &timeline);
                 check_duplicates(cluster, client, customer, sent).await;
@@ -141,14 +141,14 @@ impl ConsistencyChecker {
     }
 }
 
-async fn is_unknown(cluster: &Cluster, customer: &str) -> bool {
+async fn is_unknown(cluster: &Client, customer: &str) -> bool {
     let request = pb::GetCustomerRequest { customer_id: customer.to_owned(), ..Default::default() };
     let get = cluster.ask_about(customer, request, async |node, request| node.customers().get(request).await);
     get.await.is_err_and(|status| status.code() == tonic::Code::NotFound)
 }
 
 /// Waits until the customer has no pending work, and returns their timeline.
-pub(crate) async fn settled(cluster: &Cluster, customer: &str) -> FullTimeline {
+pub(crate) async fn settled(cluster: &Client, customer: &str) -> FullTimeline {
     let request = pb::GetCustomerRequest { customer_id: customer.to_owned(), ..Default::default() };
     eventually(&format!("{customer} has nothing left to wait for"), async || {
         let get =
@@ -161,7 +161,7 @@ pub(crate) async fn settled(cluster: &Cluster, customer: &str) -> FullTimeline {
 }
 
 /// Reads the customer's current timeline.
-pub(crate) async fn read_timeline(cluster: &Cluster, customer: &str) -> FullTimeline {
+pub(crate) async fn read_timeline(cluster: &Client, customer: &str) -> FullTimeline {
     FullTimeline::read(customer, async |request| {
         let page = cluster.ask_about(customer, request, async |node, request| node.customers().timeline(request).await);
         page.await.unwrap()
@@ -184,13 +184,13 @@ fn check_times(customer: &str, timeline: &FullTimeline, began: Timestamp) {
 }
 
 /// The clock of this machine, which those of the nodes are compared with.
-#[expect(clippy::disallowed_methods, reason = "the nodes read it through their port; here it is the truth")]
+#[expect(clippy::disallowed_methods, reason = "the real time is the reference for the nodes' clocks")]
 pub(crate) fn now() -> Timestamp {
     Timestamp::now()
 }
 
 /// Asserts that resent acknowledged events are reported as duplicates.
-async fn check_duplicates(cluster: &Cluster, client: &LoadClient, customer: &str, sent: &[String]) {
+async fn check_duplicates(cluster: &Client, client: &LoadClient, customer: &str, sent: &[String]) {
     let acknowledged = sent.iter().filter(|id| client.acknowledged.contains(*id));
     let again: Vec<pb::Event> = acknowledged.map(|message_id| event(customer, message_id)).collect();
     for (event, answer) in again.iter().zip(cluster.ingest(again.clone()).await) {

@@ -35,14 +35,14 @@ async fn dev_cluster_accepts_events_and_cleans_up() {
     assert!(asked.success());
     let status = timeout(WAIT_MAX, dev.wait()).await.unwrap().unwrap();
     assert!(status.success(), "it ended with {status}");
-    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0, "its folder is gone");
+    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0, "the data directory is removed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_for_three_nodes_is_refused() {
     for flag in ["--grpc", "--http"] {
         let output = Command::new(baton()).args(["dev", "--nodes", "3", flag, "127.0.0.1:0"]).output().await.unwrap();
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success() && said.contains(flag), "{flag}: {said}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && stderr.contains(flag), "{flag}: {stderr}");
     }
 }

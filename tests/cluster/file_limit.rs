@@ -28,7 +28,7 @@ async fn a_leader_runs_out_of_files(fixture: &mut ClusterFixture) {
     let well = if sick == 1 { 2 } else { 1 };
     let address = fixture.cluster.node(sick).grpc().to_string();
     let endpoint = fixture.cluster.node(well).endpoint();
-    let told = eventually("health names the node", async || {
+    let report = eventually("health names the node", async || {
         let status: Value = serde_json::from_str(&run_cli("baton cluster status -o json", &endpoint).await).ok()?;
         let id = status["nodes"].as_array()?.iter().find(|node| node["address"] == address.as_str())?["id"].as_u64()?;
         // A shard has no leader while it changes hands, and health would report that.
@@ -38,10 +38,10 @@ async fn a_leader_runs_out_of_files(fixture: &mut ClusterFixture) {
         let named = health.contains(&format!("node {id} is not ready: cannot open any more files"));
         (moved && named).then_some(health)
     });
-    let told = told.await;
+    let report = report.await;
     // A provider that the node had to connect to meanwhile fails for the same reason.
     let is_expected = |line: &str| line.starts_with("unsecured: ") || line.contains("Too many open files");
-    assert!(told.lines().all(is_expected), "nothing else is wrong: {told}");
+    assert!(report.lines().all(is_expected), "nothing else is wrong: {report}");
     fixture.assert_all_shards_writable(SERVING_MAX).await;
     tokio::time::sleep(2 * CHECKPOINT_INTERVAL).await;
     assert!(fixture.cluster.node_mut(sick).is_running(), "a checkpoint waits for files");

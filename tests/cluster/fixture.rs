@@ -207,7 +207,7 @@ impl ClusterFixture {
 }
 
 impl Drop for ClusterFixture {
-    #[expect(clippy::print_stderr, reason = "a failing test says where to look")]
+    #[expect(clippy::print_stderr, reason = "a failing test prints where its files are")]
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.cluster.keep();

@@ -27,11 +27,11 @@ async fn shard_count_mismatch_is_reported_on_join() {
     let error = LocalCluster::start(config).await.expect_err("it joined");
     let ClusterStartError::Node(LocalNodeError::TimedOut { log, .. }) = &error else { panic!("{error}") };
     let directory = log.parent().unwrap();
-    let told = std::fs::read_to_string(directory.join("node-2.log")).unwrap();
+    let node_log = std::fs::read_to_string(directory.join("node-2.log")).unwrap();
     let output = format!(
         "cluster.shard_count is 64, but the cluster was initialised with {SHARDS}: set it to {SHARDS}, or remove it"
     );
-    assert!(told.contains(&output), "{told}");
+    assert!(node_log.contains(&output), "{node_log}");
     std::fs::remove_dir_all(directory).unwrap();
 }
 
@@ -70,7 +70,7 @@ async fn old_token_is_rejected_after_renewal() {
         output["join_token"].as_str().unwrap().to_owned()
     };
     let first = cluster.join_token().unwrap().to_owned();
-    assert_eq!(token("").await, first, "it is shown as it was when the cluster was founded");
+    assert_eq!(token("").await, first, "the token is unchanged since the cluster was initialised");
     let second = token("--renew").await;
     assert_ne!(second, first);
     assert_eq!(token("").await, second);

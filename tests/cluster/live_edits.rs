@@ -55,10 +55,10 @@ async fn each_customer_follows_an_edit_once_while_a_leader_dies() {
 
     let (leader, _) = fixture.wait_for_agreed_leaders().await.busiest();
     fixture.publish("trial.yaml", AFTER.to_owned()).await;
-    eventually("somebody is told", async || (!receiver.receipts().send_ids().is_empty()).then_some(())).await;
+    eventually("the first message arrives", async || (!receiver.receipts().send_ids().is_empty()).then_some(())).await;
     fixture.cluster.node_mut(leader).kill().await.unwrap();
-    let told = receiver.receipts().send_ids().len();
-    assert!(told < CUSTOMERS, "everybody was told before the leader died");
+    let delivered = receiver.receipts().send_ids().len();
+    assert!(delivered < CUSTOMERS, "all messages arrived before the leader died");
     fixture.cluster.node_mut(leader).restart().await.unwrap();
     fixture.assert_all_shards_writable(SERVING_MAX).await;
     fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
@@ -67,7 +67,7 @@ async fn each_customer_follows_an_edit_once_while_a_leader_dies() {
     for count in (0..=CUSTOMERS).step_by(CUSTOMERS / 10) {
         eventually("more customers are told", async || (receiver.receipts().sends() >= count).then_some(())).await;
     }
-    eventually("the segment has everybody", async || {
+    eventually("all customers are in the segment", async || {
         let request = pb::ListSegmentsRequest::default();
         let call = async |node: baton_client::Node, request| node.customers().list_segments(request).await;
         let segments = fixture.client.ask(request, call).await.unwrap().segments;
@@ -77,7 +77,7 @@ async fn each_customer_follows_an_edit_once_while_a_leader_dies() {
             .then_some(())
     })
     .await;
-    assert_eq!(receiver.receipts().send_ids().len(), CUSTOMERS, "nobody was told twice");
-    println!("{told} of {CUSTOMERS} had been told when the leader died");
+    assert_eq!(receiver.receipts().send_ids().len(), CUSTOMERS, "no customer got two messages");
+    println!("{delivered} of {CUSTOMERS} had been told when the leader died");
     fixture.finish().await;
 }

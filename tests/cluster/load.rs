@@ -9,7 +9,7 @@ mod registers;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_client::{Client as Cluster, ClientConfig};
+use baton_client::{Client, ClientConfig};
 use jiff::Timestamp;
 use tests::waiting::eventually;
 use tokio::sync::watch;
@@ -81,7 +81,7 @@ impl BackgroundLoad {
 
     /// Stops the load after the faults have ended. Patient clients resend their remaining events until these are
     /// accepted.
-    pub(crate) async fn stop(self, cluster: &Cluster) -> FinishedLoad {
+    pub(crate) async fn stop(self, cluster: &Client) -> FinishedLoad {
         self.stop.send(true).unwrap();
         let mut clients = Vec::new();
         let mut registers = Vec::new();
@@ -98,6 +98,6 @@ impl BackgroundLoad {
 }
 
 /// A client that gives up after a while.
-fn cluster(endpoints: Vec<String>, give_up_after: Duration) -> Cluster {
-    Cluster::connect(ClientConfig { give_up_after, ..ClientConfig::to(endpoints) }).unwrap()
+fn cluster(endpoints: Vec<String>, give_up_after: Duration) -> Client {
+    Client::connect(ClientConfig { give_up_after, ..ClientConfig::to(endpoints) }).unwrap()
 }

@@ -37,8 +37,8 @@ async fn node_loss_and_return_are_reported() {
     .await;
 
     cluster.node_mut(LOST_NODE).kill().await.unwrap();
-    let told = |what: &str| cluster_log(&cluster, what, id);
-    eventually("both others tell of it", async || told("a node is unreachable").then_some(())).await;
+    let logged = |what: &str| cluster_log(&cluster, what, id);
+    eventually("both others tell of it", async || logged("a node is unreachable").then_some(())).await;
     assert_eq!(sum(&metrics(&cluster, &[1, 2]).await, &reachable), 0);
     eventually("two of three are a majority", async || {
         (sum(&metrics(&cluster, &[1, 2]).await, "baton_shard_quorum") == 2 * SHARDS).then_some(())
@@ -51,14 +51,14 @@ async fn node_loss_and_return_are_reported() {
 
     cluster.node_mut(LOST_NODE).start().unwrap();
     cluster.wait_until_ready(READY_MAX).await.unwrap();
-    let told = |what: &str| cluster_log(&cluster, what, id);
-    eventually("both others tell that it is back", async || told("a node is reachable again").then_some(())).await;
+    let logged = |what: &str| cluster_log(&cluster, what, id);
+    eventually("both others tell that it is back", async || logged("a node is reachable again").then_some(())).await;
     assert!(self::node(&cluster).await["away_since_time"].is_null());
 
     for number in [2, LOST_NODE] {
         cluster.node_mut(number).kill().await.unwrap();
     }
-    eventually("nobody has a quorum", async || {
+    eventually("no node has a quorum", async || {
         let metrics = metrics(&cluster, &[1]).await;
         let counts = ["baton_shard_quorum", "baton_system_quorum"].map(|name| sum(&metrics, name));
         (counts == [0; 2]).then_some(())

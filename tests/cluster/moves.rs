@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answered;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
 use serde_json::json;
 use tests::events::identify;
@@ -92,7 +92,7 @@ async fn refuses_events(fixture: &ClusterFixture, number: usize) {
         .await
         .unwrap();
     let result = answer.into_inner().results.remove(0).result;
-    assert!(matches!(&result, Some(Answered::Retry(retry)) if retry.reason == "no_leader"), "{result:?}");
+    assert!(matches!(&result, Some(EventResult::Retry(retry)) if retry.reason == "no_leader"), "{result:?}");
 }
 
 /// Moves all replicas off the newest node that has any.

@@ -79,9 +79,9 @@ pub(crate) async fn clone_running_disk(fixture: &mut ClusterFixture) {
     let copy = copy_data(node, "copy");
     node.resume().unwrap();
     let ended = tokio::task::spawn_blocking(move || serve(&settings, &copy)).await.unwrap();
-    let told = String::from_utf8_lossy(&ended.stderr);
-    assert_eq!(ended.status.code(), Some(1), "{told}");
-    assert!(told.contains("copy is out of date"), "{told}");
+    let stderr = String::from_utf8_lossy(&ended.stderr);
+    assert_eq!(ended.status.code(), Some(1), "{stderr}");
+    assert!(stderr.contains("copy is out of date"), "{stderr}");
     assert_eq!(fixture.cluster.node_mut(number).process_id(), process, "the node itself runs on");
     std::fs::remove_dir_all(fixture.cluster.node(number).home().join("copy")).unwrap();
 }

@@ -151,7 +151,7 @@ impl FaultInjector {
         let what = match self.kinds.swap_remove(self.rng.below(self.kinds.len())) {
             0..=3 | 7 | 8 if self.node_faults.contains_key(&node) => {
                 self.repair(node, fixture).await;
-                format!("{node} is mended")
+                format!("{node} is repaired")
             }
             0 | 1 => {
                 fixture.cluster.node_mut(node).kill().await.unwrap();
@@ -196,11 +196,11 @@ impl FaultInjector {
     async fn a_majority_is_enough(&mut self, left: usize, fixture: &mut ClusterFixture) -> String {
         let left = self.replaced.unwrap_or(left);
         self.repair_all_but(Some(left), fixture).await;
-        let mended = Instant::now();
+        let repaired = Instant::now();
         fixture.assert_all_shards_writable(SERVING_MAX).await;
-        let serving = mended.elapsed().as_millis();
+        let serving = repaired.elapsed().as_millis();
         control_plane::works_at(fixture.cluster.node(left % 3 + 1)).await;
-        format!("all but {left} are mended, and serve after {serving} ms")
+        format!("all but {left} are repaired, and serve after {serving} ms")
     }
 
     /// Blocks connections to the node. Healing the links does not undo this.
@@ -222,7 +222,8 @@ impl FaultInjector {
         self.repair(node, fixture).await;
         fixture.cluster.replace_disk(node).await.unwrap();
         self.were_starved.remove(&node);
-        (self.replaced, self.done) = (Some(node), self.done + 1);
+        self.replaced = Some(node);
+        self.done += 1;
         format!("{node} has a new disk")
     }
 
@@ -249,11 +250,11 @@ impl FaultInjector {
 
     async fn repair_all_but(&mut self, left: Option<usize>, fixture: &mut ClusterFixture) {
         self.heal(fixture.cluster.links());
-        let mended = (1..=3).filter(|number| Some(*number) != left);
-        for number in mended.clone() {
+        let repaired = (1..=3).filter(|number| Some(*number) != left);
+        for number in repaired.clone() {
             self.repair(number, fixture).await;
         }
-        for number in mended {
+        for number in repaired {
             fixture.wait_until_rejoined(number).await;
         }
         if let Some(number) = self.replaced.take_if(|_| left.is_none()) {

@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 use tests::caller::TestCaller;
 use tests::events::track;
 use tests::waiting::eventually;
-use xxhash_rust::xxh3::xxh3_128;
 
 use crate::fixture::{CHECKPOINT_INTERVAL, ClusterFixture, FREE_MIN, READY_MAX, SERVING_MAX};
 
@@ -72,12 +71,12 @@ fn need_slow_snapshots(config: &mut LocalClusterConfig) {
 }
 
 async fn add_ballast(fixture: &mut ClusterFixture) {
+    let mut rng = fastrand::Rng::with_seed(1);
     for _ in 0..BALLAST_MIB {
         let event = |_| {
             let customer = fixture.new_customer_on(0);
-            let words: Vec<_> =
-                (0..512).map(|word| format!("{:032x}", xxh3_128(format!("{customer} {word}").as_bytes()))).collect();
-            track(&customer, "ballast", "Noted", &json!({"text": words.concat()}))
+            let text: String = (0..16 * 1024).map(|_| rng.digit(16)).collect();
+            track(&customer, "ballast", "Noted", &json!({"text": text}))
         };
         let events = (0..64).map(event).collect();
         assert!(

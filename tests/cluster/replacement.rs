@@ -70,11 +70,11 @@ async fn a_node_that_only_claims_the_address_of_another_does_not_join() {
     let [taken, own] = [2, 4].map(|number| format!("advertise_peer = \"{}\"", cluster.node(number).peer()));
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(&own, &taken)).unwrap();
     cluster.node_mut(4).start().unwrap();
-    let is_told = async || cluster.node(4).log_tail().contains("is still running at").then_some(());
-    eventually("it is told who has the address", is_told).await;
+    let is_logged = async || cluster.node(4).log_tail().contains("is still running at").then_some(());
+    eventually("it is told who has the address", is_logged).await;
     cluster.node_mut(2).stop().await.unwrap();
-    let is_told = async || cluster.node(4).log_tail().contains("do not reach this node").then_some(());
-    eventually("it is refused while the other node is down, too", is_told).await;
+    let is_logged = async || cluster.node(4).log_tail().contains("do not reach this node").then_some(());
+    eventually("it is refused while the other node is down, too", is_logged).await;
     assert!(cluster.node(4).log_tail().contains("delete cluster.join_token"), "its cluster might be gone");
     cluster.node_mut(2).start().unwrap();
     cluster.node_mut(2).wait_until_ready(READY_MAX).await.unwrap();

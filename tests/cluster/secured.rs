@@ -9,7 +9,7 @@ use std::time::Duration;
 use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
 use baton_net::{CertificateFiles, Dialer, NodeCertificates, PeerTls};
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
 use serde_json::json;
 use tests::binary::baton;
@@ -203,8 +203,11 @@ async fn send(caller: TestCaller, mut keys: watch::Receiver<Option<String>>) -> 
                 .unwrap()
                 .into_inner()
                 .results;
-            assert!(!answers.iter().any(|answer| matches!(answer.result, Some(Answer::Unknown(_)))), "{answers:?}");
-            accepted += answers.iter().filter(|answer| matches!(answer.result, Some(Answer::Accepted(_)))).count();
+            assert!(
+                !answers.iter().any(|answer| matches!(answer.result, Some(EventResult::Unknown(_)))),
+                "{answers:?}"
+            );
+            accepted += answers.iter().filter(|answer| matches!(answer.result, Some(EventResult::Accepted(_)))).count();
             sleep(Duration::from_millis(20)).await;
         }
     }

@@ -80,7 +80,7 @@ pub(crate) async fn pause(fixture: &mut ClusterFixture, number: usize) {
     let node = fixture.cluster.node_mut(number);
     node.pause().await.unwrap();
     let status = format!("/proc/{}/stat", node.process_id().unwrap());
-    eventually("the node stands still", async || {
+    eventually("the node stalls", async || {
         let status = std::fs::read_to_string(&status).unwrap();
         let (_, state) = status.rsplit_once(") ").unwrap();
         state.starts_with('T').then_some(())

@@ -3,7 +3,7 @@
 //! A golden file has one row per line: `key value`, in hex. Files are written once. A changed format gets a new version
 //! and a new file, and the old file is still read.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod analytics;
 mod catch_up;
@@ -73,9 +73,7 @@ fn text(row: &RowWrite) -> String {
 }
 
 fn row(line: &str) -> RowWrite {
-    let bytes = |hex: &str| -> bytes::Bytes {
-        (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
-    };
+    let bytes = |digits: &str| bytes::Bytes::from(hex::decode(digits).unwrap());
     let (key, value) = line.split_once(' ').unwrap();
     RowWrite { key: bytes(key), value: (value != "-").then(|| bytes(value)) }
 }

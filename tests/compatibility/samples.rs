@@ -347,7 +347,7 @@ fn verdicts() -> Vec<DecisionOutcome> {
         DecisionOutcome::Paused { held: true, reason: "asked".to_owned() },
         DecisionOutcome::BoundReached { reason: why() },
     ];
-    let fates = [
+    let outcomes = [
         SendStatusChange::Released,
         SendStatusChange::Deferred(why()),
         SendStatusChange::Dropped(why()),
@@ -365,7 +365,7 @@ fn verdicts() -> Vec<DecisionOutcome> {
     ];
     let send =
         |fate| DecisionOutcome::Send { send: RELEASED, enrolled: enrolled(), step: step(), channel: id("push"), fate };
-    verdicts.extend(fates.map(send));
+    verdicts.extend(outcomes.map(send));
     verdicts
 }
 

@@ -75,13 +75,13 @@ fn statistics_match_golden_bytes() {
     ];
     let written = written.each_ref().map(text);
     assert_eq!(written.as_slice(), golden("journal-1.txt", &written));
-    let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
-    let journal = stored(&folders[0], "journal-1.txt");
+    let directories = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+    let journal = stored(&directories[0], "journal-1.txt");
     assert_eq!(records::gauge_coverage(journal.as_ref()).unwrap(), Some(GaugeCoverage::Complete));
     let written: Vec<_> = records::fold_journal(journal.as_ref(), &calendar).unwrap().writes.iter().map(text).collect();
     // The pages of the last release have more: they count experiments by the hour, too.
     assert_eq!(written, golden("figures-2.txt", &written));
-    let pages = stored(&folders[1], "figures-1.txt");
+    let pages = stored(&directories[1], "figures-1.txt");
     for (time, step) in [(None, true), (Some(TimeGrain::Day), false), (Some(TimeGrain::Hour), true)] {
         let query = StatsQuery {
             by: StatsGrouping { version: true, step, variant: step, time, ..StatsGrouping::default() },

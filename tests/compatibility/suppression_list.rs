@@ -39,11 +39,12 @@ fn entries_and_token_owners_match_golden_bytes() {
     changes.extend([SuppressionChange::Claim(ListKey(3), owner.clone()), rows::copied_write(Some(ShardId(4))).into()]);
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
 
-    let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let (written, _) = rows::apply(stored(&folders[0], "items-1.txt").as_ref(), changes, at, DataFormat(8)).unwrap();
+    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (written, _) =
+        rows::apply(stored(&directories[0], "items-1.txt").as_ref(), changes, at, DataFormat(8)).unwrap();
     let written: Vec<_> = written.iter().chain([&sent]).map(text).collect();
     assert_eq!(written, golden("suppression-list-1.txt", &written));
-    let read = stored(&folders[1], "suppression-list-1.txt");
+    let read = stored(&directories[1], "suppression-list-1.txt");
     let record = rows::record(read.as_ref(), ListKey(1)).unwrap().unwrap();
     let active: Vec<_> = record.entries.iter().filter(|entry| entry.is_active).map(|entry| entry.cause).collect();
     assert_eq!((record.address, active), (Some(address), SuppressionCause::ALL.to_vec()));

@@ -50,11 +50,11 @@ pub(crate) async fn cluster_recovers_from_full_disks() -> Result<String, Skipped
         sent.send_more(&cluster).await;
         start_again(&mut cluster);
     }
-    eventually("every node lives and says why it is not ready", async || {
+    eventually("every node runs and reports why it is not ready", async || {
         start_again(&mut cluster);
         for node in cluster.nodes() {
-            let told = get(node.http(), "/readyz").await.ok()?;
-            (told.status == 503 && told.body.contains("disk_full")).then_some(())?;
+            let readiness = get(node.http(), "/readyz").await.ok()?;
+            (readiness.status == 503 && readiness.body.contains("disk_full")).then_some(())?;
         }
         Some(())
     })

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use serde_json::json;
 
 use crate::Skipped;
@@ -86,8 +86,12 @@ pub(crate) async fn a_full_disk_is_refused_in_time() -> Result<String, Skipped> 
         node.start_again().await;
     }
     client.assert_all_stored(&node).await;
-    let way = if is_well { "by itself" } else { "after a restart" };
-    Ok(format!("{} of {} events were acknowledged; the node went on {way}", client.acknowledged.len(), client.sent))
+    let recovery = if is_well { "by itself" } else { "after a restart" };
+    Ok(format!(
+        "{} of {} events were acknowledged; the node went on {recovery}",
+        client.acknowledged.len(),
+        client.sent
+    ))
 }
 
 /// Below the watermark, events must be refused with a reason, and accepted again without a restart once there is space.
@@ -129,8 +133,8 @@ async fn fill_at_once(node: &mut NodeProcess, disk: &SmallDisk, client: &mut Cli
         client.send(node).await;
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    let lives = !node.has_exited();
-    if lives {
+    let is_running = !node.has_exited();
+    if is_running {
         expect_disk_full(node).await;
     }
     drop(filler);
@@ -141,8 +145,8 @@ async fn fill_at_once(node: &mut NodeProcess, disk: &SmallDisk, client: &mut Cli
 }
 
 async fn expect_disk_full(node: &NodeProcess) {
-    let told = get(node.http(), "/readyz").await.unwrap();
-    assert!(told.status == 503 && told.body.contains("disk_full"), "{told:?}");
+    let readiness = get(node.http(), "/readyz").await.unwrap();
+    assert!(readiness.status == 503 && readiness.body.contains("disk_full"), "{readiness:?}");
     assert_eq!(get(node.http(), "/livez").await.unwrap().status, 200);
 }
 
@@ -157,12 +161,12 @@ impl Client {
         };
         for (event, answer) in batch.into_iter().zip(answers) {
             match answer {
-                Answer::Accepted(_) | Answer::Duplicate(_) => {
+                EventResult::Accepted(_) | EventResult::Duplicate(_) => {
                     self.acknowledged.insert((event.customer_id, event.message_id));
                 }
-                Answer::Retry(retry) => refused.push(retry.reason),
-                Answer::Unknown(_) => refused.push("unknown".to_owned()),
-                Answer::Rejected(rejected) => panic!("{rejected:?}"),
+                EventResult::Retry(retry) => refused.push(retry.reason),
+                EventResult::Unknown(_) => refused.push("unknown".to_owned()),
+                EventResult::Rejected(rejected) => panic!("{rejected:?}"),
             }
         }
         refused

@@ -1,7 +1,7 @@
 //! Tests that need additional software or privileges. A case that cannot run prints why, and the last line counts the
 //! skipped cases. To treat them as failures, run `cargo test -p tests --test external -- --require-external`.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod brokers;
 mod chart;
@@ -32,19 +32,19 @@ mod traces;
 #[expect(dead_code, reason = "the api tests use the rest")]
 #[path = "../api/harness"]
 mod harness {
-    mod answers;
     mod documents;
-    mod life;
+    mod ingest;
     mod node;
+    mod timeline;
 
     pub(crate) use baton_local_cluster::get;
 
-    pub(crate) use answers::{accepted, ingest};
     pub(crate) use documents::apply;
-    pub(crate) use life::read_timeline;
+    pub(crate) use ingest::{accepted, ingest};
     pub(crate) use node::{FILE_SINK, NodeProcess};
     pub(crate) use tests::events::{identify, track};
     pub(crate) use tests::waiting::eventually;
+    pub(crate) use timeline::read_timeline;
 }
 
 use std::future::Future;
@@ -66,16 +66,14 @@ type Case = (&'static str, fn() -> CaseFuture);
 /// All test cases. A case fails by panicking.
 const CASES: [Case; 47] = [
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
-    ("a_leader_without_room_gives_its_leads_away", || {
+    ("leader_low_on_space_transfers_leadership", || {
         Box::pin(leader_disk_low::leader_low_on_space_transfers_leadership())
     }),
-    ("a_cluster_goes_on_after_all_its_disks_were_full", || {
-        Box::pin(cluster_disks_full::cluster_recovers_from_full_disks())
-    }),
-    ("each_mail_arrives_once_or_says_why_not", || {
+    ("cluster_recovers_from_full_disks", || Box::pin(cluster_disks_full::cluster_recovers_from_full_disks())),
+    ("each_email_arrives_once_or_fails_with_a_reason", || {
         Box::pin(mail_server::each_email_arrives_once_or_fails_with_a_reason())
     }),
-    ("what_the_kernel_holds_of_a_failed_disk_is_forgotten", || {
+    ("page_cache_is_dropped_after_a_disk_failure", || {
         Box::pin(page_cache::page_cache_is_dropped_after_a_disk_failure())
     }),
     ("a_backup_in_a_bucket_comes_back_whole", || Box::pin(s3_server::a_backup_in_a_bucket_comes_back_whole())),
@@ -103,13 +101,11 @@ const CASES: [Case; 47] = [
     ("a_nats_stream_outlives_its_readers", || {
         Box::pin(brokers::crashes::each_record_counts_once(TestBrokerKind::Nats))
     }),
-    ("what_a_kafka_topic_has_lost_is_told", || {
+    ("lost_kafka_records_are_reported", || {
         Box::pin(brokers::offsets::lost_records_are_reported(TestBrokerKind::Kafka))
     }),
-    ("what_a_nats_stream_has_lost_is_told", || {
-        Box::pin(brokers::offsets::lost_records_are_reported(TestBrokerKind::Nats))
-    }),
-    ("a_kafka_topic_is_read_on_after_a_restore", || Box::pin(brokers::offsets::reading_resumes_after_a_restore())),
+    ("lost_nats_records_are_reported", || Box::pin(brokers::offsets::lost_records_are_reported(TestBrokerKind::Nats))),
+    ("a_kafka_source_resumes_after_a_restore", || Box::pin(brokers::offsets::reading_resumes_after_a_restore())),
     ("a_nats_work_queue_keeps_what_is_not_durable", || Box::pin(brokers::nats::a_work_queue_is_emptied())),
     ("a_nats_work_queue_is_read_after_a_restore", || Box::pin(brokers::nats::work_queue_resumes_after_a_restore())),
     ("a_rehearsal_reads_no_nats_stream", || {
@@ -124,8 +120,8 @@ const CASES: [Case; 47] = [
         Box::pin(brokers::offsets::a_recreated_topic_is_read_from_its_beginning(TestBrokerKind::Nats))
     }),
     ("a_nats_header_in_latin1_blocks_nothing", || Box::pin(brokers::nats::a_header_that_is_not_utf8_blocks_nothing())),
-    ("nats_with_a_wrong_login_is_told", || Box::pin(brokers::nats::wrong_login_is_reported())),
-    ("nodes_of_a_release_work_with_nodes_of_today", || Box::pin(released_nodes::rolling_upgrade_from_the_release())),
+    ("a_wrong_nats_login_is_reported", || Box::pin(brokers::nats::wrong_login_is_reported())),
+    ("rolling_upgrade_from_the_release", || Box::pin(released_nodes::rolling_upgrade_from_the_release())),
     ("a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),
     ("cdnow_gives_the_second_purchases_of_its_file", || Box::pin(public_data::cdnow())),
     ("hillstrom_gives_the_rates_of_its_file", || Box::pin(public_data::hillstrom())),
@@ -154,7 +150,7 @@ fn main() -> anyhow::Result<ExitCode> {
     let mut skipped = 0;
     for (name, case) in CASES.iter().filter(|(name, _)| selection.includes(name)) {
         match runtime.block_on(case()) {
-            Ok(told) => writeln!(out, "{name} passed: {told}")?,
+            Ok(summary) => writeln!(out, "{name} passed: {summary}")?,
             Err(Skipped(why)) => {
                 skipped += 1;
                 writeln!(out, "{name} skipped: {why}")?;

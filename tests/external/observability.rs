@@ -175,10 +175,10 @@ async fn promtool(arguments: &[&str], input: &str) -> Output {
 
 /// Asserts that a program succeeded, and returns its output.
 fn succeeded(output: &Output) -> String {
-    let said = [&output.stdout[..], &output.stderr[..]].concat();
-    let said = String::from_utf8_lossy(&said).trim().to_owned();
-    assert!(output.status.success(), "{said}");
-    said
+    let printed = [&output.stdout[..], &output.stderr[..]].concat();
+    let printed = String::from_utf8_lossy(&printed).trim().to_owned();
+    assert!(output.status.success(), "{printed}");
+    printed
 }
 
 /// Fetches a node's metrics in the plain text format.

@@ -120,13 +120,8 @@ async fn neighbours(node: &NodeProcess) -> [String; 2] {
 
 /// Builds an event with an incompressible note.
 fn wrote(customers: &[String; 2], number: usize) -> baton_wire::pb::v1::Event {
-    let mut state = number as u64 + 1;
-    let letters = std::iter::repeat_with(|| {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        char::from(b' ' + u8::try_from(state % 95).unwrap())
-    });
+    let mut rng = fastrand::Rng::with_seed(number as u64);
+    let letters = std::iter::repeat_with(|| rng.char(' '..='~'));
     let note: String = letters.take(NOTE_BYTES).collect();
     track(&customers[number % 2], &format!("note-{number}"), "Wrote", &json!({"note": note}))
 }
@@ -223,15 +218,15 @@ impl S3Server {
 
     async fn run(&self, node: &NodeProcess, args: &[&str]) -> Output {
         let output = self.command(node, args).output().await.unwrap();
-        let said = [&output.stdout[..], &output.stderr].concat();
-        assert!(!String::from_utf8_lossy(&said).contains(SECRET), "{args:?} tells the secret");
+        let printed = [&output.stdout[..], &output.stderr].concat();
+        assert!(!String::from_utf8_lossy(&printed).contains(SECRET), "{args:?} tells the secret");
         output
     }
 
     async fn run_json(&self, node: &NodeProcess, args: &[&str], code: i32) -> Value {
         let output = self.run(node, args).await;
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(code), "{args:?}: {said}");
+        let printed = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{args:?}: {printed}");
         serde_json::from_slice(&output.stdout).unwrap()
     }
 
@@ -271,8 +266,8 @@ impl S3Server {
     async fn behind_a_strict_proxy(&self, node: &NodeProcess) {
         let (endpoint, _proxy) = strict_proxy::start(self.plain).await;
         let args = ["backup", "s3://shop/locked", "--keep", "1", "--s3-endpoint", &endpoint];
-        let said = String::from_utf8(self.run(node, &args).await.stderr).unwrap();
-        assert!(said.contains("try: set `AWS_CHECKSUM_ALGORITHM=sha256`"), "{said}");
+        let printed = String::from_utf8(self.run(node, &args).await.stderr).unwrap();
+        assert!(printed.contains("try: set `AWS_CHECKSUM_ALGORITHM=sha256`"), "{printed}");
         for _ in 0..2 {
             let output = self.command(node, &args).env("AWS_CHECKSUM_ALGORITHM", "sha256").output().await.unwrap();
             assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -286,8 +281,8 @@ impl S3Server {
     async fn check_access_denied(&self, node: &NodeProcess) {
         let check = async |args: &[&str], expected: &str| {
             let output = self.run(node, args).await;
-            let said = String::from_utf8(output.stderr).unwrap();
-            assert!(!output.status.success() && said.starts_with(expected), "{args:?}: {said}");
+            let printed = String::from_utf8(output.stderr).unwrap();
+            assert!(!output.status.success() && printed.starts_with(expected), "{args:?}: {printed}");
         };
         check(&["backup", "s3://elsewhere/baton"], "error: s3://elsewhere: NoSuchBucket").await;
         check(&["restore", "s3://shop/nothing"], "error: s3://shop/nothing is not a backup").await;

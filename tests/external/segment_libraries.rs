@@ -137,7 +137,7 @@ async fn kill_a_leader(cluster: &mut LocalCluster) {
             return node.kill().await.unwrap();
         }
     }
-    panic!("nobody leads");
+    panic!("no node is a leader");
 }
 
 /// Counts how often each event number from a library is stored.

@@ -42,8 +42,8 @@ impl SmallDisk {
         let mut mounted = [0; "mounted\n".len()];
         if keeper.stdout.as_mut().unwrap().read_exact(&mut mounted).await.is_err() {
             let output = keeper.wait_with_output().await.unwrap();
-            let told = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-            return Err(Skipped(format!("no file system can be mounted: {told}")));
+            let printed = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+            return Err(Skipped(format!("no file system can be mounted: {printed}")));
         }
         let root = PathBuf::from(format!("/proc/{}/root", keeper.id().unwrap()));
         Ok(Self { keeper, seen_at: root.join(at.strip_prefix("/").unwrap()) })
@@ -69,8 +69,8 @@ impl SmallDisk {
     pub(crate) async fn free_mib(&self) -> usize {
         // `df` would look the disk up in its own mount table, which does not have it.
         let asked = Command::new("stat").args(["--file-system", "--format=%a %S"]).arg(&self.seen_at).output().await;
-        let told = String::from_utf8(asked.unwrap().stdout).unwrap();
-        let numbers: Vec<usize> = told.split_whitespace().map(|number| number.parse().unwrap()).collect();
+        let printed = String::from_utf8(asked.unwrap().stdout).unwrap();
+        let numbers: Vec<usize> = printed.split_whitespace().map(|number| number.parse().unwrap()).collect();
         numbers[0] * numbers[1] / MIB
     }
 }

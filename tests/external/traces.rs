@@ -68,7 +68,7 @@ pub(crate) async fn from_the_call_to_the_provider() -> Result<String, Skipped> {
         FakeResponse { status, body: PERSONAL.to_owned(), ..FakeResponse::default() }
     });
     let provider = provider.await;
-    let mut disabled = start(&port, &provider, 1, ("OTEL_SDK_DISABLED", "true")).await;
+    let mut disabled = start(&port, &provider, 1, "OTEL_SDK_DISABLED", "true").await;
     let caller = TestCaller::new(disabled.node(1).endpoint());
     let sampled = format!("traceparent: 00-{NOT_SAMPLED:032x}-{CALLER:016x}-01");
     assert_eq!(
@@ -76,7 +76,7 @@ pub(crate) async fn from_the_call_to_the_provider() -> Result<String, Skipped> {
         200
     );
     disabled.stop().await.unwrap();
-    let mut cluster = start(&port, &provider, 3, ("OTEL_SERVICE_NAME", "journeys-eu")).await;
+    let mut cluster = start(&port, &provider, 3, "OTEL_SERVICE_NAME", "journeys-eu").await;
     send(&TestCaller::new(cluster.node(1).endpoint())).await;
 
     let sends =
@@ -110,7 +110,8 @@ async fn start(
     receiver: &ReservedPort,
     provider: &FakeHttpServer,
     nodes: usize,
-    (variable, value): (&str, &str),
+    variable: &str,
+    value: &str,
 ) -> LocalCluster {
     let mut config = LocalClusterConfig {
         shard_count: 3,

@@ -61,7 +61,7 @@ fn tag(rng: &mut SimRng) -> String {
 
 fn template(id: &str, text: &str) -> TemplateSource {
     TemplateSource {
-        id: id.parse().expect("it is an id"),
+        id: id.parse().expect("the id is valid"),
         content: TemplateContent { text: text.to_owned(), ..TemplateContent::default() },
         languages: BTreeMap::new(),
         variables: BTreeSet::new(),
@@ -75,7 +75,7 @@ fn check(tag: &str) -> Result<(), String> {
         (0..200).fold(PRELUDE.to_owned(), |source, number| source + &tag.replace("NAME", &format!("v{number}")));
     let request = RenderRequest {
         version: DefinitionsVersion(1),
-        template: "main".parse().expect("it is an id"),
+        template: "main".parse().expect("the id is valid"),
         form: MessageFormat::Note,
         to: String::new(),
         language: None,

@@ -1,4 +1,4 @@
-//! A stand-in for Meta's custom audiences. It checks requests as the API's reference describes them, and can apply them
+//! A fake of Meta's custom audiences. It checks requests as the API's reference describes them, and can apply them
 //! late.
 
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ use crate::fake_http::{FakeHttpServer, FakeResponse, RecordedRequest};
 /// The only audience that exists.
 pub const AUDIENCE: &str = "23843000000000001";
 
-/// A running stand-in.
+/// A running fake ad platform.
 pub struct FakeAdPlatform {
     server: FakeHttpServer,
     /// The valid requests so far.

@@ -65,8 +65,8 @@ impl TestCaller {
             .envs(self.ca_certificate.iter().map(|file| ("BATON_CA", file)))
             .envs(self.key.iter().map(|key| ("BATON_KEY", key)));
         let output = command.output().await.unwrap();
-        let said = String::from_utf8_lossy(&output.stdout).trim().to_owned();
-        if output.status.success() { Ok(said) } else { Err(said + &String::from_utf8_lossy(&output.stderr)) }
+        let stdout = String::from_utf8_lossy(&output.stdout).trim().to_owned();
+        if output.status.success() { Ok(stdout) } else { Err(stdout + &String::from_utf8_lossy(&output.stderr)) }
     }
 
     /// A client with new connections.

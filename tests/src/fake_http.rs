@@ -89,16 +89,17 @@ async fn serve(
     let headers = headers.collect();
     let line = format!("{} {}", head.method, head.uri.path_and_query().unwrap());
     let body = body.collect().await.map_err(|_| "the request broke off")?.to_bytes();
-    let told = respond(RecordedRequest { connection, is_http2: head.version == Version::HTTP_2, line, headers, body });
-    if !told.delay.is_zero() {
-        tokio::time::sleep(told.delay).await;
+    let scripted =
+        respond(RecordedRequest { connection, is_http2: head.version == Version::HTTP_2, line, headers, body });
+    if !scripted.delay.is_zero() {
+        tokio::time::sleep(scripted.delay).await;
     }
-    if told.status == 0 {
+    if scripted.status == 0 {
         return Err("told to hang up");
     }
-    let response = told
+    let response = scripted
         .headers
         .iter()
-        .fold(Response::builder().status(told.status), |response, (name, value)| response.header(name, value));
-    Ok(response.body(told.body.into()).unwrap())
+        .fold(Response::builder().status(scripted.status), |response, (name, value)| response.header(name, value));
+    Ok(response.body(scripted.body.into()).unwrap())
 }

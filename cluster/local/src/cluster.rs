@@ -203,9 +203,8 @@ impl LocalCluster {
             self.nodes[0].wait_until_alive(self.config.start_max).await?;
             let credentials = bootstrap::init(&self.config, &self.nodes[0]).await;
             let directory = || self.directory.path().to_path_buf();
-            self.credentials = Some(
-                credentials.map_err(|said| ClusterStartError::Bootstrap { detail: said, directory: directory() })?,
-            );
+            self.credentials =
+                Some(credentials.map_err(|detail| ClusterStartError::Bootstrap { detail, directory: directory() })?);
             for number in 2..=self.config.nodes {
                 self.write_settings(number)?;
             }

@@ -1,6 +1,6 @@
 //! Tests starting, killing, pausing, restarting and cleaning up one real node.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};

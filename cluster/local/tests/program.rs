@@ -1,6 +1,6 @@
 //! Tests the `baton-local-cluster` binary: its output, its commands, and that no node outlives it.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};

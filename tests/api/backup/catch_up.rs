@@ -7,7 +7,7 @@ mod refusals;
 use std::path::PathBuf;
 
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use serde_json::{Value, json};
 use tests::caller::TestCaller;
 use tests::curl::{curl, public_address};
@@ -90,8 +90,11 @@ async fn resent_events_are_applied_in_time_order_before_anything_is_sent() {
     events.push(pb::Event { timestamp: "2025-12-20T09:00:00Z".to_owned(), ..at("09:00", "ben", "Paid") });
     events.extend([at("10:00", "ada", "Order Completed"), at("10:00", "ada", "Journey Started")]);
     let answers = ingest(new.connection(), events).await.unwrap();
-    let others: Vec<_> = answers.iter().filter(|answer| !matches!(answer, Answer::Accepted(_))).collect();
-    assert!(matches!(others[..], [Answer::Duplicate(_), Answer::Duplicate(_), Answer::Rejected(_)]), "{others:?}");
+    let others: Vec<_> = answers.iter().filter(|answer| !matches!(answer, EventResult::Accepted(_))).collect();
+    assert!(
+        matches!(others[..], [EventResult::Duplicate(_), EventResult::Duplicate(_), EventResult::Rejected(_)]),
+        "{others:?}"
+    );
     new.kill().await;
     new.start_again().await;
     order_at_the_till(&new, "gus@example.com").await;

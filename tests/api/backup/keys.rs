@@ -44,10 +44,10 @@ async fn services_and_apps_keep_their_keys() {
 
     // An address is accepted only with a valid signature.
     let secret = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, site["signing_secret"].as_str().unwrap().as_bytes());
-    let hash: Vec<_> = ring::hmac::sign(&secret, b"ada").as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let hash = hex::encode(ring::hmac::sign(&secret, b"ada"));
     let call = json!({
         "writeKey": site["secret"], "userId": "ada", "traits": {"email": "ada@example.com"},
-        "context": {"userHash": hash.concat()},
+        "context": {"userHash": hash},
     });
     let page = TestCaller { key: None, ..admin.clone() };
     assert_eq!(page.curl(&format!("{public}/v1/identify"), &["--json", &call.to_string()]).await.status, 200);

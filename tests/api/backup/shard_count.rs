@@ -1,7 +1,7 @@
 //! A backup is restored into fewer and into more shards, and the cluster answers and continues as the old one would.
 
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use serde_json::{Value, json};
 
 use super::{back_up, refusal, run};
@@ -52,7 +52,7 @@ async fn a_backup_goes_into_any_number_of_shards() {
         assert_eq!(run(&new, &["restore", all]).await.1["decides"], true);
         assert_eq!(summary(&new).await, before, "{shard_count} shards");
         let repeated = ingest(new.connection(), (0..CUSTOMERS).map(signed_up).collect()).await.unwrap();
-        assert!(repeated.iter().all(|answer| matches!(answer, Answer::Duplicate(_))), "{repeated:?}");
+        assert!(repeated.iter().all(|answer| matches!(answer, EventResult::Duplicate(_))), "{repeated:?}");
         let find = async || new.command(&["customer", "find", "c7@example.com"]).await.status.success().then_some(());
         eventually("addresses are indexed", find).await;
 

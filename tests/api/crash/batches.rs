@@ -2,7 +2,7 @@
 
 use baton_ctl::ClusterConnection;
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use tonic::Status;
 
 use super::client::{CrashClient, PAUSE};
@@ -30,12 +30,12 @@ pub(super) async fn run(client: &mut CrashClient, connection: &ClusterConnection
     }
 }
 
-fn remember(client: &mut CrashClient, batch: &[pb::Event], answers: Result<Vec<Answer>, Status>) {
+fn remember(client: &mut CrashClient, batch: &[pb::Event], answers: Result<Vec<EventResult>, Status>) {
     for (event, answer) in batch.iter().zip(answers.unwrap_or_default()) {
         match answer {
-            Answer::Accepted(_) | Answer::Duplicate(_) => client.acknowledge(event),
-            Answer::Retry(_) | Answer::Unknown(_) => {}
-            Answer::Rejected(rejected) => panic!("{rejected:?}"),
+            EventResult::Accepted(_) | EventResult::Duplicate(_) => client.acknowledge(event),
+            EventResult::Retry(_) | EventResult::Unknown(_) => {}
+            EventResult::Rejected(rejected) => panic!("{rejected:?}"),
         }
     }
 }

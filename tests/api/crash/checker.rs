@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_ctl::ClusterConnection;
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use tests::enrolments;
 
 use super::arrivals::SinkMessages;
@@ -65,7 +65,7 @@ impl CrashChecker {
         let again: Vec<pb::Event> = acknowledged.map(|number| client.event(customer, *number)).collect();
         for again in again.chunks(QUEUED_MAX) {
             for (event, answer) in again.iter().zip(ingest(connection, again.to_vec()).await.unwrap()) {
-                assert!(matches!(answer, Answer::Duplicate(_)), "{}: {answer:?}", event.message_id);
+                assert!(matches!(answer, EventResult::Duplicate(_)), "{}: {answer:?}", event.message_id);
             }
         }
     }
@@ -88,7 +88,11 @@ impl CrashChecker {
             assert!(notes.insert(&arrival.note), "{} arrived under a second id, {send}", arrival.note);
             let customer = &self.sends[send];
             assert_eq!(self.events.get(&arrival.note), Some(customer), "{send}");
-            assert!(arrival.customer.as_ref().is_none_or(|told| told == customer), "{send}: {:?}", arrival.customer);
+            assert!(
+                arrival.customer.as_ref().is_none_or(|recipient| recipient == customer),
+                "{send}: {:?}",
+                arrival.customer
+            );
         }
         assert_eq!(notes.len(), self.events.len(), "each event led to a message");
         self.attempts = arrivals.attempts;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use baton_ctl::ClusterConnection;
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use futures::SinkExt;
 use futures::channel::mpsc;
 use tokio::time::timeout;
@@ -65,11 +65,14 @@ pub(super) async fn finish(client: &mut CrashClient, connection: &ClusterConnect
         while !client.retry_queue.is_empty() {
             let mut session = Session::open(connection).await.unwrap();
             let sent = session.send(client, 1).await;
-            assert!(sent.is_ok() && session.close(client).await.is_ok(), "nobody killed the node");
+            assert!(
+                sent.is_ok() && session.close(client).await.is_ok(),
+                "the stream failed although the node was not killed"
+            );
             session.requeue(client);
         }
     };
-    timeout(RESPONSE_TIMEOUT, finishing).await.expect("a node that lives takes everything");
+    timeout(RESPONSE_TIMEOUT, finishing).await.expect("a running node accepts all events in time");
 }
 
 impl Session {
@@ -155,13 +158,15 @@ impl Session {
         let pb::IngestStreamResponse { acknowledged_sequence, not_accepted, credits, hints: _, warned: _ } = response;
         let answered = self.acknowledged + 1..=acknowledged_sequence;
         assert!(acknowledged_sequence <= self.sent, "{acknowledged_sequence} is answered and was not sent");
-        let mut not_accepted: BTreeMap<u64, Answer> =
-            not_accepted.into_iter().map(|told| (told.sequence, told.result.unwrap().result.unwrap())).collect();
+        let mut not_accepted: BTreeMap<u64, EventResult> = not_accepted
+            .into_iter()
+            .map(|reported| (reported.sequence, reported.result.unwrap().result.unwrap()))
+            .collect();
         for number in answered {
             let event = self.in_flight.pop_front().unwrap();
             match not_accepted.remove(&number) {
-                None | Some(Answer::Duplicate(_)) => client.acknowledge(&event),
-                Some(Answer::Retry(_) | Answer::Unknown(_)) => self.refused.push(event),
+                None | Some(EventResult::Duplicate(_)) => client.acknowledge(&event),
+                Some(EventResult::Retry(_) | EventResult::Unknown(_)) => self.refused.push(event),
                 Some(other) => panic!("{other:?} for {event:?}"),
             }
         }

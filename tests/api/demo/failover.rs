@@ -14,10 +14,10 @@ const MAY_DIFFER: [&str; 3] = ["seconds", "events_per_second", "story"];
 fn demo(more: &[&str]) -> Value {
     let arguments = [&["demo", "-o", "json", "--customers", CUSTOMERS], more].concat();
     let output = Command::new(baton()).args(&arguments).output().unwrap();
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "baton {} ended with {}: {told}", arguments.join(" "), output.status);
-    assert_eq!(told.contains("Killed and restarted node"), more.contains(&"--kill-leader-at"), "{told}");
-    assert_eq!(told.contains("Split the cluster into"), more.contains(&"--split-at"), "{told}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "baton {} ended with {}: {stderr}", arguments.join(" "), output.status);
+    assert_eq!(stderr.contains("Killed and restarted node"), more.contains(&"--kill-leader-at"), "{stderr}");
+    assert_eq!(stderr.contains("Split the cluster into"), more.contains(&"--split-at"), "{stderr}");
     let mut report: Value = serde_json::from_slice(&output.stdout).unwrap();
     for field in MAY_DIFFER {
         assert!(report.as_object_mut().unwrap().remove(field).is_some(), "{field} is not in the report");

@@ -195,11 +195,11 @@ impl NodeProcess {
 }
 
 impl Drop for NodeProcess {
-    #[expect(clippy::print_stderr, reason = "a failing test says where to look")]
+    #[expect(clippy::print_stderr, reason = "a failing test prints where its files are")]
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.directory.disable_cleanup(true);
-            eprintln!("the folder of the node is kept: {}", self.directory.path().display());
+            eprintln!("the node's directory is kept: {}", self.directory.path().display());
         }
     }
 }

@@ -46,8 +46,8 @@ async fn a_message_that_the_sign_in_triggers_waits_for_the_visitors_consent_and_
     let request = pb::SimulateRequest { customer_id: "cem".to_owned(), as_decided: true, ..Default::default() };
     let call = async |node: baton_client::Node, request| node.journeys().simulate(request).await;
     let replayed = fixture.operator().client().ask(request, call).await.unwrap().decisions;
-    let fates: Vec<_> = replayed.iter().map(|record| record.fate.as_str()).filter(|fate| !fate.is_empty()).collect();
-    assert_eq!(fates, ["deferred", "released", "permitted", "accepted"]);
+    let outcomes: Vec<_> = replayed.iter().map(|record| record.fate.as_str()).filter(|fate| !fate.is_empty()).collect();
+    assert_eq!(outcomes, ["deferred", "released", "permitted", "accepted"]);
 }
 
 /// Ada has signed in while the provider gives these answers to the visitor's first message.

@@ -101,7 +101,7 @@ impl FakeBrowser {
 
 /// Computes the expected AWS Signature Version 4 header for a request without a query.
 pub(super) fn aws_authorization(received: &RecordedRequest, id: &str, secret: &str, region: &str) -> String {
-    let hash = |bytes: &[u8]| hex(digest::digest(&digest::SHA256, bytes).as_ref());
+    let hash = |bytes: &[u8]| hex::encode(digest::digest(&digest::SHA256, bytes));
     let names = ["content-type", "host", "x-amz-content-sha256", "x-amz-date"];
     let time = &received.headers["x-amz-date"];
     let headers = names.map(|name| format!("{name}:{}\n", received.headers[name])).concat();
@@ -116,15 +116,11 @@ pub(super) fn aws_authorization(received: &RecordedRequest, id: &str, secret: &s
     format!(
         "AWS4-HMAC-SHA256 Credential={id}/{scope}, SignedHeaders={}, Signature={}",
         names.join(";"),
-        hex(&signature)
+        hex::encode(signature)
     )
 }
 
 /// HMAC-SHA-256.
 pub(super) fn hmac_sha256(key: &[u8], text: &str) -> Vec<u8> {
     hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes()).as_ref().to_vec()
-}
-
-pub(super) fn hex(bytes: &[u8]) -> String {
-    format!("{:x}", bytes::Bytes::copy_from_slice(bytes))
 }

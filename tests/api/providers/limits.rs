@@ -84,7 +84,7 @@ async fn a_channel_pauses_when_too_much_bounces() {
     fixture.add_customer("late", resend, &json!({})).await;
     assert_eq!(fixture.send("late", "resend").await.state, "deferred");
     fixture.operator.run("cluster kill-switch --channel resend --off").await;
-    eventually("it goes on", async || (fixture.newest("late").await.state == "accepted").then_some(())).await;
+    eventually("sending resumes", async || (fixture.newest("late").await.state == "accepted").then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -76,7 +76,7 @@ async fn a_message_goes_to_the_latest_device_that_has_a_provider_or_to_all_of_th
         tokens.sort();
         tokens.join(" ").replace('"', "")
     };
-    let fates = async |count: usize| {
+    let outcomes = async |count: usize| {
         let ended = async || {
             let listed = fixture.operator.run("message list --customer eva -o json").await;
             let listed: serde_json::Value = listed.parse().unwrap();
@@ -94,7 +94,7 @@ async fn a_message_goes_to_the_latest_device_that_has_a_provider_or_to_all_of_th
     // The tablet's app was uninstalled. That affects no other device.
     apns.script(apns.sample_response("bad_address"));
     fixture.trigger("eva", "everywhere").await;
-    assert_eq!(fates(4).await, "accepted accepted accepted failed");
+    assert_eq!(outcomes(4).await, "accepted accepted accepted failed");
     assert_eq!((tokens(), apns.take_requests().len()), ("old phone".to_owned(), 1));
     let customer = fixture.operator.run("customer get eva").await;
     assert!(customer.contains("android") && !customer.contains("ios"), "{customer}");
@@ -102,9 +102,9 @@ async fn a_message_goes_to_the_latest_device_that_has_a_provider_or_to_all_of_th
     // A token that ends is that of the device which was tried, although another one is the latest.
     fcm.script(fcm.sample_response("bad_address"));
     fixture.trigger("eva", "all").await;
-    fates(5).await;
+    outcomes(5).await;
     fixture.trigger("eva", "everywhere").await;
-    fates(6).await;
+    outcomes(6).await;
     assert_eq!(tokens(), "old phone");
     fixture.operator.run("cluster check").await;
 }

@@ -10,7 +10,7 @@ use tests::fake_http::RecordedRequest;
 use tests::waiting::now;
 
 use super::account::{FakeAccount, body};
-use super::credentials::{hex, hmac_sha256};
+use super::credentials::hmac_sha256;
 use super::fixture::{PUBLIC_URL, ProviderFixture, unique_id};
 
 /// A webhook request, as a path and arguments for curl.
@@ -75,7 +75,10 @@ impl ProviderWebhook {
                 headers.push(format!("authorization: Basic {}", BASE64_STANDARD.encode("baton:hook-password")));
             }
             "meta" => {
-                headers.push(format!("x-hub-signature-256: sha256={}", hex(&hmac_sha256(secret.as_bytes(), &body))))
+                headers.push(format!(
+                    "x-hub-signature-256: sha256={}",
+                    hex::encode(hmac_sha256(secret.as_bytes(), &body))
+                ));
             }
             "mailgun" => body = json!({"signature": mailgun(account), "event-data": payload["event-data"]}).to_string(),
             "svix" => {
@@ -148,7 +151,7 @@ pub(super) fn fill_placeholders(sample: &Value, placeholders: &[(&str, &str)]) -
 
 fn mailgun(account: &FakeAccount) -> Value {
     let key = account.sample["keys"]["webhook_secret"].as_str().unwrap();
-    json!({"timestamp": "1529006854", "token": "a8ce0edb", "signature": hex(&hmac_sha256(key.as_bytes(), "1529006854a8ce0edb"))})
+    json!({"timestamp": "1529006854", "token": "a8ce0edb", "signature": hex::encode(hmac_sha256(key.as_bytes(), "1529006854a8ce0edb"))})
 }
 
 /// Returns the payload's fields, sorted by name.

@@ -99,10 +99,8 @@ async fn lists_counts_and_backups_are_complete_after_splits() {
 async fn a_throttled_split_can_be_cancelled_and_continues_after_a_crash() {
     let mut shop = RecipientFixture::start("").await;
     let noise = |seed: u64| {
-        (seed * 1_000..)
-            .take(1_000)
-            .map(|number| number.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_string())
-            .collect::<String>()
+        let mut rng = fastrand::Rng::with_seed(seed);
+        (0..1_000).map(|_| rng.u64(..).to_string()).collect::<String>()
     };
     for first in (0..1_500).step_by(100) {
         let large = |number| event(&format!("c{number}"), "Uploaded", &json!({"text": noise(number)}));

@@ -1,7 +1,5 @@
 //! Browser keys: which pages may use them, and what they can say with and without the site's signature.
 
-use std::fmt::Write;
-
 use ring::hmac;
 use serde_json::{Value, json};
 
@@ -35,10 +33,7 @@ impl Site {
 
     fn sign(&self, user: &str) -> String {
         let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, self.secret.as_bytes()), user.as_bytes());
-        tag.as_ref().iter().fold(String::new(), |mut hex, byte| {
-            write!(hex, "{byte:02x}").unwrap();
-            hex
-        })
+        hex::encode(tag)
     }
 
     /// Sends every kind of call for `user`, and returns the indexes of the rejected ones.
@@ -90,8 +85,8 @@ async fn only_signed_calls_are_trusted() {
         "is not the HMAC",
     ];
     assert!(warned.iter().all(|warning| health.contains(warning)), "{health}");
-    let told = [shop.operator.run("key list -o json").await, shop.operator.run("cluster audit").await].concat();
-    assert!(told.contains("[browser, https://*.shop.example]") && !told.contains(&site.secret), "{told}");
+    let printed = [shop.operator.run("key list -o json").await, shop.operator.run("cluster audit").await].concat();
+    assert!(printed.contains("[browser, https://*.shop.example]") && !printed.contains(&site.secret), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -122,7 +117,7 @@ async fn browser_key_is_limited_to_its_origins() {
     }
     assert_eq!(shop.request("/v1/s", &[], call.as_bytes()).await.status, 200, "an app names no origin");
     assert_eq!(shop.events("visitor").await.len(), 2);
-    assert!(!shop.operator.run("cluster health").await.contains("userHash"), "nobody signs for a visitor");
+    assert!(!shop.operator.run("cluster health").await.contains("userHash"), "a visitor needs no signature");
     let settings = shop.request(&format!("/v1/projects/{}/settings", site.key), &["-H", PAGE], b"").await.json();
     let to = &settings["integrations"]["Segment.io"];
     assert_eq!(

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_client::{Answer, Client as Cluster, ClientConfig};
+use baton_client::{Answer, Client, ClientConfig};
 use baton_testkit::seeded::SimRng;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
@@ -100,7 +100,7 @@ impl LoadClient {
     }
 
     /// Sends a patient client's remaining events, which must be accepted.
-    pub(super) async fn finish(&mut self, cluster: &Cluster) {
+    pub(super) async fn finish(&mut self, cluster: &Client) {
         if self.retry_style == RetryStyle::Patient {
             let left: Vec<pb::Event> = self.retry_queue.drain(..).collect();
             let answers = cluster.ingest(left.clone()).await;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use baton_client::{Answer, Client as Cluster};
+use baton_client::{Answer, Client};
 use baton_testkit::seeded::SimRng;
 use baton_wire::pb::google::Kind;
 use baton_wire::pb::v1 as pb;
@@ -111,7 +111,7 @@ async fn work(
 }
 
 /// Returns whether the write was acknowledged. If not, its outcome is unknown.
-async fn write(cluster: &Cluster, customer: &str, value: u64) -> bool {
+async fn write(cluster: &Client, customer: &str, value: u64) -> bool {
     let event = identify(customer, &format!("{customer}-{value}"), &json!({TRAIT: value}));
     match cluster.ingest(vec![event]).await.remove(0) {
         Answer::Accepted(_) | Answer::Duplicate => true,
@@ -121,7 +121,7 @@ async fn write(cluster: &Cluster, customer: &str, value: u64) -> bool {
 }
 
 /// Returns `None` if the read fails, and `Some(None)` if the trait is unset.
-async fn read(cluster: &Cluster, customer: &str) -> Option<Option<u64>> {
+async fn read(cluster: &Client, customer: &str) -> Option<Option<u64>> {
     let request = pb::GetCustomerRequest { customer_id: customer.to_owned(), ..Default::default() };
     let get = cluster.ask_about(customer, request, async |node, request| node.customers().get(request).await);
     match get.await {

@@ -66,10 +66,10 @@ pub(crate) async fn run() -> Result<String, Skipped> {
     let server = S3Server::start().await?;
     let received = ProviderRequests::default();
     let provider = provider(Arc::clone(&received)).await;
-    let acknowledged = run_and_destroy(start(&server, &provider, (4, 5)).await, &received).await;
+    let acknowledged = run_and_destroy(start(&server, &provider, 4, 5).await, &received).await;
     let failed_at = now();
 
-    let cluster = start(&server, &provider, (3, 500)).await;
+    let cluster = start(&server, &provider, 3, 500).await;
     let before: BTreeSet<_> = received.lock().unwrap().drain(..).map(|(customer, _)| customer).collect();
     let operator = TestCaller::new(cluster.node(2).endpoint());
     let restored = command(&server, &operator, "restore s3://shop/archive").await;
@@ -103,7 +103,7 @@ pub(crate) async fn run() -> Result<String, Skipped> {
     Ok(format!("{} acts were kept, and {:#} were lost", kept.len(), failed_at.duration_since(moment)))
 }
 
-async fn start(server: &S3Server, provider: &FakeHttpServer, (shard_count, per_second): (u32, u32)) -> LocalCluster {
+async fn start(server: &S3Server, provider: &FakeHttpServer, shard_count: u32, per_second: u32) -> LocalCluster {
     let mut config = LocalClusterConfig {
         shard_count,
         elections: Some(ElectionTimeouts::RELAXED),

@@ -31,8 +31,8 @@ impl Fixture {
 /// Returns whether a byte written to `from` arrives at `to`.
 async fn arrives(from: &mut TcpStream, to: &mut TcpStream) -> bool {
     from.write_all(b"x").await.unwrap();
-    let heard = tokio::time::timeout(std::time::Duration::from_millis(200), to.read_u8()).await;
-    matches!(heard, Ok(Ok(_)))
+    let received = tokio::time::timeout(std::time::Duration::from_millis(200), to.read_u8()).await;
+    matches!(received, Ok(Ok(_)))
 }
 
 #[tokio::test]

@@ -57,20 +57,20 @@ async fn send(stream: &mut TcpStream, text: &str) {
 }
 
 async fn expect_data(stream: &mut TcpStream, text: &str) {
-    let mut heard = vec![0; text.len()];
-    with_timeout(stream.read_exact(&mut heard)).await.unwrap();
-    assert_eq!(String::from_utf8(heard).unwrap(), text);
+    let mut received = vec![0; text.len()];
+    with_timeout(stream.read_exact(&mut received)).await.unwrap();
+    assert_eq!(String::from_utf8(received).unwrap(), text);
 }
 
 async fn expect_silence(stream: &mut TcpStream) {
-    let heard = timeout(QUIET, stream.read_u8()).await;
-    assert!(heard.is_err(), "heard {heard:?}");
+    let received = timeout(QUIET, stream.read_u8()).await;
+    assert!(received.is_err(), "heard {received:?}");
 }
 
 /// Asserts that the relay closes or resets the connection.
 async fn expect_closed(stream: &mut TcpStream) {
-    let heard = with_timeout(stream.read_u8()).await;
-    assert!(heard.is_err(), "heard {heard:?}");
+    let received = with_timeout(stream.read_u8()).await;
+    assert!(received.is_err(), "heard {received:?}");
 }
 
 async fn with_timeout<T>(what: impl Future<Output = T>) -> T {
@@ -220,8 +220,8 @@ async fn a_target_that_refuses_ends_the_connection() {
     drop(server);
     let mut stream = TcpStream::connect(relay.address()).await.unwrap();
     expect_closed(&mut stream).await;
-    send(&mut other, "the old one goes on").await;
-    expect_data(&mut one, "the old one goes on").await;
+    send(&mut other, "the old connection still works").await;
+    expect_data(&mut one, "the old connection still works").await;
 }
 
 #[tokio::test]

@@ -40,7 +40,7 @@ pub(crate) fn init(options: &[&str]) {
     let value = |name: &str| options.iter().position(|option| *option == name).map(|index| options[index + 1]);
     let id = value("--cluster-id").unwrap_or(CLUSTER_ID);
     assert_eq!((value("--nodes"), value("--output")), (Some("3"), Some("json")));
-    assert!(id != REFUSED, "the stand-in refuses");
+    assert!(id != REFUSED, "the fake node refuses");
     let endpoint = value("--endpoint").unwrap().strip_prefix("http://").unwrap();
     TcpStream::connect(endpoint).unwrap().write_all(b"init\n").unwrap();
     let answer = serde_json::json!({"cluster_id": id, "join_token": JOIN_TOKEN});

@@ -2,11 +2,11 @@
 
 use baton_ctl::ClusterConnection;
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as Answer;
+use baton_wire::pb::v1::event_result::Result as EventResult;
 use tonic::Status;
 
 /// Sends a batch, and returns one result per event.
-pub(crate) async fn ingest(connection: &ClusterConnection, events: Vec<pb::Event>) -> Result<Vec<Answer>, Status> {
+pub(crate) async fn ingest(connection: &ClusterConnection, events: Vec<pb::Event>) -> Result<Vec<EventResult>, Status> {
     let count = events.len();
     let answered = connection
         .events()
@@ -18,14 +18,14 @@ pub(crate) async fn ingest(connection: &ClusterConnection, events: Vec<pb::Event
 }
 
 /// Sends one event.
-pub(crate) async fn result(connection: &ClusterConnection, event: pb::Event) -> Answer {
+pub(crate) async fn result(connection: &ClusterConnection, event: pb::Event) -> EventResult {
     ingest(connection, vec![event]).await.unwrap().remove(0)
 }
 
 /// Sends events that must all be accepted, and returns their shard positions.
 pub(crate) async fn accepted(connection: &ClusterConnection, events: Vec<pb::Event>) -> Vec<pb::ShardPosition> {
     let position = |answer| match answer {
-        Answer::Accepted(accepted) => accepted.position.unwrap(),
+        EventResult::Accepted(accepted) => accepted.position.unwrap(),
         other => panic!("{other:?} instead of accepted"),
     };
     ingest(connection, events).await.unwrap().into_iter().map(position).collect()

@@ -3,8 +3,8 @@
 //! When started with `baton`'s arguments, this program acts as a fake node. That lets it simulate failures which a real
 //! node would not produce.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-#![expect(clippy::print_stdout, reason = "the output of a test and of the program it stands in for")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
+#![expect(clippy::print_stdout, reason = "prints test results, and the output of the fake node")]
 
 mod fake_node;
 
@@ -31,10 +31,10 @@ fn main() {
 
 #[tokio::main(flavor = "current_thread")]
 async fn tests() {
-    run("three_nodes_are_born_through_their_relays", three_nodes_bootstrap_through_relays()).await;
-    run("a_given_cluster_id_is_asked_for", configured_cluster_id_is_used()).await;
-    run("a_refused_birth_is_told_with_its_reason", failed_init_reports_its_reason()).await;
-    run("a_node_that_never_gets_ready_is_told_with_what_it_said", unready_node_is_reported()).await;
+    run("three_nodes_bootstrap_through_relays", three_nodes_bootstrap_through_relays()).await;
+    run("configured_cluster_id_is_used", configured_cluster_id_is_used()).await;
+    run("failed_init_reports_its_reason", failed_init_reports_its_reason()).await;
+    run("unready_node_is_reported", unready_node_is_reported()).await;
 }
 
 async fn run(name: &str, test: impl Future<Output = ()>) {
@@ -76,8 +76,8 @@ async fn configured_cluster_id_is_used() {
 
 async fn failed_init_reports_its_reason() {
     let refused = LocalCluster::start(LocalClusterConfig { cluster_id: Some(REFUSED.to_owned()), ..config() }).await;
-    let Err(ClusterStartError::Bootstrap { detail: said, directory }) = refused else { panic!("it was born") };
-    assert!(said.contains("the stand-in refuses"), "{said}");
+    let Err(ClusterStartError::Bootstrap { detail, directory }) = refused else { panic!("expected a bootstrap error") };
+    assert!(detail.contains("the fake node refuses"), "{detail}");
     assert!(directory.join("node-1.log").is_file() && !directory.join("node-2.toml").exists());
     std::fs::remove_dir_all(directory).unwrap();
 }
@@ -86,9 +86,9 @@ async fn unready_node_is_reported() {
     let mut config = LocalClusterConfig { start_max: Duration::from_secs(2), ..config() };
     config.per_node.entry(3).or_default().settings = toml::from_str(&format!("{MUTE} = true")).unwrap();
     let error = LocalCluster::start(config).await.unwrap_err();
-    let ClusterStartError::Node(LocalNodeError::TimedOut { number: 3, detail: said, log, .. }) = &error else {
+    let ClusterStartError::Node(LocalNodeError::TimedOut { number: 3, detail, log, .. }) = &error else {
         panic!("{error}")
     };
-    assert!(said.contains("/readyz returned 503"), "{error}");
+    assert!(detail.contains("/readyz returned 503"), "{error}");
     std::fs::remove_dir_all(log.parent().unwrap()).unwrap();
 }
