@@ -221,26 +221,26 @@ mod tests {
 
     #[test]
     fn a_refused_sender_pauses_the_relay_only_if_it_is_the_configured_one() {
-        use SmtpCommand::{Message, Recipient, Sender as Mail};
-        let by_sender = ["OurFault", "FailedForGood"];
-        let account = ["OurFault"; 2];
+        use SmtpCommand::{Message, Recipient, Sender};
+        let by_sender = ["AccountProblem", "FailedPermanently"];
+        let account = ["AccountProblem"; 2];
         for (command, refusal, expected) in [
-            (Mail, "553 5.7.1 Not owned by user baton", by_sender),
-            (Mail, "550 not allowed", by_sender),
+            (Sender, "553 5.7.1 Not owned by user baton", by_sender),
+            (Sender, "550 not allowed", by_sender),
             (Recipient, "553 5.1.8 Domain does not exist", by_sender),
             (Recipient, "550 5.1.1 <a@shop.example>: Sender address rejected: User unknown", by_sender),
             (Message, "550 The from address does not match a verified Sender Identity", by_sender),
             (Message, "554 Email address is not verified. These failed: Shop <A@shop.example>", by_sender),
-            (Message, "554 Email address is not verified. These failed: ada@shop.example", ["FailedForGood"; 2]),
-            (Message, "550 5.7.26 Unauthenticated email is not accepted", ["RetryLater", "FailedForGood"]),
+            (Message, "554 Email address is not verified. These failed: ada@shop.example", ["FailedPermanently"; 2]),
+            (Message, "550 5.7.26 Unauthenticated email is not accepted", ["RetryLater", "FailedPermanently"]),
             (Recipient, "450 4.1.8 Sender address rejected: Domain not found", ["RetryLater", "Postponed"]),
-            (Mail, "530 5.7.0 Authentication required", account),
+            (Sender, "530 5.7.0 Authentication required", account),
             (Message, "550 5.4.5 Daily user sending limit exceeded", account),
-            (Mail, "554 5.7.1 Client host blocked", ["OurFault", "RetryLater"]),
-            (Mail, "555 parameters not recognized", ["RetryLater"; 2]),
-            (Mail, "451 later", ["RetryLater"; 2]),
+            (Sender, "554 5.7.1 Client host blocked", ["AccountProblem", "RetryLater"]),
+            (Sender, "555 parameters not recognized", ["RetryLater"; 2]),
+            (Sender, "451 later", ["RetryLater"; 2]),
             (Recipient, "554 5.7.1 <ada@example.org>: Recipient address rejected: Access denied", ["Postponed"; 2]),
-            (Recipient, "550 5.1.1 No such user", ["NoAddress"; 2]),
+            (Recipient, "550 5.1.1 No such user", ["InvalidAddress"; 2]),
         ] {
             let (code, text) = refusal.split_once(' ').unwrap();
             for (is_default, expected) in [true, false].into_iter().zip(expected) {
