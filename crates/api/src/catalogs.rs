@@ -112,7 +112,9 @@ impl CatalogService {
                     page.next_page_token = page::encode_token(&list, &last.id);
                     break;
                 }
-                page.items.push(to_pb(&item.inspect(|(_, fields)| weight += fields.weight())?));
+                let (id, encoded) = item?;
+                weight += encoded.weight();
+                page.items.push(to_pb(&id, &encoded));
             }
             Ok(page)
         });
@@ -135,16 +137,16 @@ impl CatalogService {
 
 fn parse_change(item: &pb::Item, replaces: bool) -> Result<(ItemId, ItemChange), String> {
     let id = ItemId::new(&item.id).map_err(|error| error.to_string())?;
-    let packed = match (item.fields_json.as_str(), &item.fields) {
+    let encoded = match (item.fields_json.as_str(), &item.fields) {
         ("", None) => Ok(EncodedFields::default()),
         ("", Some(object)) => fields::pack(object),
         (text, _) => fields::pack_json(text),
     };
-    let fields = packed.map_err(|error| error.to_string())?.to_fields();
+    let fields = encoded.map_err(|error| error.to_string())?.to_fields();
     Ok((id, if replaces { ItemChange::Replace(fields) } else { ItemChange::Merge(fields) }))
 }
 
-fn to_pb((id, packed): &(ItemId, EncodedFields)) -> pb::Item {
-    let all = packed.to_fields();
+fn to_pb(id: &ItemId, encoded: &EncodedFields) -> pb::Item {
+    let all = encoded.to_fields();
     pb::Item { id: id.to_string(), fields: Some(fields::to_pb(&all)), fields_json: fields::exact_text(&all) }
 }

@@ -96,8 +96,11 @@ impl pb::inbox_service_server::InboxService for InboxService {
     }
 
     async fn list(&self, request: Request<pb::ListInboxRequest>) -> Result<Response<pb::Inbox>, Status> {
-        self.update(request.map(|asked| pb::UpdateInboxRequest { inbox_key: asked.inbox_key, ..Default::default() }))
-            .await
+        self.update(
+            request
+                .map(|read_request| pb::UpdateInboxRequest { inbox_key: read_request.inbox_key, ..Default::default() }),
+        )
+        .await
     }
 
     async fn update(&self, request: Request<pb::UpdateInboxRequest>) -> Result<Response<pb::Inbox>, Status> {
@@ -223,10 +226,10 @@ fn status_after(action: InboxAction) -> Option<MessageStatus> {
 
 fn dismissal_event(send: SendId) -> Event {
     Event {
-        message_id: format!("dismissed-{send}").parse().expect("it is an id"),
+        message_id: format!("dismissed-{send}").parse().expect("the id is valid"),
         former_message_id: None,
         kind: EventKind::Track,
-        name: DISMISSED.parse().expect("it is a name"),
+        name: DISMISSED.parse().expect("the name is valid"),
         client_timestamp: None,
         timestamp: None,
         sent_at: None,

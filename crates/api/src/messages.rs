@@ -28,7 +28,7 @@ use baton_delivery::provider_health::ProviderHealth;
 use baton_model::attempt_summary::AttemptSummary;
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::send::OutboundMessage as SendRecord;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::Clock;
 use baton_ports::errors::QueryError;
@@ -198,7 +198,7 @@ impl pb::message_service_server::MessageService for MessageService {
 
 impl MessageService {
     /// Returns whether an outcome is recorded for an attempt that reached a provider.
-    async fn has_provider_attempt(&self, customer: &CustomerId, send: SendRecord) -> Result<bool, QueryError> {
+    async fn has_provider_attempt(&self, customer: &CustomerId, send: OutboundMessage) -> Result<bool, QueryError> {
         let id = customer.clone();
         let attempts = self.customers.read(customer, move |records| attempts(records, &id, [&send])).await?;
         let reached = |attempt: &AttemptSummary| {

@@ -185,7 +185,7 @@ impl ProposalService {
                     details.messages = report.consequences.messages;
                 }
                 Err(DefinitionsError::Invalid { faults }) => {
-                    details.errors = faults.iter().map(document_error_to_pb).collect()
+                    details.errors = faults.iter().map(document_error_to_pb).collect();
                 }
                 Err(other) => return Err(other.into()),
             }

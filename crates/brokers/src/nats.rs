@@ -133,8 +133,8 @@ impl NatsBroker {
         let granted = &consumer.cached_info().config;
         let batch = FETCH_RECORDS_MAX.min(limit(granted.max_batch));
         let window = limit(granted.max_ack_pending);
-        let asked = consumer.stream().max_bytes_per_batch(bytes).max_messages_per_batch(batch);
-        let messages = asked
+        let builder = consumer.stream().max_bytes_per_batch(bytes).max_messages_per_batch(batch);
+        let messages = builder
             .heartbeat(HEARTBEAT)
             .messages()
             .await

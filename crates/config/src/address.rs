@@ -75,12 +75,12 @@ pub struct AdvertisedAddresses {
 impl AdvertisedAddresses {
     /// Returns the configured advertised addresses, or else the listen addresses.
     pub fn from_config(config: &Config) -> Self {
-        let told = |advertised: &str, bound: SocketAddr| match advertised {
+        let address_for = |advertised: &str, bound: SocketAddr| match advertised {
             "" => bound.to_string(),
             address => address.to_owned(),
         };
         let node = &config.node;
-        Self { peer: told(&node.advertise_peer, node.peer), grpc: told(&node.advertise_grpc, node.grpc) }
+        Self { peer: address_for(&node.advertise_peer, node.peer), grpc: address_for(&node.advertise_grpc, node.grpc) }
     }
 }
 

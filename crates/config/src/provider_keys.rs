@@ -128,7 +128,7 @@ impl ProviderKeys {
 impl<'de> Deserialize<'de> for ProviderSection {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         // The newtype makes the reader attribute a missing key to this provider.
-        deserializer.deserialize_newtype_struct("ProviderConfig", ProviderVisitor)
+        deserializer.deserialize_newtype_struct("ProviderSection", ProviderVisitor)
     }
 }
 

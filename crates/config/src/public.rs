@@ -122,9 +122,9 @@ mod tests {
             ("https://news.shop.example/a b", "paths are appended"),
             (&long, "expected at most 200"),
         ];
-        for (text, said) in wrong {
+        for (text, expected) in wrong {
             let error = parse_url(text).unwrap_err();
-            assert!(error.contains(said), "{text}: {error}");
+            assert!(error.contains(expected), "{text}: {error}");
         }
     }
 }

@@ -154,7 +154,7 @@ fn match_existing_name(fields: &BTreeMap<String, RawValue>, name: String) -> Str
 
 impl fmt::Debug for RawValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Written").field("place", &self.origin).finish_non_exhaustive()
+        f.debug_struct("RawValue").field("origin", &self.origin).finish_non_exhaustive()
     }
 }
 

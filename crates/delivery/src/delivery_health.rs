@@ -77,8 +77,9 @@ impl ProviderHealth {
                     .filter(|it| it.obstacle.provider.as_deref() == Some(provider) && is_counted(it.category));
                 theirs.map(|it| it.longest_wait).max().unwrap_or_default().as_secs_f64()
             };
-            let ages = (oldest(|category| category == Category::Transactional), oldest(|_| true));
-            self.metrics.delays.set_provider(provider, ages, refusing.get(provider).map_or(0, |(_, count)| *count));
+            let transactional = oldest(|category| category == Category::Transactional);
+            let refusals = refusing.get(provider).map_or(0, |(_, count)| *count);
+            self.metrics.delays.set_provider(provider, transactional, oldest(|_| true), refusals);
         }
         self.metrics.delays.set_list_age(list.age().as_secs_f64());
     }

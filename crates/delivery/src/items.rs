@@ -80,7 +80,7 @@ impl CatalogItems {
         let mut variables = Vec::new();
         for (name, id) in documents.templates.get(template).into_iter().flat_map(Template::lookups) {
             if let Some(catalog) = documents.catalogs.get(id) {
-                variables.push(self.variable(name, vars.get(name).unwrap_or(&Value::Null), (id, catalog)));
+                variables.push(self.variable(name, vars.get(name).unwrap_or(&Value::Null), id, catalog));
             }
         }
         let mut items: Fields = try_join_all(variables).await?.into_iter().collect();
@@ -107,20 +107,23 @@ impl CatalogItems {
         &self,
         name: &str,
         given: &Value,
-        from: (&CatalogId, &Catalog),
+        catalog_id: &CatalogId,
+        catalog: &Catalog,
     ) -> Result<(String, Value), ItemsError> {
         let named =
             if let Value::List(list) = given { &list[..list.len().min(IDS_MAX)] } else { std::slice::from_ref(given) };
         let unfit = || {
-            let write = "expected a string, a whole number, or a list of those";
-            ItemsError::Permanent(format!("`vars.{name}` is not a valid item id for catalog `{}`: {write}", from.0))
+            let expected = "expected a string, a whole number, or a list of those";
+            ItemsError::Permanent(format!(
+                "`vars.{name}` is not a valid item id for catalog `{catalog_id}`: {expected}"
+            ))
         };
         let ids: Vec<Option<ItemId>> =
             named.iter().map(|one| parse_item_id(one).ok_or_else(unfit)).collect::<Result<_, _>>()?;
-        let uploaded = self.uploaded(from.0.clone(), ids.iter().flatten().cloned().collect()).await?;
+        let uploaded = self.uploaded(catalog_id.clone(), ids.iter().flatten().cloned().collect()).await?;
         let items = ids.iter().map(|id| {
             let uploaded = id.as_ref().and_then(|id| uploaded.get(id)).cloned();
-            self.item(from, id.as_ref(), uploaded)
+            self.item(catalog_id, catalog, id.as_ref(), uploaded)
         });
         let mut items = try_join_all(items).await?.into_iter().flatten().map(Value::Map);
         let value =
@@ -130,7 +133,8 @@ impl CatalogItems {
 
     async fn item(
         &self,
-        (name, catalog): (&CatalogId, &Catalog),
+        name: &CatalogId,
+        catalog: &Catalog,
         id: Option<&ItemId>,
         uploaded: Option<Fields>,
     ) -> Result<Option<Fields>, ItemsError> {
@@ -167,7 +171,7 @@ impl CatalogItems {
 }
 
 /// Returns `None` if the value has the wrong type for an id, and `Some(None)` if it is null or not a valid id.
-#[expect(clippy::option_option, reason = "a wrong kind is a fault of the journey, an empty id one of an event")]
+#[expect(clippy::option_option, reason = "a wrong type fails the message, whereas a missing id uses the fallback")]
 fn parse_item_id(value: &Value) -> Option<Option<ItemId>> {
     match value {
         Value::Null => Some(None),

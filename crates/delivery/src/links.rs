@@ -288,7 +288,7 @@ mod tests {
             let link = signer(1).link(&customer, &topic);
             assert_eq!(signer(1).read(&link), Some(target(customer.as_str(), topic.as_str())));
             assert!(link.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)), "{link}");
-            assert!(link.len() < 600, "with its URL it fits into one line of a mail");
+            assert!(link.len() < 600, "the whole URL fits on one line of an email");
             let bytes = BASE64_URL_SAFE_NO_PAD.decode(&link).unwrap();
             let shows = |text: &str| bytes.windows(4).any(|window| text.as_bytes().windows(4).any(|of| of == window));
             assert!(!shows(customer.as_str()) && !shows(topic.as_str()), "{link}");
@@ -299,7 +299,11 @@ mod tests {
     fn issued_links_stay_valid() {
         let UnsubscribeTarget { customer, topic, .. } = target("ada", "offers");
         let known = "X5U3Uv9V4wEN1E7Je3TInHDe9jB7tsv84qiH7i8IOuQPyjdliFce0ADzdA";
-        assert_eq!(signer(1).link(&customer, &topic), known, "what follows version 1 is written beside it");
+        assert_eq!(
+            signer(1).link(&customer, &topic),
+            known,
+            "version 1 links must not change: add a new version instead"
+        );
     }
 
     #[test]

@@ -20,7 +20,7 @@ use baton_providers::file::{FileSink, OpenFileError};
 use baton_providers::http::HttpProvider;
 use baton_providers::smtp::{SmtpConfig, SmtpConfigError, SmtpProvider, SmtpTlsMode};
 use baton_providers::webhook::{WebhookConfig, WebhookConfigError, WebhookProvider};
-use baton_providers::{ProviderCourier, ProviderRegistration as CourierProvider, Secret, UnknownProviderError};
+use baton_providers::{ProviderCourier, ProviderRegistration, Secret, UnknownProviderError};
 
 pub use recipes::RecipeAccount;
 pub use trial::standalone_delivery;
@@ -166,7 +166,7 @@ impl ConfiguredProviders {
                     Err(source) => return Err(ProviderSetupError::File { name, source }),
                 },
             };
-            providers.push(CourierProvider { provider, gate, is_rate_shared, secrets });
+            providers.push(ProviderRegistration { provider, gate, is_rate_shared, secrets });
         }
         Ok(ProviderCourier::new(providers, &self.channels, clock)?)
     }

@@ -150,14 +150,14 @@ mod tests {
         let mut client = TcpStream::connect(listener.address).await.unwrap();
         client.write_all(b"ask").await.unwrap();
         let (mut server, ()) = Listener::accept(&mut listener).await;
-        let mut asked = [0; 3];
-        server.read_exact(&mut asked).await.unwrap();
+        let mut request = [0; 3];
+        server.read_exact(&mut request).await.unwrap();
         server.write_all(b"answer").await.unwrap();
         let idle = timeout(Duration::from_millis(300), server.read_u8()).await;
-        assert!(idle.is_err(), "it may take its time to ask again");
+        assert!(idle.is_err(), "the connection stays open between requests");
 
         client.write_all(b"GET").await.unwrap();
-        server.read_exact(&mut asked).await.unwrap();
+        server.read_exact(&mut request).await.unwrap();
         let drips = tokio::spawn(async move {
             while client.write_all(b"x").await.is_ok() {
                 sleep(Duration::from_millis(20)).await;

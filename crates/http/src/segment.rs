@@ -182,7 +182,7 @@ fn parse_calls(
     has_visitors: bool,
 ) -> Result<Vec<Result<PostedEvent, InvalidCall>>, IngressError> {
     reservation.grow_to(request.bytes())?;
-    let nonce = generate(&SystemRandom::new()).expect("the system has random numbers once it runs").expose();
+    let nonce = generate(&SystemRandom::new()).expect("the system's random number generator is available").expose();
     let read = request.calls(nonce).map(|call| call.map_err(|message| InvalidCall { field: None, message }));
     Ok(read.map(|call| call.and_then(|call| to_posted_event(call, has_visitors))).collect())
 }

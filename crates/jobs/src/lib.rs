@@ -63,6 +63,6 @@ fn background_route(provider: String) -> DeliveryRoute {
     DeliveryRoute {
         category: Category::Marketing,
         was_turned_away: true,
-        ..DeliveryRoute::urgent("none".parse().expect("it is an id"), vec![provider])
+        ..DeliveryRoute::urgent("none".parse().expect("the id is valid"), vec![provider])
     }
 }

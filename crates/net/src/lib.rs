@@ -1,8 +1,8 @@
 //! Plaintext and TLS (rustls) connections, for both servers and clients.
 //!
 //! ```text
-//! files ─▶ Certificates ─┬─▶ Listener ─▶ Connection, with its Origin ─▶ tonic, axum
-//!           (reloaded)   └─▶ Dialer   ─▶ Connection ─▶ a tonic channel
+//! files ─▶ NodeCertificates ─┬─▶ Listener ─▶ CheckedConnection, with its ConnectionOrigin ─▶ tonic, axum
+//!             (reloaded)     └─▶ Dialer   ─▶ CheckedConnection ─▶ a tonic channel
 //! ```
 //!
 //! A listener detects TLS from the first byte of a connection, so one port accepts both TLS and plaintext. Open

@@ -89,7 +89,7 @@ async fn connect_and_echo(dialer: Dialer, address: SocketAddr) -> Result<Checked
 }
 
 async fn assert_closed(mut connection: CheckedConnection) {
-    timeout(WAIT_MAX, connection.read_u8()).await.expect("it ends").unwrap_err();
+    timeout(WAIT_MAX, connection.read_u8()).await.expect("the connection closes in time").unwrap_err();
 }
 
 #[test]
@@ -155,7 +155,7 @@ async fn an_expired_certificate_closes_connections_in_both_directions() {
     let calls = connect_and_echo(Dialer::Tls(TrustedCas(ending.client())), at_lasting).await.unwrap();
     let is_called = connect_and_echo(peer(&lasting, HOST), at_ending).await.unwrap();
     tokio::join!(assert_closed(calls), assert_closed(is_called));
-    assert_eq!(lasting.generation(), 1, "calls were told to leave before");
+    assert_eq!(lasting.generation(), 1, "callers were signalled to reconnect before the close");
     assert!(connect_and_echo(peer(&ending, HOST), at_lasting).await.is_err());
     assert!(connect_and_echo(peer(&lasting, HOST), at_ending).await.err().unwrap().contains("expired at"));
 }

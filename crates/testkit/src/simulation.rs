@@ -81,7 +81,10 @@ pub fn simulate(seed: u64, fault: Option<ProtocolBug>) -> Result<SimulationSumma
         cluster.calm_step().map_err(|violation| found(&cluster, violation))?;
         calm += 1;
         if calm > CALM_STEPS_MAX {
-            return Err(found(&cluster, format!("a healed world does not come to its end: {}", cluster.describe())));
+            return Err(found(
+                &cluster,
+                format!("the cluster does not settle after the faults end: {}", cluster.describe()),
+            ));
         }
     }
     final_checks::check(&cluster).map_err(|violation| found(&cluster, violation))?;
@@ -90,7 +93,7 @@ pub fn simulate(seed: u64, fault: Option<ProtocolBug>) -> Result<SimulationSumma
 
 /// Returns the id that is used for a command without a customer.
 fn placeholder_customer() -> CustomerId {
-    CustomerId::new("nobody").expect("it is an id")
+    CustomerId::new("nobody").expect("the id is valid")
 }
 
 #[cfg(test)]

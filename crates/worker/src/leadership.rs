@@ -113,11 +113,11 @@ impl ShardLeadership {
     /// Returns how many customers each shard's preferred successor has cached. The nodes are queried concurrently, so a
     /// slow one delays no other.
     async fn standbys(&self, topology: &Topology, peers: &PeerChannels) -> BTreeMap<ShardId, StandbyProgress> {
-        let asked = self.shards.all().into_iter().map(async |served| {
+        let calls = self.shards.all().into_iter().map(async |served| {
             let successor = self.preferred_successor(&served.group)?;
             Some((served.shard, standby(&served, successor, topology, peers).await))
         });
-        join_all(asked).await.into_iter().flatten().collect()
+        join_all(calls).await.into_iter().flatten().collect()
     }
 
     /// Transfers everything whenever this node must not lead.

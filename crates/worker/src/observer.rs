@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_actors::{ActorObserver, WaitingSends};
 use baton_consensus::group::GroupHandle;
-use baton_consensus::observer::{ApplyStats, ConsensusObserver as GroupObserver};
+use baton_consensus::observer::{ApplyStats, ConsensusObserver};
 use baton_control::load::LoadMeter;
 use baton_control::rule_health::FailingRules;
 use baton_model::ids::ShardId;
@@ -134,7 +134,7 @@ pub struct GroupsObserver {
     pub metrics: Arc<Metrics>,
 }
 
-impl GroupObserver for GroupsObserver {
+impl ConsensusObserver for GroupsObserver {
     fn machine_time(&self) -> Duration {
         self.clock.machine_now().0
     }

@@ -56,9 +56,8 @@ impl OtherReplicas for ShardPeers {
         let shard = self.shard;
         let addresses = self.peers.addresses(shard);
         async move {
-            let ask = async |address: &String| {
-                fetch_unrecorded_attempts(&peers, address, shard, epoch, PEER_CALL_MAX).await
-            };
+            let ask =
+                async |address: &String| fetch_unrecorded_attempts(&peers, address, shard, epoch, PEER_CALL_MAX).await;
             let answers = join_all(addresses.iter().map(ask)).await;
             let is_all = answers.iter().all(Option::is_some);
             RemoteAttempts { attempts: answers.into_iter().flatten().flatten().collect(), is_complete: is_all }

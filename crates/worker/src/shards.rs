@@ -267,8 +267,8 @@ impl LocalShards {
         let members =
             record.replicas.iter().filter_map(|placed| Some((placed.replica, member(placed.node)?))).collect();
         let first = record.replicas.first().map_or(replica, |placed| placed.replica);
-        let founds = topology.has_initial_replicas(shard) && topology.replica_on(shard, self.node) == Some(replica);
-        let beginning = if founds {
+        let is_initial = topology.has_initial_replicas(shard) && topology.replica_on(shard, self.node) == Some(replica);
+        let beginning = if is_initial {
             ReplicaStartMode::Bootstrap { members, first_candidate: first }
         } else {
             ReplicaStartMode::Join

@@ -138,11 +138,11 @@ impl<'a> LocalSplit<'a> {
     /// Takes one step for each child. Returns whether both have the entries that the parent had applied before.
     async fn copy(&self) -> Result<bool> {
         let through = self.parent.group.applied().borrow().unwrap_or(0);
-        Ok(try_join(self.step(&self.children[0], through), self.step(&self.children[1], through)).await?
-            == (true, true))
+        let [first, second] = self.children.each_ref().map(|(child, copier)| self.step(child, copier, through));
+        Ok(try_join(first, second).await? == (true, true))
     }
 
-    async fn step(&self, (child, copier): &(GroupHandle, SplitCopier), through: u64) -> Result<bool> {
+    async fn step(&self, child: &GroupHandle, copier: &SplitCopier, through: u64) -> Result<bool> {
         let parent = self.parent.group.clone();
         let log = match progress(child).await? {
             Some(known) => {

@@ -79,10 +79,10 @@ impl KeyStore {
     pub(super) async fn collect_reports(&self, probe: bool) -> AccessReports {
         let topology = self.system.topology();
         let others = topology.nodes.values().filter(|node| node.node != self.system.node());
-        let asked = others.map(async |node| {
+        let calls = others.map(async |node| {
             (node.node, fetch_access_report(&self.peers, &node.peer_address, probe, REPORT_MAX).await)
         });
-        let (own, others) = futures::join!(self.report(probe), join_all(asked));
+        let (own, others) = futures::join!(self.report(probe), join_all(calls));
         others.into_iter().chain([(self.system.node(), Ok(own))]).collect()
     }
 

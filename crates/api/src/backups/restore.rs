@@ -90,7 +90,9 @@ impl BackupService {
                 for some in opt_outs.chunks(OPT_OUTS_AT_ONCE) {
                     self.list
                         .write_statements(
-                            some.iter().map(|(number, said)| statement_from_opt_out(number, said.clone())).collect(),
+                            some.iter()
+                                .map(|(number, opt_out)| statement_from_opt_out(number, opt_out.clone()))
+                                .collect(),
                         )
                         .await?;
                 }

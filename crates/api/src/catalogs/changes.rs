@@ -80,7 +80,7 @@ pub(super) fn merge(
             writes.insert(id.clone(), item_write(catalog, &id, after.as_ref()));
             changed.insert(id, after);
             uploaded.count = count;
-            bytes = bytes + weight;
+            bytes += weight;
         }
         if !writes.is_empty() && (bytes > ENTRY_BYTES_MAX || changes.peek().is_none()) {
             let count = item_count_write(catalog, uploaded.count);

@@ -66,14 +66,14 @@ impl ClusterService {
         let mut preview = CatchUpPreview::default();
         for served in self.customers.led() {
             let Some(catch_up) = catch_up_of(served.shard) else { continue };
-            let mut world = self.customers.environment_snapshot();
-            world.settings.catch_up =
-                Some(CatchUpPhase { finish: Some(CatchUpFinish { at: world.at, drop_before }), ..catch_up });
+            let mut snapshot = self.customers.environment_snapshot();
+            snapshot.settings.catch_up =
+                Some(CatchUpPhase { finish: Some(CatchUpFinish { at: snapshot.at, drop_before }), ..catch_up });
             let list = Arc::clone(&self.list);
-            let walk = move |records: &dyn Records| {
-                add_shard(records, &list, &world.environment(), &mut preview).map(|()| preview)
+            let scan_shard = move |records: &dyn Records| {
+                add_shard(records, &list, &snapshot.environment(), &mut preview).map(|()| preview)
             };
-            preview = served.scan(walk).await.map_err(ClusterError::unavailable)?;
+            preview = served.scan(scan_shard).await.map_err(ClusterError::unavailable)?;
         }
         Ok(to_pb(preview))
     }

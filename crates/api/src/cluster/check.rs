@@ -55,16 +55,16 @@ impl ClusterService {
 
     /// Scans a shard, logs its violations, and counts the enrolments that nothing will wake.
     async fn check_shard(&self, served: &ServedShard) -> Result<pb::CheckResponse, QueryError> {
-        let world = self.customers.environment_snapshot();
+        let snapshot = self.customers.environment_snapshot();
         let shard = served.shard;
-        let mut walk = served.scan(move |records| ShardChecker::run(shard, records, &world)).await?;
-        self.compare_replicas(served, &mut walk.report).await;
-        self.metrics.wake_source_violations.inc_by(walk.stuck);
-        for pb::Violation { customer_id, what, .. } in &walk.report.violations {
+        let mut checked = served.scan(move |records| ShardChecker::run(shard, records, &snapshot)).await?;
+        self.compare_replicas(served, &mut checked.report).await;
+        self.metrics.wake_source_violations.inc_by(checked.stuck);
+        for pb::Violation { customer_id, what, .. } in &checked.report.violations {
             let customer = CustomerId::new(customer_id).ok().map(|id| id.pseudonym().to_string());
             tracing::error!(%shard, customer, what, "the shard consistency check found a violation");
         }
-        Ok(walk.report)
+        Ok(checked.report)
     }
 
     /// Checks each shard once a day.
@@ -118,7 +118,11 @@ struct CheckFindings {
 }
 
 impl ShardChecker<'_> {
-    fn run(shard: ShardId, records: &dyn Records, world: &EnvironmentSnapshot) -> Result<CheckFindings, ReadRowError> {
+    fn run(
+        shard: ShardId,
+        records: &dyn Records,
+        snapshot: &EnvironmentSnapshot,
+    ) -> Result<CheckFindings, ReadRowError> {
         let mut checker = ShardChecker {
             shard,
             records,
@@ -128,16 +132,16 @@ impl ShardChecker<'_> {
             gauges: StatsJournalEntry::default(),
         };
         for customer in CustomerScan::new(records, None, ScanDetail::History).with_aliases() {
-            checker.check_customer(customer?, world)?;
+            checker.check_customer(customer?, snapshot)?;
         }
         checker.check_orphaned_rows()?;
         checker.compare_gauges()?;
         Ok(checker.findings)
     }
 
-    fn check_customer(&mut self, mut customer: Customer, world: &EnvironmentSnapshot) -> Result<(), ReadRowError> {
-        let violations = customer.wake_violations(&world.environment());
-        self.gauges.extend(customer.gauges(&world.library));
+    fn check_customer(&mut self, mut customer: Customer, snapshot: &EnvironmentSnapshot) -> Result<(), ReadRowError> {
+        let violations = customer.wake_violations(&snapshot.environment());
+        self.gauges.extend(customer.gauges(&snapshot.library));
         let id = customer.id();
         let sections = customer.sections();
         self.findings.report.customers += 1;
@@ -211,9 +215,9 @@ impl ShardChecker<'_> {
         for ((StatsSubject { scope, version }, _), counts) in
             gauge_correction(self.records, std::mem::take(&mut self.gauges))?.unwrap_or_default().0
         {
-            let violation = |(figure, amount): (CounterKey, CounterValue)| {
+            let violation = |(counter, amount): (CounterKey, CounterValue)| {
                 let what = format!(
-                    "the statistics of {scope:?} at version {version} are off by {} for {figure:?}",
+                    "the statistics of {scope:?} at version {version} are off by {} for {counter:?}",
                     amount.count
                 );
                 pb::Violation { shard: self.shard.0, customer_id: String::new(), what }

@@ -12,7 +12,7 @@ use baton_wire::pb::google;
 /// Each node is authoritative for itself and for the shards that it leads. Its lag, and since when it has been
 /// unreachable, come from the other nodes.
 pub(super) fn views(parts: Vec<NodeResponse<pb::Cluster>>) -> Result<pb::Cluster, RpcError> {
-    let told = PeerObservations::from_responses(&parts);
+    let observations = PeerObservations::from_responses(&parts);
     let mut parts = parts.into_iter();
     let Some(NodeResponse { node: this, result: answer }) = parts.next() else {
         return Ok(pb::Cluster::default());
@@ -50,13 +50,13 @@ pub(super) fn views(parts: Vec<NodeResponse<pb::Cluster>>) -> Result<pb::Cluster
                     ..pb::Node::default()
                 });
                 node.ready = false;
-                node.away_since_time = told.unreachable_since(id);
+                node.away_since_time = observations.unreachable_since(id);
                 node.obstacles = vec![format!("unreachable from node {}: {}", this.node, status.message())];
             }
         }
     }
     for node in nodes.values_mut() {
-        node.lag_entries = told.lag.get(&node.id).copied().unwrap_or(0);
+        node.lag_entries = observations.lag.get(&node.id).copied().unwrap_or(0);
     }
     view.nodes = nodes.into_values().collect();
     view.shards = shards.into_values().collect();
@@ -140,7 +140,7 @@ mod tests {
             .unwrap()
             .nodes;
         assert_eq!(nodes.iter().map(|node| (node.id, node.ready)).collect::<Vec<_>>(), [(1, true), (2, false)]);
-        assert_eq!(nodes[1].zone, "zone-2", "where it is stays known");
+        assert_eq!(nodes[1].zone, "zone-2", "an unreachable node keeps its zone");
         assert!(nodes[1].obstacles[0].starts_with("unreachable from node 1: node 2 at "), "{:?}", nodes[1].obstacles);
     }
 

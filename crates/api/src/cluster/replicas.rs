@@ -113,8 +113,8 @@ mod tests {
     use super::*;
 
     fn check(one: &[(&'static [u8], &'static str)], other: &[(&'static [u8], &'static str)], are_equal: bool) {
-        let folder = tempfile::tempdir().unwrap();
-        let store = StorageEngine::Sled.open(folder.path(), 1 << 20).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let store = StorageEngine::Sled.open(directory.path(), 1 << 20).unwrap();
         let sum = |name: &str, rows: &[(&'static [u8], &'static str)]| {
             let keyspace = store.open(&KeyspaceName::new(name).unwrap()).unwrap();
             let row = |(key, value): &(&'static [u8], &'static str)| RowWrite {

@@ -279,7 +279,7 @@ impl ContactUpdate {
             message_id: uuid::Uuid::new_v4().simple().to_string().parse().expect("a UUID is an id"),
             former_message_id: None,
             kind: EventKind::Identify,
-            name: "identify".parse().expect("it is a valid name"),
+            name: "identify".parse().expect("the name is valid"),
             client_timestamp: self.contact.update_time.map(|time| time.to_string()),
             timestamp: self.contact.update_time,
             sent_at: None,

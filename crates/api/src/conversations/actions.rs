@@ -142,10 +142,10 @@ fn action_event(action: AgentAction, request: &pb::ConversationAction, propertie
     );
     let id = EnrolmentId(u128::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes")));
     Event {
-        message_id: id.to_string().parse().expect("it is short enough for an id"),
+        message_id: id.to_string().parse().expect("the id is within the length limit"),
         former_message_id: None,
         kind: EventKind::Track,
-        name: action.event_name().parse().expect("it is a valid name"),
+        name: action.event_name().parse().expect("the name is valid"),
         client_timestamp: None,
         timestamp: None,
         sent_at: None,

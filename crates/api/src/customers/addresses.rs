@@ -25,7 +25,7 @@ use baton_storage::records::{
 };
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::address::Address as Written;
+use baton_wire::pb::v1::address::Address as PbAddress;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use futures::future::try_join_all;
 use tonic::Status;
@@ -188,8 +188,8 @@ fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<LookupAddress>, Reque
     check_workspace(request.workspace)?;
     let address = |(place, address): (usize, &pb::Address)| {
         let read = address.address.as_ref().and_then(|written| match written {
-            Written::Email(text) => LookupAddress::new(AddressKind::Email, text),
-            Written::Phone(text) => LookupAddress::new(AddressKind::Phone, text),
+            PbAddress::Email(text) => LookupAddress::new(AddressKind::Email, text),
+            PbAddress::Phone(text) => LookupAddress::new(AddressKind::Phone, text),
         });
         read.ok_or_else(|| {
             invalid_field(
@@ -205,9 +205,9 @@ fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<LookupAddress>, Reque
 
 fn to_pb(address: &LookupAddress) -> pb::Address {
     let written = match address.kind() {
-        AddressKind::Email => Written::Email(address.as_str().to_owned()),
+        AddressKind::Email => PbAddress::Email(address.as_str().to_owned()),
         // The parser strips the `00` again. Without the prefix, it could strip zeros of the number itself.
-        AddressKind::Phone => Written::Phone(format!("00{}", address.as_str())),
+        AddressKind::Phone => PbAddress::Phone(format!("00{}", address.as_str())),
     };
     pb::Address { address: Some(written) }
 }

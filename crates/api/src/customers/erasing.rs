@@ -209,7 +209,7 @@ impl CustomerService {
         tombstone.kept.add(&listed);
         if found.is_corrupt {
             // The unreadable rows may have had an opt-out.
-            tombstone.kept.unsubscribed.insert(ALL_TOPICS.parse().expect("it is a valid id"), now);
+            tombstone.kept.unsubscribed.insert(ALL_TOPICS.parse().expect("the id is valid"), now);
             self.delete_derived_rows(customer).await?;
         }
         // The list has the other opt-outs already, or has lifted them since an earlier erasure.

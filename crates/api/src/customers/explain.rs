@@ -176,9 +176,9 @@ impl CustomerService {
             matches!(record.verdict, DecisionOutcome::Entered(_) | DecisionOutcome::EntryRefused { .. })
         };
         let decided: BTreeSet<_> = records.iter().filter(is_entry).map(|record| record.input).collect();
-        let world = self.customers.environment_snapshot();
+        let snapshot = self.customers.environment_snapshot();
         let derive = move || {
-            let environment = world.environment();
+            let environment = snapshot.environment();
             let rows = rows.iter().filter(|row| row.at <= until && !decided.contains(&row.number));
             let refusals = rows.flat_map(|row| customer.explain_ignored(row, Some(&journey), &environment));
             refusals.take(IGNORED_MAX).collect::<Vec<_>>()
@@ -199,9 +199,9 @@ impl CustomerService {
         send: Option<OutboundMessage>,
         has_records: bool,
     ) -> Result<CurrentEvaluation, QueryError> {
-        let world = self.customers.environment_snapshot();
+        let snapshot = self.customers.environment_snapshot();
         let evaluate = move || {
-            let environment = world.environment();
+            let environment = snapshot.environment();
             let checks = match &subject {
                 ExplainSubject::Segment(segment) => {
                     customer.explain_segment(segment, &environment).map(|check| vec![check])
@@ -210,13 +210,18 @@ impl CustomerService {
                 ExplainSubject::Send(_) | ExplainSubject::Journey(_) => Some(Vec::new()),
             };
             let checks =
-                checks.or(has_records.then(Vec::new)).ok_or_else(|| unpublished_error(&world.library, &subject))?;
+                checks.or(has_records.then(Vec::new)).ok_or_else(|| unpublished_error(&snapshot.library, &subject))?;
             let expires = send.as_ref().and_then(|send| customer.explain_expiry(send, &environment));
             let journey = match &subject {
                 ExplainSubject::Journey(journey) => Some(journey),
                 _ => send.as_ref().map(|send| &send.kind.journey),
             };
-            Ok(CurrentEvaluation { checks, expires, zone: customer.explain_zone(journey, &environment), at: world.at })
+            Ok(CurrentEvaluation {
+                checks,
+                expires,
+                zone: customer.explain_zone(journey, &environment),
+                at: snapshot.at,
+            })
         };
         blocking(evaluate).await?
     }

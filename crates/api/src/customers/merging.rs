@@ -114,9 +114,9 @@ impl CustomerService {
                 break;
             }
         }
-        let world = self.customers.environment_snapshot();
+        let snapshot = self.customers.environment_snapshot();
         let preview = blocking(move || {
-            let decide = |step| primary.apply(CustomerCommand::Merge(Box::new(step)), &world.environment()).records;
+            let decide = |step| primary.apply(CustomerCommand::Merge(Box::new(step)), &snapshot.environment()).records;
             let decisions = steps.into_iter().flat_map(decide).map(|record| decision::to_pb(&record)).collect();
             pb::MergeCustomersResponse { decisions, ..response("preview", &primary) }
         });
@@ -133,6 +133,7 @@ fn response(state: &str, customer: &Customer) -> pb::MergeCustomersResponse {
 }
 
 fn refused(reason: ReasonCode) -> pb::MergeCustomersResponse {
-    let (reason, message) = (reason.as_str().to_owned(), explain_merge_refusal(reason).to_owned());
+    let message = explain_merge_refusal(reason).to_owned();
+    let reason = reason.as_str().to_owned();
     pb::MergeCustomersResponse { state: "refused".to_owned(), reason, message, ..Default::default() }
 }

@@ -21,13 +21,13 @@ impl CustomerService {
     ) -> Result<pb::Customer, RpcError> {
         let level = read_level(request.stale);
         let AgedRead { value: mut customer, staleness: age } = self.customers.customer_at(level, &id).await?;
-        let world = self.customers.environment_snapshot();
+        let snapshot = self.customers.environment_snapshot();
         let mut answer = customer_to_pb(&customer);
         answer.staleness = age.map(staleness_to_pb);
         if request.overview {
-            let environment = world.environment();
+            let environment = snapshot.environment();
             answer.name = customer.sections().profile.name();
-            answer.time = Some(instant::to_pb(world.at));
+            answer.time = Some(instant::to_pb(snapshot.at));
             answer.zone = zone_name(&customer.explain_zone(None, &environment)).into_owned();
             answer.caps = customer.explain_caps(&environment).into_iter().map(cap_use).collect();
         }
@@ -35,7 +35,7 @@ impl CustomerService {
             let cluster = self.system.topology().cluster.clone();
             answer.fallback_zone = cluster.map_or_else(|| "UTC".to_owned(), |cluster| cluster.fallback_zone);
         }
-        if let Some(parked) = customer.parked(world.library.current().version).map(parking_to_pb) {
+        if let Some(parked) = customer.parked(snapshot.library.current().version).map(parking_to_pb) {
             let stored =
                 self.customers.read_at(level, customer.id(), move |records| backlog(records, &id)).await?.value;
             answer.parking = Some(pb::Parking { stored_events: stored.end - stored.start, ..parked });

@@ -207,13 +207,13 @@ fn attempt_entry(send: SendId, outcome: &AttemptOutcome, reply: &ProviderReply, 
         AttemptOutcome::Exhausted { .. } => "used up the last retry",
         AttemptOutcome::RenderError(_) => "failed because the template could not be rendered",
     };
-    let said = match (outcome.detail(reply), reply.provider.as_str(), outcome.reason()) {
+    let detail = match (outcome.detail(reply), reply.provider.as_str(), outcome.reason()) {
         (_, "", Some(reason)) => format!(": {reason}"),
-        (said, "", None) if said.is_empty() => said,
-        (said, "", None) => format!(" {said}"),
-        (said, provider, _) if said.is_empty() => format!(" ({provider})"),
-        (said, provider, _) => format!(" ({provider}: {said})"),
+        (detail, "", None) if detail.is_empty() => detail,
+        (detail, "", None) => format!(" {detail}"),
+        (detail, provider, _) if detail.is_empty() => format!(" ({provider})"),
+        (detail, provider, _) => format!(" ({provider}: {detail})"),
     };
     let noted = if only_noted { "; the outcome was recorded, but no follow-up decision was made" } else { "" };
-    routine_entry(format!("an attempt to send {send} {ended}{said}{noted}"))
+    routine_entry(format!("an attempt to send {send} {ended}{detail}{noted}"))
 }

@@ -199,7 +199,7 @@ impl PreviewContext {
             unsubscribe: self
                 .links
                 .test_link()
-                .filter(|_| sample.step.as_ref().is_none_or(|step| has_topic(current, step))),
+                .filter(|_| sample.step.as_ref().is_none_or(|(journey, step)| has_topic(current, journey, step))),
             variables: TemplateVariables {
                 customer: std::iter::once(("id".to_owned(), id)).chain(profile.traits.clone()).collect(),
                 event: sample.event,
@@ -237,7 +237,7 @@ fn sms_size(text: &str) -> pb::SmsSize {
 }
 
 /// Whether customers can unsubscribe from what a step sends.
-fn has_topic(current: &Definitions, (journey, step): &(JourneyId, StepId)) -> bool {
+fn has_topic(current: &Definitions, journey: &JourneyId, step: &StepId) -> bool {
     let steps = current.journeys.get(journey).into_iter().flat_map(|journey| &journey.steps);
     steps.filter(|known| known.id == *step).any(|step| match &step.kind {
         StepKind::Message(message) => message.topic.is_some(),

@@ -65,10 +65,12 @@ pub(crate) fn opt_out_event(opt_out: &PreferenceStatement) -> Event {
     };
     let properties = [subject, ("status", status), ("source", opt_out.source.as_str())];
     Event {
-        message_id: format!("{status} {} {}", subject.1, opt_out.source).parse().expect("it is short enough for an id"),
+        message_id: format!("{status} {} {}", subject.1, opt_out.source)
+            .parse()
+            .expect("the id is within the length limit"),
         former_message_id: None,
         kind: EventKind::Track,
-        name: name.parse().expect("it is a valid name"),
+        name: name.parse().expect("the name is valid"),
         client_timestamp: Some(opt_out.at.to_string()),
         timestamp: Some(opt_out.at),
         sent_at: None,

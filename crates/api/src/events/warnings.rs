@@ -94,9 +94,9 @@ impl RecentWarnings {
             last_time: Some(instant::to_pb(given.last)),
             customer_id: crate::string_or_empty(given.customer.as_ref()),
         };
-        let mut told: Vec<_> = given.iter().map(counted).collect();
-        told.sort_by_key(|warning| Reverse(warning.count));
-        told
+        let mut listed: Vec<_> = given.iter().map(counted).collect();
+        listed.sort_by_key(|warning| Reverse(warning.count));
+        listed
     }
 }
 
@@ -118,12 +118,12 @@ mod tests {
             note(number, i64::try_from(number).unwrap());
         }
         note(7, 100);
-        let told = warnings.list();
-        assert_eq!(told.len(), WARNINGS_MAX);
-        let is = |told: &pb::CountedWarning, warning| told.warning == Some(baton_wire::warning::to_pb(&warning));
-        assert!(is(&told[0], warning(7)));
-        assert_eq!((told[0].count, told[0].customer_id.as_str()), (2, "c100"));
-        assert!(!told.iter().any(|told| is(told, warning(0))), "the first one was not given for longest");
-        assert!(told.iter().any(|told| is(told, rare.clone())));
+        let listed = warnings.list();
+        assert_eq!(listed.len(), WARNINGS_MAX);
+        let is = |listed: &pb::CountedWarning, warning| listed.warning == Some(baton_wire::warning::to_pb(&warning));
+        assert!(is(&listed[0], warning(7)));
+        assert_eq!((listed[0].count, listed[0].customer_id.as_str()), (2, "c100"));
+        assert!(!listed.iter().any(|listed| is(listed, warning(0))), "the least recent warning is evicted");
+        assert!(listed.iter().any(|listed| is(listed, rare.clone())));
     }
 }

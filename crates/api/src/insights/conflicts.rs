@@ -86,21 +86,21 @@ impl InsightService {
         counts_withheld: bool,
     ) -> Result<pb::Conflicts, RpcError> {
         let is_draft = !files.is_empty();
-        let world =
+        let snapshot =
             if is_draft { self.0.snapshot_with_drafts(files).await? } else { self.0.customers.environment_snapshot() };
-        let horizon = ForecastHorizon { now: world.at, days, zone: self.0.customers.calendar().zone };
-        let (campaigns, not_forecast) = blocking(move || Campaigns::select(world, horizon, is_draft)).await?;
+        let horizon = ForecastHorizon { now: snapshot.at, days, zone: self.0.customers.calendar().zone };
+        let (campaigns, not_forecast) = blocking(move || Campaigns::select(snapshot, horizon, is_draft)).await?;
         let campaigns = Arc::new(campaigns);
         let mut shared = SharedAudiences::new();
         let mut sample = None;
         for served in self.0.customers.led().into_iter().filter(|_| campaigns.all.len() > 1 && !counts_withheld) {
             let campaigns = Arc::clone(&campaigns);
             let mut counted = std::mem::take(&mut shared);
-            let walk = move |records: &dyn Records| {
+            let scan_shard = move |records: &dyn Records| {
                 let visited = sample::visit(records, sample_size, |customer| campaigns.count(customer, &mut counted))?;
                 Ok((counted, sample::sum([sample, visited])))
             };
-            (shared, sample) = served.scan(walk).await?;
+            (shared, sample) = served.scan(scan_shard).await?;
         }
         let overlaps = blocking(move || campaigns.overlaps(shared)).await?;
         let too_many = || invalid_field("days", "the result would be too large: look fewer days ahead");
@@ -117,10 +117,10 @@ impl InsightService {
 
 impl Campaigns {
     /// Selects the journeys that can be forecast. Also returns the ids of those that cannot.
-    fn select(world: EnvironmentSnapshot, horizon: ForecastHorizon, is_draft: bool) -> (Self, Vec<String>) {
+    fn select(snapshot: EnvironmentSnapshot, horizon: ForecastHorizon, is_draft: bool) -> (Self, Vec<String>) {
         let mut all = Vec::new();
         let mut not_forecast = Vec::new();
-        let journeys = world.library.current().journeys.values();
+        let journeys = snapshot.library.current().journeys.values();
         for journey in
             journeys.filter(|journey| journey.category != Category::Transactional && journey.has_message_step())
         {
@@ -130,7 +130,7 @@ impl Campaigns {
                 None => not_forecast.push(journey.id.to_string()),
             }
         }
-        (Self { snapshot: world, horizon, all, is_draft }, not_forecast)
+        (Self { snapshot, horizon, all, is_draft }, not_forecast)
     }
 
     fn count(&self, customer: &mut Customer, shared: &mut SharedAudiences) {

@@ -87,16 +87,16 @@ fn read(
     calendar: &StatsCalendar,
     has_groups: bool,
 ) -> Result<Vec<pb::MeasureResult>, ReadRowError> {
-    let figures = StatsReader::new(records)?;
+    let reader = StatsReader::new(records)?;
     let mut rows = Vec::new();
     for measure in measures {
         let scope = StatsScope::Measure(measure.id.clone());
-        let totals = figures.totals(StatsDepth::Steps, SubjectFilter::Only(&scope))?;
+        let totals = reader.totals(StatsDepth::Steps, SubjectFilter::Only(&scope))?;
         // Results without an edition count until the measure is edited.
         let is_unedited = totals.keys().all(|it| it.version.0 == 0 || it.version == measure.edition);
         let counts = |it: &StatsSubject| it.version == measure.edition || is_unedited;
         let pages: Vec<(StatsPeriod, CounterMap)> = match query.periods(calendar) {
-            Some(days) => figures
+            Some(days) => reader
                 .days(&scope, &days, calendar)?
                 .into_iter()
                 .filter(|(page, _)| counts(&page.subject))
@@ -113,9 +113,9 @@ fn read(
             let empty = pb::MeasureResult { start_time, ..empty_row(measure) };
             let mut all = empty.clone();
             let mut completed = 0;
-            for (figure, amount) in counts {
+            for (counter, amount) in counts {
                 let count = amount.count.try_into().unwrap_or(0);
-                match figure.measure {
+                match counter.measure {
                     CounterKind::Started => all.started = count,
                     CounterKind::Completed => completed = count,
                     CounterKind::Observed { group, up_to } => {
@@ -153,7 +153,8 @@ fn sum(rows: impl IntoIterator<Item = pb::MeasureResult>) -> Vec<pb::MeasureResu
         let key = (measure.clone(), start_time.map(|start| start.seconds), group.clone());
         let row =
             sums.entry(key).or_insert(pb::MeasureResult { measure, start_time, group, unit, ..Default::default() });
-        (row.started, row.not_arrived) = (row.started + started, row.not_arrived.wrapping_add(not_arrived));
+        row.started += started;
+        row.not_arrived = row.not_arrived.wrapping_add(not_arrived);
         add_buckets(&mut row.buckets, buckets);
     }
     let complete = |mut row: pb::MeasureResult| {

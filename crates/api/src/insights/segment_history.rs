@@ -83,8 +83,9 @@ fn sum(parts: impl IntoIterator<Item = pb::SegmentDay>, zone: &str) -> pb::Segme
     let mut days = BTreeMap::new();
     for pb::SegmentDay { day, members, entered, left } in parts {
         let sum = days.entry(day.clone()).or_insert(pb::SegmentDay { day, ..Default::default() });
-        (sum.members, sum.entered, sum.left) =
-            (sum.members.wrapping_add(members), sum.entered + entered, sum.left + left);
+        sum.members = sum.members.wrapping_add(members);
+        sum.entered += entered;
+        sum.left += left;
     }
     pb::SegmentHistory { days: days.into_values().collect(), zone: zone.to_owned() }
 }

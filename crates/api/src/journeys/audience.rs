@@ -98,15 +98,15 @@ impl JourneyService {
         if !self.forwarder.may_forward() {
             return self.audience_of_one_shard(slots, request).await;
         }
-        let asked = request.get_ref().clone();
+        let query = request.get_ref().clone();
         let mut audience = self.audience_of_shards(slots, request).await?.into_inner();
         let pb::Audience { sent, held, not_sent, kept_out, next_page_token, .. } = &audience;
         let customers = [sent, held, not_sent, kept_out].into_iter().flatten().map(|count| count.count).sum();
         audience.sample = Some(pb::CustomerSample { customers, is_partial: !next_page_token.is_empty() });
-        self.apply_budget(&asked, &mut audience).await?;
-        if asked.include_warnings {
+        self.apply_budget(&query, &mut audience).await?;
+        if query.include_warnings {
             let request =
-                ApplyRequest { sources: asked.files, examined: asked.journey.parse().ok(), ..ApplyRequest::default() };
+                ApplyRequest { sources: query.files, examined: query.journey.parse().ok(), ..ApplyRequest::default() };
             audience.warnings = warning_details(&self.dry_run(request).await.map_err(RpcError::from)?.consequences);
         }
         Ok(Response::new(audience))
@@ -127,18 +127,18 @@ impl JourneyService {
     ) -> Result<Response<pb::Audience>, Status> {
         let shard_count = slots.count();
         let list = list_name(request.get_ref(), slots);
-        let (asked, found) = parse(request.get_ref(), &list, slots).map_err(RpcError::from)?;
-        let AudienceRequest { shard, position, .. } = asked;
+        let (query, found) = parse(request.get_ref(), &list, slots).map_err(RpcError::from)?;
+        let AudienceRequest { shard, position, .. } = query;
         if !request.get_ref().files.is_empty() {
             self.system.check_format(DataFormat::BROADCASTS).map_err(RpcError::from)?;
         }
         let here = |pb::GetAudienceRequest { files, .. }| async move {
             let snapshot = self.snapshot_for(&files).await?;
-            let AudiencePage { counts, after } = match asked.subject {
-                AudienceSubject::Segment(segment) => self.count_segment(shard, asked.after, snapshot, segment).await?,
+            let AudiencePage { counts, after } = match query.subject {
+                AudienceSubject::Segment(segment) => self.count_segment(shard, query.after, snapshot, segment).await?,
                 AudienceSubject::Message(journey, step) => {
                     let journey = find_journey(&snapshot, &journey, step.as_ref())?;
-                    self.forecast(shard, asked.after, snapshot, journey, step).boxed().await?
+                    self.forecast(shard, query.after, snapshot, journey, step).boxed().await?
                 }
             };
             let mut all = from_token(found);
@@ -168,7 +168,7 @@ impl JourneyService {
             .ok_or_else(|| QueryError::NotFound { what: "segment", id: segment.to_string() })?;
         let detail = if query.reads_events() { ScanDetail::History } else { ScanDetail::State };
         let clock = Arc::clone(&self.clock);
-        let walk = move |records: &dyn Records| {
+        let scan_shard = move |records: &dyn Records| {
             let environment = DecisionEnvironment { at: clock.now(), ..snapshot.environment() };
             let mut scan = CustomerScan::new(records, after.as_ref(), detail).with_budget(page_budget(clock));
             let mut page = AudiencePage::default();
@@ -185,7 +185,7 @@ impl JourneyService {
             }
             Ok(AudiencePage { after: scan.into_cursor(), ..page })
         };
-        self.customers.served(shard)?.scan(walk).await
+        self.customers.served(shard)?.scan(scan_shard).await
     }
 }
 

@@ -114,7 +114,7 @@ impl JourneyService {
         if let Some(counted) = served.read(move |records| from_gauges(records, wanted.as_ref())).await? {
             return Ok(counted);
         }
-        let walk = move |records: &dyn Records| {
+        let scan_shard = move |records: &dyn Records| {
             let mut counts = ShardGauges::default();
             let is_wanted = |id: &JourneyId| only.as_ref().is_none_or(|only| only == id);
             for customer in CustomerScan::new(records, None, ScanDetail::State) {
@@ -133,7 +133,7 @@ impl JourneyService {
             }
             Ok(counts)
         };
-        served.scan(walk).await
+        served.scan(scan_shard).await
     }
 }
 
@@ -147,10 +147,10 @@ fn from_gauges(records: &dyn Records, journey: Option<&JourneyId>) -> Result<Opt
     let totals = StatsReader::new(records)?
         .totals(StatsDepth::Steps, only.as_ref().map_or(SubjectFilter::All, SubjectFilter::Only))?;
     for (StatsSubject { scope, version }, counts) in totals {
-        for (figure, amount) in counts.into_iter().filter(|(figure, _)| figure.variant.is_none()) {
-            let (Some(journey), Some(step)) = (scope.journey().cloned(), figure.step) else { continue };
+        for (counter, amount) in counts.into_iter().filter(|(counter, _)| counter.variant.is_none()) {
+            let (Some(journey), Some(step)) = (scope.journey().cloned(), counter.step) else { continue };
             let count = amount.count.try_into().unwrap_or(0);
-            match figure.measure {
+            match counter.measure {
                 CounterKind::Waiting => *gauges.enrolments.entry((journey, version, step)).or_default() += count,
                 CounterKind::Underway | CounterKind::HeldNow(_) if count > 0 => {
                     *gauges.messages.entry((journey, version)).or_default() += count;

@@ -52,7 +52,7 @@ impl JourneyService {
         sample_size: u32,
     ) -> Result<pb::PreviewResponse, RpcError> {
         let snapshot = self.snapshot_with_drafts(files).await?;
-        let walk = move |records: &dyn Records| {
+        let scan_shard = move |records: &dyn Records| {
             let mut found = Previews::new();
             let sample = sample::visit(records, sample_size, |customer| {
                 preview_customer(customer, &snapshot.environment(), &mut found);
@@ -60,7 +60,7 @@ impl JourneyService {
             let journeys = found.into_iter().map(|(journey, it)| pb::JourneyPreview { journey, ..it }).collect();
             Ok(pb::PreviewResponse { journeys, sample, counts_withheld: false })
         };
-        Ok(sum(self.customers.scan_led(walk).await?))
+        Ok(sum(self.customers.scan_led(scan_shard).await?))
     }
 }
 

@@ -34,15 +34,20 @@ pub(super) fn to_pb(
         let credit = || Some(pb::Credit { goals: AttributionModel::conversions(sum.count), value: sum.value });
         match measure {
             CounterKind::Entered | CounterKind::Arrived => {
-                (row.entered, row.customer_ids) = (all.count, all.customer_ids)
+                row.entered = all.count;
+                row.customer_ids = all.customer_ids;
             }
             CounterKind::Refused(reason) => row.refused.push(named(reason)),
             CounterKind::Left { by, to } => row.left.push(pb::Count { to: string_or_empty(to), ..named(by) }),
             CounterKind::Exited(reason) => row.exited.push(named(reason)),
-            CounterKind::Goal => (row.goals, row.goal_value) = (all.count, sum.value),
+            CounterKind::Goal => {
+                row.goals = all.count;
+                row.goal_value = sum.value;
+            }
             CounterKind::Message(MessageStatus::Decided) => row.decided = all.count,
             CounterKind::Message(MessageStatus::Accepted) => {
-                (row.sent, row.recipient_ids) = (all.count, all.customer_ids)
+                row.sent = all.count;
+                row.recipient_ids = all.customer_ids;
             }
             CounterKind::Message(MessageStatus::Delivered) => row.delivered = all.count,
             CounterKind::Message(MessageStatus::Opened) => row.opened = all.count,
@@ -145,7 +150,8 @@ fn rounded(amount: f64) -> f64 {
 pub(crate) fn add_credit(credit: &mut Option<pb::Credit>, more: Option<pb::Credit>) {
     if let Some(more) = more {
         let known = credit.get_or_insert_default();
-        (known.goals, known.value) = (rounded(known.goals + more.goals), rounded(known.value + more.value));
+        known.goals = rounded(known.goals + more.goals);
+        known.value = rounded(known.value + more.value);
     }
 }
 
@@ -160,7 +166,8 @@ pub(crate) fn add_buckets(buckets: &mut Vec<pb::Bucket>, more: impl IntoIterator
     buckets.dedup_by(|more, known| {
         let is_same = more.up_to == known.up_to;
         if is_same {
-            (known.count, known.sum) = (known.count + more.count, known.sum + more.sum);
+            known.count += more.count;
+            known.sum += more.sum;
         }
         is_same
     });

@@ -60,8 +60,8 @@ impl JourneyService {
             let daily = pb::StatsRequest { journey: request.journey.clone(), by, ..Default::default() };
             let rows = self.sum_of_nodes(deadline, &daily).await?.rows;
             let calendar = self.customers.calendar();
-            let asked = parse(request)?.periods(&calendar).filter(|_| request.limit_experiments);
-            let period = asked.and_then(|asked| Some(calendar.start(asked.start)?..calendar.start(asked.end)?));
+            let requested = parse(request)?.periods(&calendar).filter(|_| request.limit_experiments);
+            let period = requested.and_then(|range| Some(calendar.start(range.start)?..calendar.start(range.end)?));
             let period = period.unwrap_or(Timestamp::MIN..Timestamp::MAX);
             for experiment in &mut stats.experiments {
                 verdicts::check_tracking(experiment, &rows, &period, calendar.now);
@@ -100,10 +100,10 @@ impl JourneyService {
         let days = days_of(&query, &calendar).filter(|_| limit_experiments);
         let selection = selection(journey.as_ref().map(|(_, journey)| &**journey), days, &calendar);
         let led = self.customers.led();
-        let asked = Arc::new((query.clone(), calendar.clone(), selection));
+        let inputs = Arc::new((query.clone(), calendar.clone(), selection));
         let reads = led.iter().map(|served| {
-            let asked = Arc::clone(&asked);
-            served.read(move |records| read(records, &asked.0, &asked.1, &asked.2))
+            let inputs = Arc::clone(&inputs);
+            served.read(move |records| read(records, &inputs.0, &inputs.1, &inputs.2))
         });
         let mut table = StatsTable::default();
         let mut totals = Vec::new();
@@ -118,7 +118,7 @@ impl JourneyService {
         check_size(table.0.len())?;
         let sum = |wanted: &dyn Fn(&StatsSubject, &CounterKind) -> bool| {
             let all = totals.iter().flat_map(|(subject, counts)| counts.iter().map(move |counted| (subject, counted)));
-            all.filter(|(subject, (figure, _))| wanted(subject, &figure.measure))
+            all.filter(|(subject, (counter, _))| wanted(subject, &counter.measure))
                 .map(|(_, (_, amount))| amount.count)
                 .sum::<i64>()
         };
@@ -127,7 +127,7 @@ impl JourneyService {
             sum(&|subject, measure| *measure == CounterKind::Parked && subject.version == library.current().version);
         let experiments = self.definitions.run_blocking(move |library, _| {
             let Some((since, journey)) = journey else { return Ok(Vec::new()) };
-            let mut all = experiments::experiments(library, (since, &journey), &query, &participants);
+            let mut all = experiments::experiments(library, since, &journey, &query, &participants);
             all.iter_mut().for_each(experiments::total);
             Ok(all)
         });
@@ -149,12 +149,12 @@ fn read(
     calendar: &StatsCalendar,
     selection: &DaySelection,
 ) -> Result<ShardStatsPart, ReadRowError> {
-    let figures = StatsReader::new(records)?;
-    let totals = figures.totals(StatsDepth::Journey, SubjectFilter::Only(&StatsScope::Customers))?;
+    let reader = StatsReader::new(records)?;
+    let totals = reader.totals(StatsDepth::Journey, SubjectFilter::Only(&StatsScope::Customers))?;
 
-    let of_journey = |id| ParticipantCounts::read(&figures, &StatsScope::Journey(id), selection, calendar);
+    let of_journey = |id| ParticipantCounts::read(&reader, &StatsScope::Journey(id), selection, calendar);
     let participants = query.journey.clone().map(of_journey).transpose()?.unwrap_or_default();
-    let mut table = figures.table(query, calendar)?;
+    let mut table = reader.table(query, calendar)?;
     omit_erased(records, &mut table)?;
     Ok(ShardStatsPart {
         table,
@@ -255,7 +255,8 @@ fn sum(parts: Vec<pb::StatsResponse>) -> pb::StatsResponse {
     let mut sum = parts.next().unwrap_or_default();
     for part in parts {
         sum.rows.extend(part.rows);
-        (sum.customers, sum.parked) = (sum.customers + part.customers, sum.parked + part.parked);
+        sum.customers += part.customers;
+        sum.parked += part.parked;
         sum.is_partial |= part.is_partial;
         part.experiments.into_iter().for_each(|more| experiments::add(&mut sum.experiments, more));
     }

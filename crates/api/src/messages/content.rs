@@ -115,10 +115,10 @@ impl MessageService {
 
     /// Renders a waiting message as it would be sent now.
     async fn preview_content(&self, mut customer: Customer, send: SendId) -> Result<pb::MessageContent, QueryError> {
-        let world = self.customers.environment_snapshot();
+        let snapshot = self.customers.environment_snapshot();
         let look = move || {
-            let permitted = customer.preview_permit(send, &world.environment());
-            permitted.map(|permitted| (customer.id().clone(), permitted, world.library.current().clone()))
+            let permitted = customer.preview_permit(send, &snapshot.environment());
+            permitted.map(|permitted| (customer.id().clone(), permitted, snapshot.library.current().clone()))
         };
         let looked = blocking(look).await?;
         let Some((customer, permitted, documents)) = looked else {

@@ -5,7 +5,7 @@ use baton_governance::SendLedger;
 use baton_model::attempt_summary::AttemptSummary;
 use baton_model::format::DataFormat;
 use baton_model::ids::{SendId, ShardId};
-use baton_model::send::{MessageStatus, OutboundMessage as SendRecord, SendState};
+use baton_model::send::{MessageStatus, OutboundMessage, SendState};
 use baton_model::slots::SlotTable;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
 use baton_ports::errors::QueryError;
@@ -28,7 +28,7 @@ use crate::string_or_empty;
 
 /// A send, with the ids of the send that it repeats and of its latest retry.
 pub(crate) struct ListedSend {
-    pub(crate) send: SendRecord,
+    pub(crate) send: OutboundMessage,
     resend_of: Option<SendId>,
     retried_as: Option<SendId>,
 }
@@ -227,7 +227,7 @@ fn scan_shard(
 /// Returns a customer's sends that match the filter.
 pub(crate) fn matching(ledger: &SendLedger, filter: &MessageFilter) -> Vec<ListedSend> {
     let report = MessageStatus::REPORTED.into_iter().find(|status| filter.state.as_deref() == Some(status.name()));
-    let wanted = |send: &SendRecord| {
+    let wanted = |send: &OutboundMessage| {
         let journey = filter.journey.as_ref().is_none_or(|journey| *journey == send.kind.journey);
         let channel = filter.channel.as_ref().is_none_or(|channel| *channel == send.kind.channel);
         let state = filter.state.as_ref().is_none_or(|state| *state == send.state.name());
@@ -236,7 +236,7 @@ pub(crate) fn matching(ledger: &SendLedger, filter: &MessageFilter) -> Vec<Liste
     ledger.sends().iter().filter(wanted).map(|send| listed_send(ledger, send)).collect()
 }
 
-fn listed_send(ledger: &SendLedger, send: SendRecord) -> ListedSend {
+fn listed_send(ledger: &SendLedger, send: OutboundMessage) -> ListedSend {
     let resend_of = ledger.detached().get(&send.id).map(|resend| resend.origin).filter(|of| *of != send.id);
     ListedSend { resend_of, retried_as: ledger.last_retry(send.id).map(|retry| retry.id), send }
 }
@@ -274,7 +274,11 @@ fn cursor_by_time(view: &SendView) -> MessageCursor {
 }
 
 /// Why a send waits for admission. That is not stored, so it is taken from what the queues here last reported.
-pub(crate) fn why_waiting(waiting: &[WaitingSendGroup], send: &SendRecord, now: Timestamp) -> Option<AttemptSummary> {
+pub(crate) fn why_waiting(
+    waiting: &[WaitingSendGroup],
+    send: &OutboundMessage,
+    now: Timestamp,
+) -> Option<AttemptSummary> {
     let is_its =
         |it: &&WaitingSendGroup| it.channel.as_ref() == Some(&send.kind.channel) && it.category == send.kind.category;
     let obstacle = &waiting.iter().find(is_its).filter(|_| matches!(send.state, SendState::Released { .. }))?.obstacle;

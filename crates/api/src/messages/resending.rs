@@ -4,7 +4,7 @@ use baton_customer::replay::recover_enrolment_data;
 use baton_customer::{Customer, CustomerCommand, EnrolmentData, HistoryInput, RenderInputs};
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::send::{OutboundMessage as SendRecord, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::errors::QueryError;
 use baton_rpc::audit_actor::AuditActor;
@@ -105,7 +105,7 @@ impl MessageService {
     async fn retry_failed(
         &self,
         known: Customer,
-        failed: SendRecord,
+        failed: OutboundMessage,
         by: Owner,
     ) -> Result<pb::RetryMessageResponse, QueryError> {
         self.system.check_format(DataFormat::FAILED_RETRIES)?;
@@ -137,19 +137,19 @@ impl MessageService {
     async fn enrolment_data_of(
         &self,
         customer: Customer,
-        send: SendRecord,
+        send: OutboundMessage,
     ) -> Result<Option<EnrolmentData>, QueryError> {
         let id = customer.id().clone();
         let sections = customer.sections();
         let is_retry = !matches!(send.state, SendState::Accepted { .. } | SendState::Unknown { .. });
         // A retry that a check refused had no permit, and stands for the send that it replaced.
-        let replaced = |send: &SendRecord| {
+        let replaced = |send: &OutboundMessage| {
             sections
                 .ledger
                 .get(sections.ledger.detached().get(&send.id)?.origin)
                 .filter(|of| is_retry && of.id != send.id)
         };
-        let sends: Vec<SendRecord> = std::iter::successors(Some(send.clone()), replaced).collect();
+        let sends: Vec<OutboundMessage> = std::iter::successors(Some(send.clone()), replaced).collect();
         let mut found = None;
         for send in sends {
             if let Some(stored) = self.render_inputs(&id, send.id).await? {
@@ -188,7 +188,7 @@ impl MessageService {
     async fn enrolment_data_by_replay(
         &self,
         customer: Customer,
-        send: SendRecord,
+        send: OutboundMessage,
     ) -> Result<Option<EnrolmentData>, QueryError> {
         let recorded = load_history(&self.customers, customer.id()).await?;
         let EnvironmentSnapshot { library, settings, cluster, .. } = self.customers.environment_snapshot();

@@ -171,7 +171,7 @@ impl SourceBatch {
 
     /// Makes sure that opt-outs without an id are applied, even if an equal request came before.
     pub fn renew_opt_outs(&mut self) {
-        let nonce = generate(&SystemRandom::new()).expect("the system has random numbers once it runs").expose();
+        let nonce = generate(&SystemRandom::new()).expect("the system's random number generator is available").expose();
         let events = self
             .events
             .iter_mut()

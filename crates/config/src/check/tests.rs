@@ -76,9 +76,9 @@ fn range_errors_name_the_key_and_the_expected_value() {
         ),
         ("[node]\ngrpc = \"0.0.0.0:7400\"", "node.insecure_plaintext"),
     ];
-    for (toml, said) in table {
+    for (toml, expected) in table {
         let error = load(toml).unwrap_err();
-        assert!(error.contains(said), "{toml}: {error}");
+        assert!(error.contains(expected), "{toml}: {error}");
     }
 }
 

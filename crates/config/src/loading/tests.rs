@@ -162,10 +162,10 @@ fn variables_match_names_regardless_of_case_and_hyphens() {
 /// Returns every key whose value is masked, with a configuration that lacks only that key.
 fn secret_keys() -> BTreeSet<(String, String)> {
     let hook = "[delivery.providers.hook]\ntype = 'webhook'\nurl = 'http://127.0.0.1:1/'\nsecret = 'whsec_c2VjcmV0'\n";
-    let asked = "[delivery.providers.asked]\ntype = 'call'\nhosts = []\nauthorization = 'x'\n";
+    let call_provider = "[delivery.providers.asked]\ntype = 'call'\nhosts = []\nauthorization = 'x'\n";
     let files = [
         hook.to_owned(),
-        asked.to_owned(),
+        call_provider.to_owned(),
         format!("{RELAY}password = 'x'\n"),
         "[cluster]\njoin_token = 'x'\n".to_owned(),
     ];
@@ -224,7 +224,7 @@ fn secrets_of_any_form_are_never_shown() {
             let variable = format!("BATON__{}", key.to_uppercase().replace('.', "__"));
             let misspelt = format!("{variable}X");
             let wrong_place = format!("{variable}__VALUE");
-            let said = [
+            let outcomes = [
                 load_with_environment(others, &[(&variable, value)]),
                 load_with_environment(others, &[(&misspelt, value)]),
                 load_with_environment(others, &[(&wrong_place, value)]),
@@ -234,10 +234,10 @@ fn secrets_of_any_form_are_never_shown() {
                 load(&format!("{others}{name}.value = '{value}'\n")),
                 load(&format!("{others}x{name} = '{value}'\n")),
             ];
-            assert!(said[0].is_ok(), "{key} = {value}: {:?}", said[0]);
-            for said in said {
-                let checked = said.as_ref().map(|loaded| (loaded.rows(), loaded.warnings()));
-                let shown = format!("{said:?} {checked:?}");
+            assert!(outcomes[0].is_ok(), "{key} = {value}: {:?}", outcomes[0]);
+            for outcome in outcomes {
+                let checked = outcome.as_ref().map(|loaded| (loaded.rows(), loaded.warnings()));
+                let shown = format!("{outcome:?} {checked:?}");
                 assert!(!shown.contains("48151623") && !shown.contains("4815.1623"), "{key} = {value}: {shown}");
             }
         }
@@ -316,7 +316,7 @@ fn ineffective_settings_warn_with_a_suggestion() {
         assert!(warnings.iter().any(|warning| warning.contains(expected)), "{toml}: {warnings:?}");
     }
     let public = "[public]\nlisten = '0.0.0.0:7403'\nurl = 'https://news.shop.example/mail/'\n";
-    assert!(load(public).unwrap().warnings().is_empty(), "it is for the world to reach");
+    assert!(load(public).unwrap().warnings().is_empty(), "the public listener is meant to be exposed");
     assert!(
         load("[delivery.providers.a]\ntype = 'call'\nhosts = ['a.example', 'http://localhost:1']\n")
             .unwrap()
@@ -336,10 +336,10 @@ fn custom_defaults_apply_and_the_environment_is_filtered() {
     assert_eq!((loaded.config.telemetry.filter.as_str(), loaded.config.node.zone.as_str()), ("warn", "b"));
     let variables = [("BATON__NODE__ZONE", "c"), ("BATON__STORAGE__DIR", "elsewhere")];
     let variables = variables.map(|(name, value)| (OsString::from(name), OsString::from(value)));
-    let heard = environment::read(variables, |key| key != "storage.dir");
-    let mut names: Vec<&String> = heard.names().collect();
+    let filtered = environment::read(variables, |key| key != "storage.dir");
+    let mut names: Vec<&String> = filtered.names().collect();
     assert_eq!(names.pop().map(String::as_str), Some("node"));
-    assert!(names.is_empty(), "the folder of another node is not heard");
+    assert!(names.is_empty(), "the filtered key `storage.dir` is ignored");
 }
 
 #[test]
@@ -349,14 +349,18 @@ fn the_documented_three_node_files_load_with_and_without_join_settings() {
         let text = fs::read_to_string(format!("{file}{number}.toml")).unwrap();
         let loaded = load(&text).unwrap();
         let named = format!("node-{number}.example.internal:7401");
-        assert_eq!(loaded.config.node.advertise_peer, named, "what is written is what counts");
+        assert_eq!(loaded.config.node.advertise_peer, named, "the configured address is advertised unchanged");
 
         let id = "0".repeat(31) + "1";
         let token = "a-token";
-        let way_in = text.replace("# id = \"…\"", &format!("id = \"{id}\""));
-        let way_in = way_in.replace("# join_token = \"…\"", &format!("join_token = \"{token}\""));
-        let cluster = load(&way_in).unwrap().config.cluster;
+        let joining = text.replace("# id = \"…\"", &format!("id = \"{id}\""));
+        let joining = joining.replace("# join_token = \"…\"", &format!("join_token = \"{token}\""));
+        let cluster = load(&joining).unwrap().config.cluster;
         let joins = number != 1;
-        assert_eq!(cluster.id == id && cluster.join_token.is_some(), joins, "node {number}: the first one founds");
+        assert_eq!(
+            cluster.id == id && cluster.join_token.is_some(),
+            joins,
+            "node {number}: all nodes but the first join"
+        );
     }
 }

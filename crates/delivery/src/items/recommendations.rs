@@ -84,7 +84,7 @@ impl CatalogItems {
     ) -> Result<(u32, Vec<RecommendedItem>), ItemsError> {
         let known =
             documents.recommenders.get(id).and_then(|it| Some((it, documents.catalogs.get_key_value(&it.catalog)?)));
-        let (recommender, catalog) =
+        let (recommender, (catalog_id, catalog)) =
             known.ok_or_else(|| ItemsError::Permanent(format!("the recommender `{id}` is not published")))?;
         let table = self
             .definitions
@@ -114,7 +114,7 @@ impl CatalogItems {
         let mut groups = picks.chunks(count.max(1));
         let mut fallback = Some(fallback.as_slice());
         while let Some(some) = groups.next().filter(|_| is_in_time()).or_else(|| fallback.take()) {
-            let found = join_all(some.iter().map(|(id, ..)| self.find_item(catalog, id))).await;
+            let found = join_all(some.iter().map(|(id, ..)| self.find_item(catalog_id, catalog, id))).await;
             for (&(id, source, reason), fields) in some.iter().zip(found) {
                 let is_wanted =
                     |fields: &Fields| passes_filter(recommender, fields) && chosen.iter().all(|known| known.id != id);
@@ -122,7 +122,7 @@ impl CatalogItems {
                 let mut because = None;
                 if let Some(source) = source {
                     let bare = || Fields::from_iter([("id".to_owned(), Value::from(source))]);
-                    let known = if is_in_time() { self.find_item(catalog, source).await } else { None };
+                    let known = if is_in_time() { self.find_item(catalog_id, catalog, source).await } else { None };
                     because = Some((source.to_owned(), known.unwrap_or_else(bare)));
                 }
                 chosen.push(RecommendedItem { id: id.to_owned(), fields, reason, because });
@@ -136,10 +136,10 @@ impl CatalogItems {
 
     /// Returns `None` if the item is unknown or the lookup fails, so that a message never waits for an item that it did
     /// not request.
-    async fn find_item(&self, (name, catalog): (&CatalogId, &Catalog), id: &str) -> Option<Fields> {
+    async fn find_item(&self, name: &CatalogId, catalog: &Catalog, id: &str) -> Option<Fields> {
         let id = ItemId::new(id).ok()?;
         let uploaded = self.uploaded(name.clone(), vec![id.clone()]).await.ok()?.remove(&id);
-        self.item((name, &Catalog { fallback: None, ..catalog.clone() }), Some(&id), uploaded).await.ok()?
+        self.item(name, &Catalog { fallback: None, ..catalog.clone() }, Some(&id), uploaded).await.ok()?
     }
 }
 

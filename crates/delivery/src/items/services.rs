@@ -80,13 +80,13 @@ impl CatalogServiceClient {
             now.since(cached.at) >= if cached.has_failed { FAILURE_BACKOFF } else { service.cache }
         };
         let old = self.cache.remove_if(&key, is_old).and_then(|(_, cached)| cached.result.clone().ok());
-        let asked = async {
+        let lookup = async {
             let result = self.fetch(service, key.1.clone()).await;
             let has_failed = result.is_err();
             let result = result.or_else(|reason| old.ok_or(reason));
             Ok::<_, Infallible>(Arc::new(CachedLookup { result, at: self.clock.machine_now(), has_failed }))
         };
-        let Ok(cached) = self.cache.get_or_insert_async(&key, asked).await;
+        let Ok(cached) = self.cache.get_or_insert_async(&key, lookup).await;
         cached.result.clone()
     }
 
@@ -94,10 +94,10 @@ impl CatalogServiceClient {
         let headers = [("accept".to_owned(), "application/json".to_owned())].into();
         let request =
             RenderedMessage::Request(ServiceRequest { method: "GET".to_owned(), url, headers, body: Fields::new() });
-        let channel: ChannelId = CALL_CHANNEL.parse().expect("it is an id");
-        let asked = self.courier.attempt(&channel, &service.providers, standalone_delivery(request, &*self.clock));
+        let channel: ChannelId = CALL_CHANNEL.parse().expect("the id is valid");
+        let lookup = self.courier.attempt(&channel, &service.providers, standalone_delivery(request, &*self.clock));
         let late = |_| format!("no response within {:?}", service.timeout);
-        match tokio::time::timeout(service.timeout, asked).await.map_err(late)?.outcome {
+        match tokio::time::timeout(service.timeout, lookup).await.map_err(late)?.outcome {
             ProviderOutcome::Responded { status: 200..300, body: Value::Map(fields) } => Ok(Some(fields)),
             ProviderOutcome::Responded { status: 404 | 410, .. } => Ok(None),
             ProviderOutcome::Responded { status, .. } => {

@@ -113,13 +113,13 @@ impl TrackingService for FakeHandlers {
 
 impl InboxCalls for FakeHandlers {
     fn inbox(&self, _: String, _: InboxChange) -> BoxFuture<'_, Result<String, InboxError>> {
-        unreachable!("nobody has an inbox here")
+        unreachable!("these tests use no inbox")
     }
 }
 
 impl AnalyticsIntake for FakeHandlers {
     fn ingest(&self, _: Arc<ApiKey>, _: Vec<Result<PostedEvent, InvalidCall>>) -> BoxFuture<'_, Vec<EventOutcome>> {
-        unreachable!("nobody has a key here")
+        unreachable!("these tests use no key")
     }
 
     fn report_unknown_path(&self, _: &str) {}
@@ -189,7 +189,7 @@ async fn only_a_post_changes_preferences() {
         assert!(head.starts_with("http/1.1 200"), "{head}");
         assert!(page.contains("Unsubscribe from “Tea &amp; &lt;b&gt;cake&lt;/b&gt;”</button>"), "{page}");
         assert!(page.contains("value=\"a&quot;b\" checked>") && page.contains("value=\"news\">"), "{page}");
-        assert!(!page.contains("<script") && !page.contains("<b>"), "what somebody wrote stays text: {page}");
+        assert!(!page.contains("<script") && !page.contains("<b>"), "user input is escaped: {page}");
     }
     assert_eq!(*handlers.changes.lock().unwrap(), []);
 
@@ -215,10 +215,10 @@ async fn error_pages_say_what_to_do() {
         ("/unsubscribe/good", Some(""), "400", "could not process your request"),
         ("/unsubscribe/good", Some(&*large), "413", ""),
     ];
-    for (path, form, status, said) in table {
+    for (path, form, status, expected) in table {
         let (head, body) = send_request(at, path, form).await;
         assert!(
-            head.starts_with(&format!("http/1.1 {status}")) && body.contains(said),
+            head.starts_with(&format!("http/1.1 {status}")) && body.contains(expected),
             "{path} {form:?}: {head} {body}"
         );
     }

@@ -35,9 +35,9 @@ fn start() -> TestServer {
 }
 
 fn start_with(drain_max: Duration) -> TestServer {
-    let told = Arc::new(FakeReadiness::default());
+    let fake = Arc::new(FakeReadiness::default());
     let metrics = Arc::new(Metrics::new());
-    let readiness = Arc::clone(&told);
+    let readiness = Arc::clone(&fake);
     let mut server =
         HttpServer::bind(LOOPBACK, allow_all(), readiness, Arc::clone(&metrics), &Console::default()).unwrap();
     server.drain_max = drain_max;
@@ -46,7 +46,7 @@ fn start_with(drain_max: Duration) -> TestServer {
     let server = tokio::spawn(server.run(Box::pin(async {
         let _ = stopped.await;
     })));
-    TestServer { address, readiness: told, metrics, stop, server }
+    TestServer { address, readiness: fake, metrics, stop, server }
 }
 
 /// Returns the head and the body of the response. `method` may be followed by headers.
@@ -61,28 +61,30 @@ async fn send_request(address: SocketAddr, method: &str, path: &str) -> (String,
     (head.to_owned(), body.to_owned())
 }
 
-async fn check(address: SocketAddr, request: (&str, &str), status: &str, content_type: &str, body: &str) {
-    let (head, got) = send_request(address, request.0, request.1).await;
-    assert!(head.starts_with(&format!("HTTP/1.1 {status}")), "{request:?}: {head}");
-    assert!(head.contains(&format!("content-type: {content_type}")) || content_type.is_empty(), "{request:?}: {head}");
-    assert!(got.contains(body), "{request:?}: {got}");
+async fn check(address: SocketAddr, method: &str, path: &str, status: &str, content_type: &str, body: &str) {
+    let (head, got) = send_request(address, method, path).await;
+    assert!(head.starts_with(&format!("HTTP/1.1 {status}")), "{method} {path}: {head}");
+    assert!(
+        head.contains(&format!("content-type: {content_type}")) || content_type.is_empty(),
+        "{method} {path}: {head}"
+    );
+    assert!(got.contains(body), "{method} {path}: {got}");
 }
 
 #[tokio::test]
 async fn each_route_responds() {
     let node = start();
     let at = node.address;
-    check(at, ("GET", "/livez"), "200 OK", "text/plain", "alive\n").await;
-    check(at, ("GET", "/readyz"), "200 OK", "application/json", "{\"ready\":true,\"reasons\":[]}\n").await;
+    check(at, "GET", "/livez", "200 OK", "text/plain", "alive\n").await;
+    check(at, "GET", "/readyz", "200 OK", "application/json", "{\"ready\":true,\"reasons\":[]}\n").await;
     node.metrics.timer_fired(0.0);
-    check(at, ("GET", "/metrics"), "200 OK", METRICS, "baton_timers_fired_total 1\n").await;
+    check(at, "GET", "/metrics", "200 OK", METRICS, "baton_timers_fired_total 1\n").await;
     let plain = "text/plain; version=0.0.4; charset=utf-8";
-    check(at, ("GET Accept: text/plain", "/metrics"), "200 OK", plain, "# TYPE baton_timers_fired_total counter\n")
-        .await;
-    check(at, ("HEAD", "/livez"), "200 OK", "text/plain", "").await;
-    check(at, ("GET", "/console/customers"), "503 Service Unavailable", "text/html", "This node is starting").await;
-    check(at, ("GET", "/other"), "404 Not Found", "", "").await;
-    check(at, ("POST", "/livez"), "405 Method Not Allowed", "", "").await;
+    check(at, "GET Accept: text/plain", "/metrics", "200 OK", plain, "# TYPE baton_timers_fired_total counter\n").await;
+    check(at, "HEAD", "/livez", "200 OK", "text/plain", "").await;
+    check(at, "GET", "/console/customers", "503 Service Unavailable", "text/html", "This node is starting").await;
+    check(at, "GET", "/other", "404 Not Found", "", "").await;
+    check(at, "POST", "/livez", "405 Method Not Allowed", "", "").await;
 }
 
 const METRICS: &str = baton_telemetry::METRICS_CONTENT_TYPE;
@@ -93,17 +95,17 @@ async fn readyz_lists_every_obstacle() {
     let obstacle = |reason, detail: &str| ReadinessBlocker { reason, detail: detail.to_owned() };
     *node.readiness.0.lock().unwrap() = vec![obstacle("no_leader", "shards 3, 4"), obstacle("disk", "12 \"MiB\" left")];
     let body = r#"{"ready":false,"reasons":[{"detail":"shards 3, 4","reason":"no_leader"},{"detail":"12 \"MiB\" left","reason":"disk"}]}"#;
-    check(node.address, ("GET", "/readyz"), "503 Service Unavailable", "application/json", body).await;
-    check(node.address, ("GET", "/livez"), "200 OK", "text/plain", "alive\n").await;
+    check(node.address, "GET", "/readyz", "503 Service Unavailable", "application/json", body).await;
+    check(node.address, "GET", "/livez", "200 OK", "text/plain", "alive\n").await;
     node.readiness.0.lock().unwrap().clear();
-    check(node.address, ("GET", "/readyz"), "200 OK", "application/json", "true").await;
+    check(node.address, "GET", "/readyz", "200 OK", "application/json", "true").await;
 }
 
 #[tokio::test]
 async fn shutdown_frees_the_port_without_waiting_for_idle_connections() {
     let node = start();
     let _idle = TcpStream::connect(node.address).await.unwrap();
-    check(node.address, ("GET", "/livez"), "200", "", "alive").await;
+    check(node.address, "GET", "/livez", "200", "", "alive").await;
     node.stop.send(()).unwrap();
     timeout(Duration::from_secs(2), node.server).await.unwrap().unwrap().unwrap();
     TcpListener::bind(node.address).await.unwrap();
@@ -114,7 +116,7 @@ async fn a_request_that_never_ends_is_cut_off() {
     let node = start_with(Duration::from_millis(50));
     let mut slow = TcpStream::connect(node.address).await.unwrap();
     slow.write_all(b"GET /livez HTTP/1.1\r\nHost:").await.unwrap();
-    check(node.address, ("GET", "/livez"), "200", "", "alive").await;
+    check(node.address, "GET", "/livez", "200", "", "alive").await;
     node.stop.send(()).unwrap();
     timeout(Duration::from_secs(2), node.server).await.unwrap().unwrap().unwrap();
 }

@@ -227,7 +227,7 @@ impl PageBuilder<'_> {
                 self.add(self.changes.list_entry_change(self.cursor.position, key, at, entries)?);
             }
             SuppressionFeedEntry::Address { key, .. } | SuppressionFeedEntry::NationalDigits(key) => {
-                self.page.address_tags.push(key.tag())
+                self.page.address_tags.push(key.tag());
             }
         }
         Ok(())

@@ -16,6 +16,9 @@ use super::partition::query;
 use super::{ChangeFeed, FeedLeaderState};
 use crate::lock;
 
+const INTERRUPTED: &str = "interrupted";
+const FAILING: &str = "failing";
+
 const MEASURE_EVERY: Duration = Duration::from_secs(2);
 
 /// From this lag on, a consumer is `behind`. An idle stream acknowledges only every few seconds.
@@ -37,9 +40,9 @@ impl ChangeFeed {
         let lag_seconds = measured.as_ref().map_or(0, |(lag, _)| *lag);
         let (state, error) = match measured {
             _ if name == EXPORT => ("untracked", None),
-            Err(RpcError::Feed(interruption)) => ("interrupted", Some(interruption.to_string())),
-            Err(error) => ("failing", Some(error.to_string())),
-            Ok(_) if failure.is_some() => ("failing", failure),
+            Err(RpcError::Feed(interruption)) => (INTERRUPTED, Some(interruption.to_string())),
+            Err(error) => (FAILING, Some(error.to_string())),
+            Ok(_) if failure.is_some() => (FAILING, failure),
             Ok(_) if lag_seconds >= BEHIND_SECONDS => ("behind", None),
             Ok((_, is_in_snapshot)) => (if is_in_snapshot { "snapshot" } else { "current" }, None),
         };
@@ -88,14 +91,14 @@ impl FeedLeaderState {
     pub fn warnings(&self) -> Vec<String> {
         lock(&self.statuses)
             .iter()
-            .filter(|status| !is_at_risk(status) && ["behind", "failing"].contains(&status.state.as_str()))
+            .filter(|status| !is_at_risk(status) && ["behind", FAILING].contains(&status.state.as_str()))
             .map(describe_problem)
             .collect()
     }
 }
 
 fn is_at_risk(status: &pb::Consumer) -> bool {
-    status.state == "interrupted" || status.lag_seconds > u64::from(status.retention_seconds / 2)
+    status.state == INTERRUPTED || status.lag_seconds > u64::from(status.retention_seconds / 2)
 }
 
 fn describe_problem(pb::Consumer { name, state, lag_seconds, error, .. }: &pb::Consumer) -> String {
@@ -115,7 +118,7 @@ impl StatusPublisher<'_> {
     fn replace(&self, statuses: Vec<pb::Consumer>) {
         // An interrupted consumer has no position to measure from, and an alert must not end.
         let lag = |status: &pb::Consumer| {
-            if status.state == "interrupted" { status.retention_seconds.into() } else { status.lag_seconds }
+            if status.state == INTERRUPTED { status.retention_seconds.into() } else { status.lag_seconds }
         };
         let metrics = &self.0.metrics.syncs;
         let mut known = lock(&self.0.progress.statuses);

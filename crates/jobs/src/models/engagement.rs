@@ -153,8 +153,8 @@ fn sum(parts: Vec<pb::EngagementCounts>) -> pb::EngagementCounts {
                 }
             }
         }
-        (sum.hour_cases, sum.channel_cases) =
-            (sum.hour_cases + part.hour_cases, sum.channel_cases + part.channel_cases);
+        sum.hour_cases += part.hour_cases;
+        sum.channel_cases += part.channel_cases;
         add(&mut sum.hour_hits, part.hour_hits);
         add(&mut sum.channel_errors, part.channel_errors);
     }

@@ -99,7 +99,7 @@ impl ModelFitter {
         &self,
         pb::CountSignalsRequest { id, digest, .. }: &pb::CountSignalsRequest,
     ) -> Result<pb::SignalCounts, RpcError> {
-        let world = Arc::new(self.customers.environment_snapshot());
+        let snapshot = Arc::new(self.customers.environment_snapshot());
         let library = self.store().newest();
         let led = self.customers.led();
         let found = library.current().scores.get(id.as_str()).and_then(|it| Some((&it.rule, it.prediction.as_ref()?)));
@@ -117,17 +117,17 @@ impl ModelFitter {
         let prediction = prediction.clone();
         let scan = move |records: &dyn Records| {
             let mut counts = PatternCounts::new();
-            let now = world.environment().at;
+            let now = snapshot.environment().at;
             let mut oldest = now;
             for customer in CustomerScan::new(records, None, ScanDetail::History) {
                 let mut customer = customer?;
-                let case = customer.training_example(&rule, &prediction, &world.environment());
+                let case = customer.training_example(&rule, &prediction, &snapshot.environment());
                 if let Some((signals, came_true)) = case {
                     oldest = customer.history().all().map(|event| event.occurred_at).fold(oldest, Ord::min);
                     let is_test = HashVersion::V2.bucket("score test", customer.id().as_str()) < TEST_SHARE;
                     let (customers, outcomes) = counts.entry((signals, is_test)).or_default();
-                    *customers = *customers + 1;
-                    *outcomes = *outcomes + u64::from(came_true);
+                    *customers += 1;
+                    *outcomes += u64::from(came_true);
                 }
                 if counts.len() >= most {
                     break;
@@ -144,8 +144,8 @@ fn sum(parts: Vec<pb::SignalCounts>) -> pb::SignalCounts {
     let history_days = parts.iter().map(|part| part.history_days).max();
     for part in parts.into_iter().flat_map(|part| part.patterns) {
         let (customers, outcomes) = counts.entry((part.signals, part.is_test)).or_default();
-        *customers = *customers + part.customers;
-        *outcomes = *outcomes + part.outcomes;
+        *customers += part.customers;
+        *outcomes += part.outcomes;
     }
     to_pb(counts, history_days.unwrap_or(0))
 }

@@ -27,7 +27,8 @@ const TRIAL_ARMS: [&str; 2] = ["waived", "enforced"];
 /// The counts of the experiments of a journey as it has been since `version`. [`judge`] completes them.
 pub fn experiments(
     library: &DefinitionsLibrary,
-    (version, journey): (DefinitionsVersion, &Journey),
+    version: DefinitionsVersion,
+    journey: &Journey,
     query: &StatsQuery,
     participants: &ParticipantCounts,
 ) -> Vec<pb::Experiment> {
@@ -47,7 +48,7 @@ pub fn experiments(
             };
             let split = experiment.splits.first().map(|(_, split)| *split);
             let evidence = participants.evidence.for_design(journey.design(split), *segment);
-            verdicts::prepare(&mut counted, library, (version, journey), split, &evidence);
+            verdicts::prepare(&mut counted, library, version, journey, split, &evidence);
             all.push(counted);
         }
     }
@@ -131,9 +132,9 @@ fn adapted_periods(
         let places = strata.iter().flat_map(|stratum| stratum.versions.iter().map(move |place| (stratum, place)));
         let in_force = places.filter(|(_, (since, _))| since <= version).max_by_key(|(_, (since, _))| *since);
         let Some((stratum, (_, Some(step)))) = in_force else { continue };
-        let of_split = counts.keys().filter(|figure| figure.variant.as_ref().is_some_and(|it| it.split == *step));
+        let of_split = counts.keys().filter(|counter| counter.variant.as_ref().is_some_and(|it| it.split == *step));
         let stratum = ExperimentStratum { versions: vec![(*version, Some(step.clone()))], ..stratum.clone() };
-        for weighting in of_split.filter_map(|figure| figure.weighting.as_ref()).collect::<BTreeSet<_>>() {
+        for weighting in of_split.filter_map(|counter| counter.weighting.as_ref()).collect::<BTreeSet<_>>() {
             periods.push(period(&stratum, segment, Some(weighting), participants));
         }
     }
@@ -146,9 +147,10 @@ pub fn trial(policy: &PolicyId, trial: &PolicyTrial, participants: &ParticipantC
     let stratum =
         ExperimentStratum { arms, has_value: trial.value.is_some(), versions: vec![(DefinitionsVersion(0), None)] };
     let design = trial.design_key();
-    let figures = participants.all.values().flat_map(CounterMap::keys);
+    let counters = participants.all.values().flat_map(CounterMap::keys);
     let is_current = |it: &&Arc<AssignmentWeighting>| matches!(&***it, AssignmentWeighting::Trial { design: known, .. } if *known == design);
-    let weightings: BTreeSet<_> = figures.filter_map(|figure| figure.weighting.as_ref()).filter(is_current).collect();
+    let weightings: BTreeSet<_> =
+        counters.filter_map(|counter| counter.weighting.as_ref()).filter(is_current).collect();
     let mut periods: Vec<_> = weightings.into_iter().map(|it| period(&stratum, None, Some(it), participants)).collect();
     for arms in periods.iter_mut().flat_map(|period| [&mut period.arms, &mut period.open]) {
         arms.iter_mut().zip(TRIAL_ARMS).for_each(|(arm, name)| name.clone_into(&mut arm.name));

@@ -47,16 +47,16 @@ pub(super) fn window_and_grace(journey: &Journey) -> (u16, u16) {
 impl ParticipantCounts {
     /// Reads the counts of one shard.
     pub fn read(
-        figures: &StatsReader<'_>,
+        reader: &StatsReader<'_>,
         scope: &StatsScope,
         selection: &DaySelection,
         calendar: &StatsCalendar,
     ) -> Result<Self, ReadRowError> {
         let mut found = Self::default();
-        for (subject, counts) in figures.totals(StatsDepth::Steps, SubjectFilter::Only(scope))? {
+        for (subject, counts) in reader.totals(StatsDepth::Steps, SubjectFilter::Only(scope))? {
             found.add_page(selection, subject.version, StatsPeriod::Total, &counts);
         }
-        for (page, counts) in figures.days(scope, &StatsCalendar::from_day(selection.first_day()), calendar)? {
+        for (page, counts) in reader.days(scope, &StatsCalendar::from_day(selection.first_day()), calendar)? {
             found.add_page(selection, page.subject.version, page.period, &counts);
         }
         Ok(found)
@@ -98,9 +98,9 @@ impl ParticipantCounts {
 
 /// Adds the part of `counts` that is about trials.
 fn add_counts(sum: &mut BTreeMap<DefinitionsVersion, CounterMap>, version: DefinitionsVersion, counts: &CounterMap) {
-    for (figure, amount) in counts {
-        if figure.measure.belongs_to_experiment() && !matches!(figure.measure, CounterKind::Participants(..)) {
-            sum.entry(version).or_default().entry(figure.clone()).or_default().add(amount);
+    for (counter, amount) in counts {
+        if counter.measure.belongs_to_experiment() && !matches!(counter.measure, CounterKind::Participants(..)) {
+            sum.entry(version).or_default().entry(counter.clone()).or_default().add(amount);
         }
     }
 }

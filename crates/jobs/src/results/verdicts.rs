@@ -24,7 +24,8 @@ use crate::string_or_empty;
 pub(super) fn prepare(
     experiment: &mut pb::Experiment,
     library: &DefinitionsLibrary,
-    (version, journey): (DefinitionsVersion, &Journey),
+    version: DefinitionsVersion,
+    journey: &Journey,
     split: Option<&SplitStep>,
     evidence: &ExperimentEvidence,
 ) {

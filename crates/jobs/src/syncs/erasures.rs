@@ -75,13 +75,13 @@ impl SyncRunner {
         }
         for (shard, request) in requests {
             let request = Request::new(peer::ErasureRequeue { shard: shard.0, ..request });
-            let asked = self.forwarder.serve_on_shard_leader(
+            let call = self.forwarder.serve_on_shard_leader(
                 shard,
                 request,
                 |request| self.requeue_here(request),
                 method!(PeerServiceClient::requeue_erasures),
             );
-            Box::pin(asked).await.map_err(|status| status.message().to_owned())?;
+            Box::pin(call).await.map_err(|status| status.message().to_owned())?;
         }
         Ok(())
     }

@@ -13,18 +13,18 @@ use crate::testing;
 async fn service(response: &'static str) -> (String, JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let host = listener.local_addr().unwrap().to_string();
-    let asked = tokio::spawn(async move {
+    let received = tokio::spawn(async move {
         let (mut connection, _) = listener.accept().await.unwrap();
-        let mut asked = Vec::new();
-        while !asked.ends_with(b"}") {
+        let mut received = Vec::new();
+        while !received.ends_with(b"}") {
             let mut bytes = [0; 4096];
             let count = connection.read(&mut bytes).await.unwrap();
-            asked.extend_from_slice(&bytes[..count]);
+            received.extend_from_slice(&bytes[..count]);
         }
         connection.write_all(response.as_bytes()).await.unwrap();
-        String::from_utf8(asked).unwrap()
+        String::from_utf8(received).unwrap()
     });
-    (host, asked)
+    (host, received)
 }
 
 /// Creates a provider that may call `host`, and resolves every name to loopback.
@@ -45,14 +45,16 @@ async fn responses_are_returned_uninterpreted() {
         ("HTTP/1.1 403 Forbidden\r\ncontent-length: 2\r\n\r\nno", 403, r#""no""#),
         ("HTTP/1.1 404 Not Found\r\ncontent-length: 6\r\n\r\nnobody", 404, r#""nobody""#),
     ] {
-        let (host, asked) = service(response).await;
+        let (host, received) = service(response).await;
         let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/score"))).await;
-        let ProviderOutcome::Responded { status: said, body: told } = outcome else { panic!("{outcome:?}") };
-        assert_eq!((said, told.to_string().as_str()), (status, body));
-        let asked = asked.await.unwrap();
+        let ProviderOutcome::Responded { status: actual_status, body: actual_body } = outcome else {
+            panic!("{outcome:?}")
+        };
+        assert_eq!((actual_status, actual_body.to_string().as_str()), (status, body));
+        let received = received.await.unwrap();
         let key = format!("idempotency-key: {}", testing::request("").send_id);
         for part in ["POST /score HTTP/1.1", &key, "authorization: Bearer t0ken", r#"{"id":"customer-1"}"#] {
-            assert!(asked.contains(part), "{part} is missing: {asked}");
+            assert!(received.contains(part), "{part} is missing: {received}");
         }
     }
 }

@@ -128,7 +128,7 @@ impl ProviderCourier {
         {
             match entered {
                 Err(GateWait::Throttled(until)) => {
-                    share.record_throttled(route.category == Category::Transactional, now, until)
+                    share.record_throttled(route.category == Category::Transactional, now, until);
                 }
                 Ok(_) => share.record_admitted(now),
                 Err(_) => {}

@@ -110,14 +110,14 @@ mod tests {
             SecretRedactor::new(&[String::new(), "hunter2".to_owned(), "\0shop\0hunter2".to_owned()].map(Secret::new));
         let cut = format!("{:x<189}AHNob3AAaHV", "501 aHVudGVyMg== ");
         let kept = format!("501 (hidden) {}(hidden)", "x".repeat(172));
-        for (said, kept) in [
+        for (original, kept) in [
             ("550 5.1.1 no such user", "550 5.1.1 no such user"),
             ("535 not hunter2\r\n\u{1b}[31mat all", "535 not (hidden) [31mat all"),
             ("501 cannot decode AHNob3AAaHVudGVyMg==", "501 cannot decode (hidden)"),
             ("250 queued as hunt", "250 queued as hunt"),
             (cut.as_str(), kept.as_str()),
         ] {
-            let reason = said.to_owned();
+            let reason = original.to_owned();
             let cleaned = secrets.redact_outcome(ProviderOutcome::FailedPermanently { reason });
             assert_eq!(cleaned, ProviderOutcome::FailedPermanently { reason: kept.to_owned() });
         }

@@ -305,7 +305,7 @@ async fn a_successor_respects_the_rate_the_breaker_and_transactional_sends() {
             *clock.skipped.lock().unwrap() += Duration::from_millis(1);
             let Some(next) = slot.successor(&route) else { break };
             slot = next;
-            count = count + 1;
+            count += 1;
         }
         assert_eq!(count, successors, "{failures} failures, {per_second} per second, awaited: {is_awaited}");
     }

@@ -124,7 +124,7 @@ impl ProviderGate {
     pub fn record(&mut self, pass: BreakerPass, outcome: &ProviderOutcome, now: MachineTime) {
         match outcome {
             ProviderOutcome::Throttled { after, .. } => {
-                self.admissions.empty_until(MachineTime(now.0.saturating_add(*after)))
+                self.admissions.empty_until(MachineTime(now.0.saturating_add(*after)));
             }
             ProviderOutcome::Accepted { .. } | ProviderOutcome::Responded { .. } => self.refusing = None,
             _ => {}

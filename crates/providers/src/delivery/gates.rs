@@ -48,7 +48,7 @@ impl ProviderGates {
             match gate.enter(now, was_refused) {
                 Ok(pass) => return Ok(GatePermit { provider, pass }),
                 Err(GateBlocker::CircuitOpen(until)) => {
-                    earliest = Some(earliest.map_or(until, |known| known.min(until)))
+                    earliest = Some(earliest.map_or(until, |known| known.min(until)));
                 }
                 Err(GateBlocker::Busy) => return Err(GateWait::Busy),
                 Err(GateBlocker::Throttled(until)) => return Err(GateWait::Throttled(until)),

@@ -5,8 +5,8 @@ use crate::testing;
 
 #[tokio::test]
 async fn every_accepted_attempt_is_one_line_and_a_retry_is_another_line_of_the_same_send() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("out.jsonl");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("out.jsonl");
     let sink = FileSink::open("file", &path).unwrap();
     let attempts = (0..200).map(|i| sink.deliver(testing::push_message(i / 2, u32::try_from(1 + i % 2).unwrap())));
     for outcome in futures::future::join_all(attempts).await {
@@ -22,8 +22,8 @@ async fn every_accepted_attempt_is_one_line_and_a_retry_is_another_line_of_the_s
 
 #[tokio::test]
 async fn a_torn_line_costs_no_other_line() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("out.jsonl");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("out.jsonl");
     let whole = line::write(&testing::push_message(1, 1));
     for torn_at in [1, whole.len() / 2, whole.len() - 2, whole.len() - 1] {
         std::fs::write(&path, [&whole, &whole[..torn_at]].concat()).unwrap();
@@ -40,14 +40,14 @@ async fn a_torn_line_costs_no_other_line() {
 async fn a_full_disk_is_never_an_acceptance() {
     let sink = FileSink::open("file", Path::new("/dev/full")).unwrap();
     let ProviderOutcome::Unknown { reason } = sink.deliver(testing::push_message(1, 1)).await else {
-        panic!("a device cannot be cut back, so the outcome is unknown");
+        panic!("a device cannot be truncated, so the outcome is unknown");
     };
     assert!(reason.starts_with("cannot write: "), "{reason}");
 }
 
 #[test]
 fn opening_a_directory_fails_with_its_path() {
-    let folder = tempfile::tempdir().unwrap();
-    let error = FileSink::open("file", folder.path()).unwrap_err().to_string();
-    assert_eq!(error, format!("cannot append to `{}`", folder.path().display()));
+    let directory = tempfile::tempdir().unwrap();
+    let error = FileSink::open("file", directory.path()).unwrap_err().to_string();
+    assert_eq!(error, format!("cannot append to `{}`", directory.path().display()));
 }

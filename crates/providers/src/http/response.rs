@@ -33,13 +33,13 @@ impl RawResponse {
         let texts =
             headers.iter().filter_map(|(name, text)| Some((name.to_string(), Value::from(text.to_str().ok()?))));
         let answer = HttpResponse { status, headers: Value::Map(texts.collect()), body: parse_body(body.as_bytes()) };
-        let Some(ResponseVerdict { class: meaning, detail: said, after }) = account.verdict(&answer, message) else {
+        let Some(ResponseVerdict { class: meaning, detail, after }) = account.verdict(&answer, message) else {
             return Err(format!("the recipe does not recognise the response: {}", reason(status, body.as_bytes())));
         };
-        let reason = || reason(status, said.as_ref().unwrap_or(&body).as_bytes());
+        let reason = || reason(status, detail.as_ref().unwrap_or(&body).as_bytes());
         let after = retry_after(&headers, attempted_at).or(after).map(|after| after.min(RETRY_AFTER_MAX));
         Ok(match meaning {
-            ResponseClass::Accepted => ProviderOutcome::Accepted { provider_message_id: said },
+            ResponseClass::Accepted => ProviderOutcome::Accepted { provider_message_id: detail },
             ResponseClass::Refused => ProviderOutcome::FailedPermanently { reason: reason() },
             ResponseClass::InvalidAddress => ProviderOutcome::InvalidAddress { reason: reason() },
             ResponseClass::OptedOut => ProviderOutcome::OptedOut { reason: reason() },

@@ -100,7 +100,7 @@ async fn unsent_request_never_has_an_unknown_outcome() {
     assert_eq!(provider.deliver(testing::email(1, 1)).await.name(), "retry");
     assert_eq!(provider.deliver(testing::push_message(1, 1)).await.name(), "failed");
     let mut two = testing::email(1, 1);
-    let RenderedMessage::Email(EmailMessage { to, .. }) = &mut two.message else { panic!("it is a mail") };
+    let RenderedMessage::Email(EmailMessage { to, .. }) = &mut two.message else { panic!("expected an email") };
     *to = "ada@example.org, eve@example.org".to_owned();
     assert_eq!(
         provider.deliver(two).await.reason(),
@@ -110,7 +110,7 @@ async fn unsent_request_never_has_an_unknown_outcome() {
 
 #[test]
 fn invalid_credentials_are_rejected_without_being_quoted() {
-    for (auth, told) in [
+    for (auth, expected) in [
         ("{bearer: a}", "a contains characters that are not allowed"),
         ("{google: {key: a, scope: s}}", "a is not a service account key"),
         ("{apns: {key: a, key_id: a, team_id: a}}", "a is not an APNs private key"),
@@ -120,7 +120,7 @@ fn invalid_credentials_are_rejected_without_being_quoted() {
         let error = provider("sms", &format!("{{post: 'https://a.example', auth: {auth}}}"), &[("a", "hunter\n2")])
             .err()
             .unwrap();
-        assert!(error.to_string().starts_with(told) && !error.reason.contains("hunter"), "{error}");
+        assert!(error.to_string().starts_with(expected) && !error.reason.contains("hunter"), "{error}");
     }
 }
 
@@ -156,7 +156,7 @@ fn built_in(name: &str, keys: &[&str]) -> ProviderAccount {
 
 fn short_message(change: impl FnOnce(&mut ShortMessage)) -> DeliveryAttempt {
     let mut delivery = testing::push_message(1, 1);
-    let RenderedMessage::Note(note) = &mut delivery.message else { panic!("it is a note") };
+    let RenderedMessage::Note(note) = &mut delivery.message else { panic!("expected a short message") };
     change(note);
     delivery
 }
@@ -176,7 +176,7 @@ fn a_national_number_is_not_sent_where_it_would_be_read_as_international() {
         match to("(202) 555-0123") {
             Ok(message) => assert_eq!(message.get("to").unwrap().as_str(), national),
             Err(ProviderOutcome::FailedPermanently { reason }) => {
-                assert!(national.is_none() && reason.contains("default_country"))
+                assert!(national.is_none() && reason.contains("default_country"));
             }
             Err(other) => panic!("{other:?}"),
         }
@@ -201,7 +201,7 @@ fn email_variables_include_uuid_text_as_html_and_sender_origin() {
     let account = built_in("resend", &["api_key", "from"]);
     let of = |send, from: Option<&str>, name: &str| {
         let mut delivery = testing::email(send, 1);
-        let RenderedMessage::Email(email) = &mut delivery.message else { panic!("it is a mail") };
+        let RenderedMessage::Email(email) = &mut delivery.message else { panic!("expected an email") };
         email.from = from.map(str::to_owned);
         email.text = Some("<a> & b\r\nc".to_owned());
         variables::for_delivery(&delivery, &account, None).unwrap().get(name).unwrap().clone()

@@ -39,8 +39,8 @@ mod tests {
     fn panic_message_omits_quoted_values() {
         let name = "Zoë Lovelace".to_owned();
         let payload = std::panic::catch_unwind(|| name[..3].to_owned()).unwrap_err();
-        let told = redacted_message(payload.as_ref());
-        assert!(told.contains("char boundary") && !told.contains('ë'), "{told}");
+        let redacted = redacted_message(payload.as_ref());
+        assert!(redacted.contains("char boundary") && !redacted.contains('ë'), "{redacted}");
         assert_eq!(redacted_message(&"`fixed` words"), "`fixed` words");
     }
 }

@@ -137,11 +137,11 @@ mod tests {
         let at = |seconds| began + Duration::from_secs(seconds);
         let taken: Vec<bool> = [0, 1, 30, 59].map(|second| tracker.should_log(7, "the disk fails", at(second))).into();
         assert_eq!(taken, [true, false, false, false]);
-        assert!(tracker.should_log(8, "another one", at(59)), "it is told however often others come");
+        assert!(tracker.should_log(8, "another one", at(59)), "repeats of one error do not suppress another");
         assert_eq!(tracker.take_expired(at(59)), []);
         assert_eq!(tracker.take_expired(at(60)), [("the disk fails".to_owned(), 3)]);
         assert!(tracker.should_log(7, "the disk fails", at(61)));
-        assert_eq!(tracker.take_expired(at(200)), [], "neither came again");
+        assert_eq!(tracker.take_expired(at(200)), [], "neither error was repeated");
         assert!(tracker.logged.is_empty());
     }
 

@@ -84,7 +84,7 @@ fn repeated_error_is_logged_once_for_all_subjects() {
     let errors: Vec<&str> = text.lines().filter(|line| line.contains("ERROR")).collect();
     assert_eq!(errors.len(), 2, "{text}");
     assert!(errors[0].contains("no file 17") && errors[1].contains("no room"), "{text}");
-    assert_eq!(text.lines().count(), 2 + 12, "what is no error is told each time: {text}");
+    assert_eq!(text.lines().count(), 2 + 12, "only errors are deduplicated: {text}");
 }
 
 #[test]

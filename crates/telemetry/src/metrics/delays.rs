@@ -20,7 +20,7 @@ pub struct DelayMetrics {
 impl DelayMetrics {
     /// Sets how many seconds the oldest transactional message and the oldest of all have waited for a provider, and its
     /// run of refusals.
-    pub fn set_provider(&self, provider: &str, (transactional, all): (f64, f64), refusals: u32) {
+    pub fn set_provider(&self, provider: &str, transactional: f64, all: f64, refusals: u32) {
         let label = ProviderLabel { provider: provider.to_owned() };
         self.oldest_transactional.get_or_create(&label).set(transactional);
         self.oldest.get_or_create(&label).set(all);

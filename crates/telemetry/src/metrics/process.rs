@@ -55,7 +55,7 @@ impl Collector for ProcessCollector {
 }
 
 impl ProcessStats {
-    #[expect(clippy::cast_precision_loss, reason = "ticks since the start of a machine are exact in a float for ages")]
+    #[expect(clippy::cast_precision_loss, reason = "tick counts since boot are far below 2^53")]
     fn read() -> ProcResult<Self> {
         let process = Process::myself()?;
         let Stat { utime, stime, starttime, rss, vsize, num_threads, .. } = process.stat()?;

@@ -49,7 +49,7 @@ fn populated_metrics() -> Metrics {
     metrics.recipes.set_paused("twilio", true);
     metrics.recipes.count("twilio", "report", 4);
     metrics.recipes.set_channel_paused("email", true);
-    metrics.delays.set_provider("relay", (1.5, 2.5), 10);
+    metrics.delays.set_provider("relay", 1.5, 2.5, 10);
     metrics.delays.set_list_age(0.25);
     metrics.set_node_state_source(|| Some(state()));
     metrics
@@ -517,7 +517,7 @@ fn process_metrics_have_their_standard_names() {
     assert!(PROCESS.iter().all(|name| value(name) > 0.0 || *name == "process_cpu_seconds_total"), "{text}");
     assert!(value("process_open_fds") < value("process_max_fds"));
     assert!(value("process_resident_memory_bytes") < value("process_memory_limit_bytes"));
-    assert!(value("process_start_time_seconds") > 1_700_000_000.0, "it has begun after this was written");
+    assert!(value("process_start_time_seconds") > 1_700_000_000.0, "the start time is a recent Unix time");
 }
 
 #[test]

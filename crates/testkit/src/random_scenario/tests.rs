@@ -107,7 +107,7 @@ fn pinned_enrolments_are_unaffected_by_a_publish() {
         assert_eq!(same, other, "seed {seed}\n{text}");
         noticed += usize::from(decided(&with_replaced_steps(documents, "follow")) != same);
     }
-    assert!(noticed > 0 || std::env::var("BATON_SEEDS").is_ok(), "nobody was enrolled");
+    assert!(noticed > 0 || std::env::var("BATON_SEEDS").is_ok(), "no customer was enrolled");
 }
 
 /// Returns the journeys with their entry replaced by an event that never occurs. Leaves out the journey that other

@@ -88,7 +88,7 @@ impl SimCluster {
             clients,
             libraries: libraries(),
             settings,
-            start: START.parse().expect("it is an instant"),
+            start: START.parse().expect("the timestamp is valid"),
             calls: 0,
             steps: 0,
         }

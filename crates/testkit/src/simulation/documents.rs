@@ -53,7 +53,7 @@ pub(super) fn libraries() -> Vec<Arc<DefinitionsLibrary>> {
 /// Publishes documents twice, and returns the library after each time.
 pub(super) fn publish(documents: &str) -> Vec<Arc<DefinitionsLibrary>> {
     let parsed = baton_journey::parse(&SourceText::new("simulation.yaml", documents)).expect("the documents parse");
-    let retention = "400d".parse().expect("it is a duration");
+    let retention = "400d".parse().expect("the duration is valid");
     let mut library = DefinitionsLibrary::new();
     let mut publish = |number| {
         let version = DefinitionsVersion(number);
@@ -70,7 +70,7 @@ pub(super) fn sign_up(message: &MessageId) -> Event {
         message_id: message.clone(),
         former_message_id: None,
         kind: EventKind::Track,
-        name: EventName::new("Signed Up").expect("it is a name"),
+        name: EventName::new("Signed Up").expect("the name is valid"),
         client_timestamp: None,
         timestamp: None,
         sent_at: None,
@@ -82,9 +82,9 @@ pub(super) fn sign_up(message: &MessageId) -> Event {
 }
 
 pub(super) fn customer(number: usize) -> CustomerId {
-    CustomerId::new(&format!("customer-{number}")).expect("it is an id")
+    CustomerId::new(&format!("customer-{number}")).expect("the id is valid")
 }
 
 pub(super) fn message(client: usize, number: usize) -> MessageId {
-    MessageId::new(&format!("m{client}-{number}")).expect("it is an id")
+    MessageId::new(&format!("m{client}-{number}")).expect("the id is valid")
 }

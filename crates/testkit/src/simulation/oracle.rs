@@ -91,7 +91,7 @@ impl ShardOracle {
         match &observation.output {
             NodeOutput::Denied { epoch, seq } => drop(self.denied.insert((*epoch, *seq))),
             NodeOutput::EpochOpened { epoch } => {
-                drop(self.epoch_leaders.entry(*epoch).or_insert((observation.node, observation.boot)))
+                self.epoch_leaders.entry(*epoch).or_insert((observation.node, observation.boot));
             }
             NodeOutput::Attempted(attempt) => self.attempts.push(attempt.clone()),
             NodeOutput::Violation(violation) => return Err(violation.clone()),

@@ -165,7 +165,7 @@ impl SimRaft {
         now: u64,
         rng: &mut SimRng,
     ) -> OutgoingMessages {
-        let granted_lease = self.last_leader_contact.is_some_and(|heard| now < heard + LEASE_MS);
+        let granted_lease = self.last_leader_contact.is_some_and(|contact| now < contact + LEASE_MS);
         let own_lease = self.read_index(now, true).is_some();
         if granted_lease || own_lease || now < self.votes_from {
             return Vec::new();

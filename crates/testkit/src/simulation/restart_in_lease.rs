@@ -57,5 +57,5 @@ fn run_until(cluster: &mut SimCluster, until: impl Fn(&SimCluster) -> bool) -> R
         }
         cluster.calm_step()?;
     }
-    Err(format!("it does not come to that: {}", cluster.describe()))
+    Err(format!("the expected state was not reached: {}", cluster.describe()))
 }

@@ -14,7 +14,7 @@ fn invariants_hold_after_every_step_and_all_work_finishes() {
     let seeds = seeds_or(SEEDS);
     for seed in seeds.clone() {
         let run = simulate(seed, None).unwrap_or_else(|found| {
-            panic!("{found}\nlive through it again: BATON_SEEDS={seed}..{} cargo xtask test simulation", seed + 1)
+            panic!("{found}\nrepeat it: BATON_SEEDS={seed}..{} cargo xtask test simulation", seed + 1)
         });
         total.steps += run.steps;
         total.epochs += run.epochs;

@@ -190,7 +190,8 @@ fn clock_obstacle(verdict: ClockVerdict) -> Option<ReadinessBlocker> {
                 .to_owned()
         }
         ClockVerdict::Differs(by) => {
-            let (by, side) = (by.unsigned_abs().as_millis(), if by.is_positive() { "ahead of" } else { "behind" });
+            let side = if by.is_positive() { "ahead of" } else { "behind" };
+            let by = by.unsigned_abs().as_millis();
             format!(
                 "the clock is {by} ms {side} the median of the cluster's clocks, and the limit is 500 ms: check NTP \
                  on this node; it will not lead any shards until the clock is corrected"

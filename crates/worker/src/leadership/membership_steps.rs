@@ -68,8 +68,8 @@ impl ShardLeadership {
             MembershipStep::Remove(replica) => group.remove_learner(replica).await,
             MembershipStep::TransferLeadership => {
                 let transferred = self.transfer(served).await;
-                let nobody = || unavailable("no follower can take over leadership now".to_owned());
-                return transferred.then_some(()).ok_or_else(nobody);
+                let no_successor = || unavailable("no follower can take over leadership now".to_owned());
+                return transferred.then_some(()).ok_or_else(no_successor);
             }
         };
         changed.map_err(|error| unavailable(error.to_string()))

@@ -66,8 +66,8 @@ impl JourneyService {
             return Ok(());
         }
         demands.sort_by_key(|((demand, held), _)| (demand.from, held.clone(), demand.periods, demand.cost));
-        let world = self.snapshot_for(&request.files).await?;
-        let journey = world.library.current().journeys.get(request.journey.as_str());
+        let snapshot = self.snapshot_for(&request.files).await?;
+        let journey = snapshot.library.current().journeys.get(request.journey.as_str());
         let Some((id, budget)) = journey.and_then(|journey| Some((&journey.id, journey.budget?))) else {
             return Ok(());
         };
@@ -80,8 +80,8 @@ impl JourneyService {
                 .await?;
             customers = customers.max(stats.customers);
         }
-        let zone = &world.settings.fallback_zone;
-        let current = budget.account(id, world.at, zone);
+        let zone = &snapshot.settings.fallback_zone;
+        let current = budget.account(id, snapshot.at, zone);
         let account = current.clone();
         let spent =
             self.system.read(move |records| drawn_amount(records, &account)).await.map_err(QueryError::internal)?;

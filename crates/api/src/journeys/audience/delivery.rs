@@ -74,7 +74,7 @@ impl JourneyService {
             page: AudiencePage::default(),
         };
         let clock = Arc::clone(&self.clock);
-        let walk = move |records: &dyn Records| {
+        let scan_shard = move |records: &dyn Records| {
             let is_late = page_budget(clock);
             let is_full = Cell::new(false);
             let mut scan = CustomerScan::new(records, after.as_ref(), ScanDetail::History)
@@ -91,7 +91,7 @@ impl JourneyService {
             sender.page.after = scan.into_cursor();
             Ok((sender, pending))
         };
-        let (mut sender, mut pending) = self.customers.served(shard)?.scan(walk).await?;
+        let (mut sender, mut pending) = self.customers.served(shard)?.scan(scan_shard).await?;
         while !pending.is_empty() {
             let library = &sender.snapshot.library;
             let addresses = pending

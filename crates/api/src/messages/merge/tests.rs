@@ -59,7 +59,7 @@ fn a_merged_page_ends_where_a_node_stopped_early() {
     };
     let whole = pb::ListMessagesResponse { messages: vec![message(1, "b", 1)], next_page_token: String::new() };
     let merged = pages("all", 10, vec![whole, early.clone()]).unwrap();
-    assert_eq!(merged, early, "between what one node told and what the other did, sends may be missing");
+    assert_eq!(merged, early, "sends may be missing between the pages of the two nodes");
 }
 
 #[test]
@@ -84,9 +84,9 @@ fn a_malformed_page_is_an_error() {
 
 #[test]
 fn a_send_reported_by_two_leaders_is_listed_once() {
-    let told = || pb::ListMessagesResponse {
+    let response = || pb::ListMessagesResponse {
         messages: vec![message(0, "a", 1), message(0, "b", 2)],
         next_page_token: String::new(),
     };
-    assert_eq!(pages("all", 10, vec![told(), told()]).unwrap(), told());
+    assert_eq!(pages("all", 10, vec![response(), response()]).unwrap(), response());
 }

@@ -127,7 +127,7 @@ impl InMemoryCluster {
             }));
         }
         let mut experiments =
-            experiments::experiments(&self.library, (version, &journey), &StatsQuery::default(), &participants);
+            experiments::experiments(&self.library, version, &journey, &StatsQuery::default(), &participants);
         experiments::judge(&mut experiments[0]);
         verdicts::check_tracking(&mut experiments[0], &days, &(Timestamp::MIN..Timestamp::MAX), self.now);
         let ever = pb::Figures { entered: days.iter().map(|day| day.entered).sum(), ..Default::default() };

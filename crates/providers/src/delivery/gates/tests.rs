@@ -80,7 +80,7 @@ fn failure_streak_has_the_first_failure_and_the_last_response() {
     let mut gates = gates(8, 1000.0, 100);
     let early = gates.enter(BOTH, at(0), true).unwrap();
     let answer = |reason: &str| ProviderOutcome::RetryLater { reason: reason.to_owned(), after: None };
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     for (now, outcome) in
         [(1, answer("refused")), (2, answer("timed out")), (10_002, answer("535")), (20_002, accepted())]
     {
@@ -90,10 +90,10 @@ fn failure_streak_has_the_first_failure_and_the_last_response() {
             settle(&mut gates, early, &accepted(), at(3));
         }
         let failing = gates.all()[0].failing().cloned();
-        told.push(failing.map(|failing| (failing.since, failing.last, failing.last_response)));
+        reported.push(failing.map(|failing| (failing.since, failing.last, failing.last_response)));
     }
     let failing = |last: u64, answer: &str| Some((at(1), at(last), answer.to_owned()));
-    assert_eq!(told, [None, failing(2, "timed out"), failing(10_002, "535"), None]);
+    assert_eq!(reported, [None, failing(2, "timed out"), failing(10_002, "535"), None]);
 }
 
 #[test]

@@ -18,7 +18,7 @@ fn check(status: u16, retry_after: Option<&str>, body: &str, expected: &str) {
         }
         ProviderOutcome::Unknown { reason } => format!("unknown {reason}"),
         ProviderOutcome::Responded { status, .. } => format!("answered {status}"),
-        other => panic!("no webhook answers so: {other:?}"),
+        other => panic!("unexpected webhook outcome: {other:?}"),
     };
     assert_eq!(got, expected);
 }

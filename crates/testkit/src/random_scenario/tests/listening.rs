@@ -23,7 +23,7 @@ fn evaluating_all_rules_gives_the_same_decisions() {
             let exhaustive = decisions_evaluating_all_rules(&scenario);
             let [usual, exhaustive] = [usual, exhaustive]
                 .map(|decided| decided.unwrap_or_else(|failure| panic!("seed {seed}: {failure}\n{text}")));
-            assert_same(seed, "asks_every_rule", &text, &usual, &exhaustive);
+            assert_same(seed, "evaluating_all_rules", &text, &usual, &exhaustive);
         }
     }
 }
@@ -46,7 +46,7 @@ fn late_timers_give_the_same_decisions() {
         };
         assert_same(
             seed,
-            "decides_late",
+            "late_timers",
             &text,
             &untimed_decisions(&text),
             &untimed_decisions(&format!("{documents}====\n{late}")),

@@ -148,7 +148,7 @@ impl MergeNode {
                 }
                 self.cluster().oracle.acknowledged.insert(event.message_id, (named.clone(), event.name));
             }
-            other => panic!("an event was answered {other:?}"),
+            other => panic!("unexpected response to an event: {other:?}"),
         }
         Ok(None)
     }

@@ -184,7 +184,7 @@ impl SplitRun<'_> {
             }
             Some(SplitDisruption::Deposed) => self.deposed = Some((self.groups[PARENT].clone(), group, entry)),
             None | Some(SplitDisruption::CrashAfter | SplitDisruption::Cancel) => {
-                drop(self.groups[group].apply(&entry))
+                self.groups[group].apply(&entry);
             }
         }
         match disruption {

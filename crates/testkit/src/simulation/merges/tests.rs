@@ -55,10 +55,10 @@ fn merges_and_erasures_survive_the_loss_of_a_leader_at_every_step() {
     ];
     let mut covered = BTreeSet::new();
     let mut cases = BTreeSet::new();
-    for acts in scripts {
-        let run = |trouble| {
-            let plan = RunPlan { seed: 0, actions: acts.clone(), disruption: trouble, fault: None };
-            simulate(&plan).unwrap_or_else(|found| panic!("{acts:?} with {trouble:?}: {found}"))
+    for actions in scripts {
+        let run = |disruption| {
+            let plan = RunPlan { seed: 0, actions: actions.clone(), disruption, fault: None };
+            simulate(&plan).unwrap_or_else(|found| panic!("{actions:?} with {disruption:?}: {found}"))
         };
         let undisturbed = run(MergeDisruption::None);
         cases.extend(undisturbed.cases);
@@ -99,9 +99,8 @@ fn shards_that_are_restored_from_different_moments_agree_about_merges_and_erasur
         vec![(0, SignUp(ada)), (0, SignUp(ben)), (300, Merge(ben, ada)), (800, Erase(ben))],
     ];
     let mut found = Vec::new();
-    for (script, acts) in scripts.into_iter().enumerate() {
-        let log =
-            simulate(&RunPlan { seed: 0, actions: acts, disruption: MergeDisruption::None, fault: None }).unwrap().log;
+    for (script, actions) in scripts.into_iter().enumerate() {
+        let log = simulate(&RunPlan { seed: 0, actions, disruption: MergeDisruption::None, fault: None }).unwrap().log;
         let steps: Vec<_> =
             (0..=log.len()).filter(|end| log.get(*end).is_none_or(|(_, batch)| batch.step.is_some())).collect();
         let mut cuts = steps.iter().flat_map(|first| steps.iter().map(|second| [*first, *second]));
@@ -130,9 +129,9 @@ fn a_split_survives_the_loss_of_a_node_at_every_step() {
                 .filter_map(|row| RowKind::from_key(&row.key)),
         );
         for step in 0..split(&log, None).unwrap() {
-            for mishap in SplitDisruption::ALL {
-                split(&log, Some((step, mishap)))
-                    .unwrap_or_else(|found| panic!("seed {seed}, {mishap:?} at step {step}: {found}"));
+            for disruption in SplitDisruption::ALL {
+                split(&log, Some((step, disruption)))
+                    .unwrap_or_else(|found| panic!("seed {seed}, {disruption:?} at step {step}: {found}"));
             }
         }
     }
@@ -170,7 +169,7 @@ fn each_check_finds_a_broken_rule() {
 /// Returns a plan with random faults and bursts of conflicting calls.
 fn storm(seed: u64, fault: Option<(MergeBug, &'static str)>) -> RunPlan {
     let mut rng = SimRng::new(!seed);
-    let mut acts = Vec::new();
+    let mut actions = Vec::new();
     for burst in 0..5 {
         let first = rng.below(USERS.len());
         let visitor = rng.choose(&VISITORS);
@@ -187,7 +186,7 @@ fn storm(seed: u64, fault: Option<(MergeBug, &'static str)>) -> RunPlan {
         if rng.once_in(4) {
             calls.push(Erase(rng.choose(&[a, b, visitor])));
         }
-        acts.extend(calls.into_iter().map(|act| (burst * 1_000 + i64::try_from(rng.below(60)).unwrap(), act)));
+        actions.extend(calls.into_iter().map(|act| (burst * 1_000 + i64::try_from(rng.below(60)).unwrap(), act)));
     }
-    RunPlan { seed, actions: acts, disruption: MergeDisruption::Storm, fault }
+    RunPlan { seed, actions, disruption: MergeDisruption::Storm, fault }
 }

@@ -46,7 +46,7 @@ impl SimServer {
         match self.alarms.remove(index).1 {
             Alarm::Reactivate(round) if self.leadership.is_still_activating(round) => self.activate(context),
             Alarm::Open(round, epoch) if self.leadership.is_still_activating(round) => {
-                self.open_with_documents(round, epoch, context)
+                self.open_with_documents(round, epoch, context);
             }
             Alarm::Reactivate(_) | Alarm::Open(..) => {}
         }

@@ -187,7 +187,7 @@ impl SimServer {
         match (&command.purpose, answer) {
             (CommandPurpose::Event { .. }, answer) => return self.reply(number, event_status(&answer), context),
             (CommandPurpose::Permit(send), CommandResponse::Permit(PermitResponse::Given(permitted))) => {
-                debug_assert_eq!(*send, permitted.send, "a permit is for the send that was asked about");
+                debug_assert_eq!(*send, permitted.send, "a permit is for the requested send");
                 super::deliver::begin(&permitted, command.customer.clone(), command.epoch, context);
             }
             (CommandPurpose::Settle(send), _) => {

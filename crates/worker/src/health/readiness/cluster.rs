@@ -172,8 +172,8 @@ mod tests {
         let check = |system, shards: &[LeaderStatus], silent: &[u64], expected: &[(&str, &str)]| {
             let silent = silent.iter().copied().map(NodeId).collect();
             let obstacles = to_obstacles(system, shards, &silent);
-            let told: Vec<_> = obstacles.iter().map(|found| (found.reason, found.detail.as_str())).collect();
-            assert_eq!(told, expected);
+            let reported: Vec<_> = obstacles.iter().map(|found| (found.reason, found.detail.as_str())).collect();
+            assert_eq!(reported, expected);
         };
         check(Led, &[Led, Led], &[3], &[]);
         check(

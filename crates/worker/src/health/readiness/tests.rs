@@ -31,7 +31,7 @@ async fn a_low_disk_reports_how_much_to_free() {
     );
     let directory = tempfile::tempdir().unwrap();
     let obstacles = node(directory.path(), 1 << 60).blockers();
-    let told = &obstacles.iter().find(|found| found.reason == "disk_full").unwrap().detail;
-    let missing = told.split_once(": free up ").and_then(|(_, more)| more.split_once(" MiB more")).unwrap().0;
-    assert!(missing.parse::<u64>().unwrap() > 1 << 30, "{told}");
+    let detail = &obstacles.iter().find(|found| found.reason == "disk_full").unwrap().detail;
+    let missing = detail.split_once(": free up ").and_then(|(_, more)| more.split_once(" MiB more")).unwrap().0;
+    assert!(missing.parse::<u64>().unwrap() > 1 << 30, "{detail}");
 }
