@@ -149,7 +149,7 @@ impl<'a> LocalSplit<'a> {
                 self.customers
                     .shards
                     .groups
-                    .read_changes(parent.id(), (known.index, known.gate), through, LOG_BYTES)
+                    .read_changes(parent.id(), known.index, known.gate, through, LOG_BYTES)
                     .await?
             }
             None => None,

@@ -38,7 +38,8 @@ impl RaftGroups {
     pub async fn read_changes(
         &self,
         group: GroupId,
-        (after, gate): (u64, EpochGate),
+        after: u64,
+        gate: EpochGate,
         through: u64,
         bytes_max: usize,
     ) -> io::Result<Option<AppliedChanges>> {

@@ -37,8 +37,14 @@ struct State {
     progress: BTreeMap<ReplicaId, (SnapshotSendProgress, Instant)>,
 }
 
-/// The progress of a transfer: (bytes received, estimated total bytes).
-pub type SnapshotSendProgress = (u64, u64);
+/// The progress of a transfer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SnapshotSendProgress {
+    /// The bytes that the member has received.
+    pub received: u64,
+    /// The estimated size of the snapshot, in bytes.
+    pub total: u64,
+}
 
 /// An immutable view of a replica's rows.
 struct SnapshotView {
@@ -70,7 +76,7 @@ impl OutgoingSnapshots {
     pub(crate) fn progress(&self) -> BTreeMap<ReplicaId, SnapshotSendProgress> {
         let mut state = self.state();
         state.progress.retain(|_, (_, acked_at)| acked_at.elapsed() < RETENTION);
-        state.progress.iter().map(|(member, (received, _))| (*member, *received)).collect()
+        state.progress.iter().map(|(member, (progress, _))| (*member, *progress)).collect()
     }
 
     /// Returns the last index of the oldest pinned snapshot, if any. The log must not be purged beyond it.
@@ -113,10 +119,12 @@ impl SnapshotPin {
         let now = Instant::now();
         let is_same_snapshot =
             state.resumable.as_ref().is_some_and(|(resumable, _)| Arc::ptr_eq(resumable, &self.snapshot));
-        let before = state.progress.get(&member).filter(|_| is_same_snapshot).map_or(0, |((received, _), _)| *received);
+        let before =
+            state.progress.get(&member).filter(|_| is_same_snapshot).map_or(0, |(progress, _)| progress.received);
         let received = bytes.max(before);
         state.resumable = Some((Arc::clone(&self.snapshot), now));
-        state.progress.insert(member, ((received, self.snapshot.bytes.max(received)), now));
+        let total = self.snapshot.bytes.max(received);
+        state.progress.insert(member, (SnapshotSendProgress { received, total }, now));
     }
 
     /// Records that `member` has installed the snapshot.

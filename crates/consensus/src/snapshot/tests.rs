@@ -7,7 +7,7 @@ use baton_model::ids::ReplicaId;
 use baton_ports::record_store::Row;
 use bytes::Bytes;
 
-use super::outgoing::OutgoingSnapshots;
+use super::outgoing::{OutgoingSnapshots, SnapshotSendProgress};
 use super::*;
 use baton_storage::chunk::HEADER_BYTES;
 
@@ -53,7 +53,7 @@ fn a_retried_transfer_keeps_its_progress() {
         |(_, data): (SnapshotMeta, SnapshotData), bytes| data.pin.unwrap().record_progress(member, bytes);
     record_progress(outgoing.begin(SnapshotMeta::default(), Arc::new(BTreeMap::<Bytes, Bytes>::new()), 1_000), 600);
     record_progress(outgoing.resumable().unwrap(), 10);
-    assert_eq!(outgoing.progress()[&member], (600, 1_000));
+    assert_eq!(outgoing.progress()[&member], SnapshotSendProgress { received: 600, total: 1_000 });
 }
 
 #[test]

@@ -130,8 +130,7 @@ impl Archiver {
             at,
         };
         let groups = &self.customers.system.local().groups;
-        let Some(mut changes) =
-            groups.read_changes(tail.group.id(), (index, gate), tail.end.index, PIECE_BYTES).await?
+        let Some(mut changes) = groups.read_changes(tail.group.id(), index, gate, tail.end.index, PIECE_BYTES).await?
         else {
             tracing::warn!(group = %tail.group.id(), "the log was purged before it was archived; writing a new base");
             tail.restart(round);

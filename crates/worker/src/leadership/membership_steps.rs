@@ -96,7 +96,7 @@ impl ShardLeadership {
             snapshots: group
                 .snapshot_progress()
                 .into_iter()
-                .map(|(replica, (sent, total))| (replica, SnapshotProgress { sent, total }))
+                .map(|(replica, bytes)| (replica, SnapshotProgress { sent: bytes.received, total: bytes.total }))
                 .collect(),
         })
     }

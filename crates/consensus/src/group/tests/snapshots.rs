@@ -11,6 +11,7 @@ use super::snapshot_link::LinkMode;
 use super::three_nodes::{WAIT, start_groups, start_three_nodes, wait_for_rows};
 use crate::config::ConsensusConfig;
 use crate::group::GroupHandle;
+use crate::snapshot::outgoing::SnapshotSendProgress;
 
 /// A row of this size fills one part of a snapshot.
 const PART_BYTES: usize = 1 << 20;
@@ -89,8 +90,11 @@ async fn an_interrupted_snapshot_resumes_at_the_missing_part() {
         net.snapshot_link.times_sent(0) > 1
     })
     .await;
-    let (arrived, total) = groups[leader].snapshot_progress()[&groups[behind].replica_id()];
-    assert!((PART_BYTES as u64..3 * PART_BYTES as u64).contains(&arrived) && total >= arrived, "{arrived} of {total}");
+    let SnapshotSendProgress { received, total } = groups[leader].snapshot_progress()[&groups[behind].replica_id()];
+    assert!(
+        (PART_BYTES as u64..3 * PART_BYTES as u64).contains(&received) && total >= received,
+        "{received} of {total}"
+    );
     net.snapshot_link.set_mode(LinkMode::Open);
     wait_until("the rows are equal", async || have_equal_rows(&groups[leader], &groups[behind]).await).await;
     wait_until("no transfer is in progress", async || groups[leader].snapshot_progress().is_empty()).await;
