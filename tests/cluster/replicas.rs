@@ -8,8 +8,8 @@ use baton_ports::record_store::{KeyRange, KeyspaceName};
 use baton_storage::engine::StorageEngine;
 use bytes::Bytes;
 
-/// The lowest record kind of customers, timers and sends (`storage/src/records.rs`). Lower kinds track a replica's
-/// progress, which depends on which node led last.
+/// The lowest record kind of customers, timers and sends (`storage/src/records/kinds.rs`). Lower kinds track a
+/// replica's progress, which depends on which node led last.
 const KIND_MIN: u8 = 0x10;
 
 /// The counts of event names. A leader may store them while other nodes have already stopped, so only the cluster's own
