@@ -76,6 +76,7 @@ async fn an_export_has_every_section_and_every_page() {
     assert_eq!(export["assignments"][0]["experiment"], "tone");
     assert_eq!(columns(&export["inbox"], &["title"]), json!([["Hello"]]));
     assert_eq!(export["timeline"], fixture.json("customer timeline finn --limit 0").await["entries"]);
+    assert_eq!(fixture.json("customer timeline finn --limit 1").await["truncated"], true);
     let listed = fixture.json("message list --customer finn").await;
     assert_eq!(sorted(&export["messages"], "id"), sorted(&listed["messages"], "id"));
     let is_email = |stored: &&Value| stored["values"]["to"] == "finn@example.org";

@@ -87,19 +87,22 @@ impl<'a, Q: PagedRequest> Pages<'a, Q> {
         Ok(Some(page))
     }
 
-    /// Collects the `entries` of each page, up to the limit. Also returns whether unread pages remain.
+    /// Collects the `entries` of each page, up to the limit. Also returns whether the list is incomplete.
     pub(super) async fn collect<T>(
         mut self,
         limit: &LimitArgs,
         mut entries: impl FnMut(Q::Page) -> Vec<T>,
     ) -> Result<(Vec<T>, bool), CliError> {
         let mut all = Vec::new();
-        while !limit.truncate_if_reached(&mut all)
+        while !limit.is_reached_by(all.len())
             && let Some(page) = self.try_next().await?
         {
             all.extend(entries(page));
         }
-        Ok((all, self.next_token.is_some()))
+        let fetched = all.len();
+        limit.truncate_if_reached(&mut all);
+        let is_truncated = all.len() < fetched || self.next_token.is_some();
+        Ok((all, is_truncated))
     }
 }
 
