@@ -18,7 +18,7 @@ use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, eventually, identi
 
 const START: &str = "2026-01-01T09:00:00Z";
 
-/// The first bytes of keys (`storage/src/records.rs`).
+/// The first bytes of keys (`storage/src/records/kinds.rs`).
 const CUSTOMERS: u8 = 0x10;
 const DECISIONS: u8 = 0x11;
 const RENDER_INPUTS: u8 = 0x12;

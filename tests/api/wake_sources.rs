@@ -22,7 +22,7 @@ steps:
   - {id: wait, delay: {for: 300d}}
 ";
 
-/// The first byte of timer rows (`storage/src/records.rs`).
+/// The first byte of timer rows (`storage/src/records/kinds.rs`).
 const TIMERS: u8 = 0x20;
 
 /// Deletes every timer row from the disk of a node that has stopped.

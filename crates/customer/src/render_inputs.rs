@@ -146,8 +146,8 @@ impl RenderInputs {
             .is_some_and(|stored| (full_event.number, &full_event.message_id) == (stored.number, &stored.message_id))
     }
 
-    /// Rebuilds the enrolment's event and context. `full_event` is [its event](Self::matches_event) with all fields, if that
-    /// is still stored.
+    /// Rebuilds the enrolment's event and context. `full_event` is [its event](Self::matches_event) with all fields,
+    /// if that is still stored.
     pub fn carried(&self, full_event: Option<Arc<StoredEvent>>) -> Option<EnrolmentData> {
         let stored = self.event.as_ref()?;
         let event = full_event
@@ -167,7 +167,7 @@ impl RenderInputs {
         DeliveryPermit {
             send: send.id,
             attempt: AttemptId { epoch: Epoch(0), number: 1, failed: 0 },
-            record_first: false,
+            is_at_most_once: false,
             journey: kind.journey.clone(),
             step: kind.step.clone(),
             visit: send.visit,

@@ -118,7 +118,7 @@ pub struct DeliveryPermit {
     /// Which attempt this is.
     pub attempt: AttemptId,
     /// Whether the attempt must wait until this decision is durable, because the channel delivers at most once.
-    pub record_first: bool,
+    pub is_at_most_once: bool,
     /// The journey that sends.
     pub journey: JourneyId,
     /// The step that sends.

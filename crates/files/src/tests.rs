@@ -348,7 +348,8 @@ proptest! {
             *counts.entry(*order).or_insert(0_usize) += 1;
             counts
         });
-        let (one, other) = (count(&one), count(&other));
+        let one = count(&one);
+        let other = count(&other);
         let orders: BTreeSet<_> = one.keys().chain(other.keys()).collect();
         let most = |order| one.get(order).copied().unwrap_or(0).max(other.get(order).copied().unwrap_or(0));
         prop_assert_eq!(first.union(&second).count(), orders.into_iter().map(most).sum::<usize>());

@@ -1,7 +1,8 @@
 //! Converts Dittofeed journeys and PostHog workflows to Baton documents, and reports what could not be converted.
 //!
-//! [`import`] takes [`VendorFile`]s and returns [`ConversionResult`]: the [`ImportedDocument`]s, and [`ConversionNote`]s for the user to review.
-//! The crate does no I/O and depends on no other Baton crate, except in its tests.
+//! [`import`] takes [`VendorFile`]s and returns [`ConversionResult`]: the [`ImportedDocument`]s, and
+//! [`ConversionNote`]s for the user to review. The crate does no I/O and depends on no other Baton crate, except in
+//! its tests.
 //!
 //! ```text
 //!                 ┌─ dittofeed ─┐          linked nodes          ┌─ documents ─▶ `baton validate`, `baton apply`

@@ -154,8 +154,9 @@ impl Acceptor {
                     }
                 }
                 (stream, from, permit) = accept(&self.listener, &self.permits) => {
-                    let (address, is_surplus) = (Some(from.ip().to_canonical()), self.permits.available_permits() < OVER_LIMIT_MAX);
-                    let origin = ConnectionOrigin { address, is_over_limit: is_surplus, ..ConnectionOrigin::new(CallerTransport::Plain) };
+                    let address = Some(from.ip().to_canonical());
+                    let is_over_limit = self.permits.available_permits() < OVER_LIMIT_MAX;
+                    let origin = ConnectionOrigin { address, is_over_limit, ..ConnectionOrigin::new(CallerTransport::Plain) };
                     self.handshakes.spawn(self.config.clone().establish(stream, origin, permit));
                 }
             }

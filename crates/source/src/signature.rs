@@ -326,9 +326,7 @@ fn signature_candidates(header: &str) -> impl Iterator<Item = &str> {
 impl SignatureEncoding {
     fn decode(self, text: &str) -> Option<Vec<u8>> {
         match self {
-            Self::Hex => {
-                (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
-            }
+            Self::Hex => hex::decode(text).ok(),
             Self::Base64 => {
                 BASE64_STANDARD_NO_PAD.decode(text.trim_end_matches('=').replace('-', "+").replace('_', "/")).ok()
             }

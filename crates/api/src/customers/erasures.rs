@@ -165,6 +165,5 @@ impl ErasureView {
 
 /// Reads the `record` of an erasure.
 pub(crate) fn from_record(record: &str) -> Option<Tombstone> {
-    let byte = |digits: &[u8]| u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok();
-    erasures::decode(&record.as_bytes().chunks(2).map(byte).collect::<Option<Vec<_>>>()?).ok()
+    erasures::decode(&hex::decode(record).ok()?).ok()
 }

@@ -21,7 +21,8 @@ pub(crate) fn side_by_side(old_heading: &str, old: &str, new_heading: &str, new:
                 thead { tr { th scope="col" { (old_heading) } th scope="col" { (new_heading) } } }
                 @for group in groups { tbody { @for (tag, olds, news) in group.iter().map(similar::DiffOp::as_tag_tuple) {
                     @for line in 0..olds.len().max(news.len()) {
-                        @let (before, after) = (olds.clone().nth(line), news.clone().nth(line));
+                        @let before = olds.clone().nth(line);
+                        @let after = news.clone().nth(line);
                         @let is_same = tag == DiffTag::Equal;
                         tr {
                             td { @if let Some(at) = before { span.line { (at + 1) } @if is_same { code { (old_lines[at]) } } @else { del { code { (old_lines[at]) } } } } }

@@ -51,7 +51,8 @@ pub(super) fn render(form: &DocumentForm<'_>, statistics: &[pb::Figures]) -> Mar
                 }
             }
             @for (edge, x) in ports(place, &ends, &layout.edges) {
-                @let ((at, label), y) = (names[edge], top(*spot) + BOX_HEIGHT);
+                @let (at, label) = names[edge];
+                @let y = top(*spot) + BOX_HEIGHT;
                 path.edge d=(curve(x, &layout.edges[edge])) {}
                 text.outcome x=(x) y=(y + 15) { (one_line(label, 12)) }
                 @if form.editor.may_edit {

@@ -248,7 +248,8 @@ proptest! {
         let part = if field.codec == FieldCodec::Duration { 0 } else { field.parts.len() - 1 };
         prop_assume!(field.parts[part] != string);
         field.parts[part] = string;
-        let (at, expected) = (field.at.clone(), field.codec.parse_inputs(&field.parts, &NameSuggestions::default()));
+        let at = field.at.clone();
+        let expected = field.codec.parse_inputs(&field.parts, &NameSuggestions::default());
         let after = saved(&before, &[field]);
         prop_assert_eq!(edit::get(&after, &path(&at)), expected);
         let lines: Vec<_> = before.lines().map(str::trim).collect();
@@ -273,7 +274,9 @@ proptest! {
         let text = document.get(&journeys);
         let edges = graph::edges(&tree(text));
         prop_assume!(!edges.is_empty());
-        let (edge, mut draft, mut expected) = (edge.get(&edges), editor(text).draft, connections(text));
+        let edge = edge.get(&edges);
+        let mut draft = editor(text).draft;
+        let mut expected = connections(text);
         let id = step::add(&mut draft, FILE, &edge.at, &kind).unwrap_or_else(|error| panic!("{error}\n{text}"));
         let after = draft.text(FILE).unwrap();
         let target = expected.insert((graph::id(&tree(text)["steps"][edge.from]).to_owned(), edge.label.clone()), Some(id.clone())).unwrap();

@@ -79,7 +79,9 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
     });
     let failures = turn.budget.failures();
     let mut response = match permit.verdict {
-        PermitVerdict::Granted { attempt, record_first } => grant(turn, send, carried.as_ref(), attempt, record_first),
+        PermitVerdict::Granted { attempt, is_at_most_once } => {
+            grant(turn, send, carried.as_ref(), attempt, is_at_most_once)
+        }
         PermitVerdict::Refused { reason, .. } => PermitResponse::Refused(reason),
         PermitVerdict::Gone => PermitResponse::Gone,
     };
@@ -241,10 +243,10 @@ fn grant(
     id: SendId,
     carried: Option<&EnrolmentData>,
     attempt: AttemptId,
-    record_first: bool,
+    is_at_most_once: bool,
 ) -> PermitResponse {
     with_trusted_addresses(turn, step_and_template(turn, id), carried, |turn, carried| {
-        assemble(turn, id, carried, attempt, record_first)
+        assemble(turn, id, carried, attempt, is_at_most_once)
     })
 }
 
@@ -253,7 +255,7 @@ fn assemble(
     id: SendId,
     carried: Option<&EnrolmentData>,
     attempt: AttemptId,
-    record_first: bool,
+    is_at_most_once: bool,
 ) -> PermitResponse {
     let Some(send) = turn.state.ledger.get(id) else {
         return PermitResponse::Gone;
@@ -311,7 +313,7 @@ fn assemble(
         .unwrap_or_default();
     let contents = PermitContents {
         attempt,
-        record_first,
+        is_at_most_once,
         address,
         device,
         providers,
@@ -327,7 +329,7 @@ fn assemble(
 /// The fields of a permit that are not copied from the send or the profile.
 struct PermitContents {
     attempt: AttemptId,
-    record_first: bool,
+    is_at_most_once: bool,
     address: String,
     device: Option<Device>,
     providers: Vec<String>,
@@ -351,7 +353,7 @@ fn build_permit(
     DeliveryPermit {
         send: send.id,
         attempt: contents.attempt,
-        record_first: contents.record_first,
+        is_at_most_once: contents.is_at_most_once,
         journey: kind.journey.clone(),
         step: kind.step.clone(),
         visit: send.visit,

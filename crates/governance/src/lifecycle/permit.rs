@@ -41,7 +41,7 @@ pub enum PermitVerdict {
         attempt: AttemptId,
         /// Whether the message is delivered at most once, so that the attempt must not be repeated under this permit.
         /// Despite the name, every permit is recorded before its attempt begins.
-        record_first: bool,
+        is_at_most_once: bool,
     },
     /// The attempt is not allowed. If the send is only deferred, a later decision puts it back into the outbox.
     Refused {
@@ -176,7 +176,7 @@ fn grant(
     ledger: &mut Arc<SendLedger>,
     context: &PolicyContext<'_>,
 ) -> PermitDecision {
-    let record_first = RepeatPolicy::for_send(&send, context) != RepeatPolicy::Always;
+    let is_at_most_once = RepeatPolicy::for_send(&send, context) != RepeatPolicy::Always;
     let before = send.state.clone();
     if expiry::is_paused(&before) {
         send.defer_base = context.at;
@@ -188,7 +188,7 @@ fn grant(
     let attempt = AttemptId { epoch: context.epoch, number, failed: attempts.failed };
     send.state = AttemptState { epoch: context.epoch, permitted: attempt.number, hold: None, ..attempts }.into_state();
     let decision = transition_as(SendStatusChange::Permitted, send, Some(&before), checks, ledger, context);
-    PermitDecision { verdict: PermitVerdict::Granted { attempt, record_first }, decision: Some(decision) }
+    PermitDecision { verdict: PermitVerdict::Granted { attempt, is_at_most_once }, decision: Some(decision) }
 }
 
 /// Returns the send's next state, and the reason to give to the caller.

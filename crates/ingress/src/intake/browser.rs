@@ -44,10 +44,8 @@ pub(super) fn apply_key_trust(
 
 /// Checks in constant time that `signature` is the hexadecimal HMAC-SHA256 of the customer id.
 fn is_valid_signature(secret: &SigningSecret, customer: &CustomerId, signature: &str) -> bool {
-    let byte = |at| u8::from_str_radix(signature.get(at..at + 2)?, 16).ok();
-    let tag: Option<Vec<u8>> = (0..signature.len()).step_by(2).map(byte).collect();
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret.0.as_bytes());
-    tag.is_some_and(|tag| hmac::verify(&key, customer.as_str().as_bytes(), &tag).is_ok())
+    hex::decode(signature).is_ok_and(|tag| hmac::verify(&key, customer.as_str().as_bytes(), &tag).is_ok())
 }
 
 #[cfg(test)]

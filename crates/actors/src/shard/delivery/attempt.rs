@@ -39,8 +39,7 @@ impl ShardActor {
         ctx: &mut Context<Self>,
     ) {
         let attempt = permit.attempt;
-        // `record_first` is set on channels that must never deliver a message twice.
-        let is_at_most_once = permit.record_first;
+        let is_at_most_once = permit.is_at_most_once;
         let job = AttemptJob {
             ports: self.ports.clone(),
             epoch: context.epoch,
@@ -99,7 +98,7 @@ impl ShardActor {
         };
         waiting.count_attempt(&outcome);
         let is_last = waiting.attempts >= self.config.attempts_max;
-        let may_repeat = |permit: &DeliveryPermit| !is_last && (!was_provider_called || !permit.record_first);
+        let may_repeat = |permit: &DeliveryPermit| !is_last && (!was_provider_called || !permit.is_at_most_once);
         let outcome = match outcome {
             // While the test clock is stepped, only the last outcome is recorded, because the number of tries depends
             // on real time. The retry reuses the permit.

@@ -7,7 +7,7 @@
 //! `not_attempted` means that no provider was called. A `dead` message has used up its retries. A `held` message has
 //! its retries suspended. `next` is when the next timer is due. `visit` prints the step's overall status. `epoch`
 //! simulates a new shard leader. `unkeyed` makes a provider's idempotency keys expire, by default at once. `once` is an
-//! at-most-once channel. `record_first` marks a permit for at-most-once delivery.
+//! at-most-once channel.
 
 use baton_model::send::MessageStatus;
 
@@ -78,11 +78,11 @@ fn an_unused_permit_does_not_count_as_an_attempt() {
         2024-03-01T10:00Z request a
           a/once released +outbox
         2024-03-01T10:00Z permit a
-          granted 1 record_first
+          granted 1 at_most_once
           a/once permitted
         2024-03-01T10:01Z settle a not_attempted
         2024-03-01T10:02Z permit a
-          granted 1 record_first
+          granted 1 at_most_once
           a/once permitted
         2024-03-01T10:03Z settle a not_attempted
         2024-03-03T10:01Z permit a
@@ -101,7 +101,7 @@ fn an_at_most_once_channel_never_repeats_an_attempt() {
           a/once released +outbox
         2024-03-01T10:00Z epoch 2
         2024-03-01T10:00Z permit a
-          granted 1 record_first
+          granted 1 at_most_once
           a/once permitted
         2024-03-01T10:00Z epoch 3
         2024-03-01T10:01Z permit a
@@ -111,7 +111,7 @@ fn an_at_most_once_channel_never_repeats_an_attempt() {
         2024-03-01T10:00Z request b
           b/once released +outbox
         2024-03-01T10:00Z permit b
-          granted 1 record_first
+          granted 1 at_most_once
           b/once permitted
         2024-03-01T10:01Z settle b unknown
           b/once unknown -outbox
@@ -119,7 +119,7 @@ fn an_at_most_once_channel_never_repeats_an_attempt() {
         2024-03-01T10:00Z request c
           c/once released +outbox
         2024-03-01T10:00Z permit c
-          granted 1 record_first
+          granted 1 at_most_once
           c/once permitted
         2024-03-01T10:01Z settle c failed
           c/once failed provider -outbox
@@ -136,11 +136,11 @@ fn without_an_idempotency_key_only_certain_failures_are_retried() {
         2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T10:00Z permit a
-          granted 1 record_first
+          granted 1 at_most_once
           a/email permitted
         2024-03-01T10:01Z settle a failed
         2024-03-01T10:02Z permit a
-          granted 2 record_first
+          granted 2 at_most_once
           a/email permitted
         2024-03-01T10:02Z epoch 2
         2024-03-01T10:03Z permit a
@@ -300,12 +300,12 @@ fn an_at_most_once_send_never_becomes_a_dead_letter() {
           a/once released +outbox
           b/once released +outbox
         2024-03-01T10:00Z permit a
-          granted 1 record_first
+          granted 1 at_most_once
           a/once permitted
         2024-03-01T10:00Z settle a exhausted
           a/once failed provider -outbox
         2024-03-01T10:00Z permit b
-          granted 1 record_first
+          granted 1 at_most_once
           b/once permitted
         2024-03-01T10:00Z settle b exhausted_unknown
           b/once unknown -outbox

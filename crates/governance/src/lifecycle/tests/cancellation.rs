@@ -6,7 +6,7 @@
 //! queue. `a#2` is a second request for message `a`. `permit` starts a delivery attempt. `settle` reports an attempt's
 //! outcome. The outcome `refused` is permanent, and `failed` is temporary. A `dead` message has used up its retries.
 //! `next` is when the next timer is due. `cancel` exits the journey. `epoch` simulates a new shard leader. `once` is an
-//! at-most-once channel. `record_first` marks a permit for at-most-once delivery.
+//! at-most-once channel.
 
 use crate::testing::check_scenario;
 
@@ -24,7 +24,7 @@ fn an_exit_cancels_sends_that_were_certainly_not_delivered() {
           a/sms permitted
         2024-03-01T10:00Z settle a/sms failed
         2024-03-01T10:00Z permit a/once
-          granted 1 record_first
+          granted 1 at_most_once
           a/once permitted
         2024-03-01T10:01Z cancel a
           a/sms cancelled exit_rule -outbox

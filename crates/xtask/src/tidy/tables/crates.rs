@@ -55,8 +55,8 @@ pub const CRATES: &[CrateRule] = &[
     // Uses `baton-journey` to suggest similar names, as errors about other documents do.
     row("baton-templates",       CrateKind::Adapter,   &["baton-model", "baton-journey", "baton-ports"]),
     row("baton-rpc",             CrateKind::Adapter,   &["baton-model", "baton-placement", "baton-ports", "baton-wire", "baton-net", "baton-consensus", "baton-telemetry"]),
-    // `baton-console` uses `baton-journey` for YAML edits that keep comments.
     row("baton-files",           CrateKind::Adapter,   &["baton-model", "baton-wire"]),
+    // `baton-console` uses `baton-journey` for YAML edits that keep comments.
     row("baton-console",         CrateKind::Adapter,   &["baton-model", "baton-journey", "baton-ports", "baton-wire", "baton-net", "baton-files"]),
     row("baton-http",            CrateKind::Adapter,   &["baton-model", "baton-ports", "baton-wire", "baton-net", "baton-telemetry", "baton-console"]),
     row("baton-config",          CrateKind::Adapter,   &["baton-model", "baton-governance", "baton-source", "baton-journey", "baton-provider-recipe", "baton-placement", "baton-ports", "baton-consensus", "baton-actors", "baton-providers"]),
@@ -90,6 +90,7 @@ pub const PURE_MAY_USE: &[&str] = &[
     "pulldown-cmark",
     "cronexpr",
     "form_urlencoded",
+    "hex",
     "idna",
     "jiff",
     "libm",
@@ -107,6 +108,7 @@ pub const PURE_MAY_USE: &[&str] = &[
     "serde_json",
     "smol_str",
     "statrs",
+    "strsim",
     "thiserror",
     "xxhash-rust",
 ];
