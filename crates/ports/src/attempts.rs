@@ -34,6 +34,8 @@ pub struct UnsettledOutcome {
     pub provider: String,
     /// The provider's response when it accepted the message.
     pub response: String,
+    /// The number of parts of an SMS beyond the first, if its channel charges for each.
+    pub extra_parts: u32,
 }
 
 /// The unsettled attempts that other nodes have reported.

@@ -43,6 +43,7 @@ pub fn to_pb(attempt: UnsettledAttempt) -> pb::HeldAttempt {
         outcome: end.outcome,
         provider: end.provider,
         answer: end.response,
+        extra_parts: end.extra_parts,
     });
     pb::HeldAttempt { send: attempt.send.0.to_be_bytes().to_vec().into(), end }
 }
@@ -59,6 +60,7 @@ fn from_pb(attempt: pb::HeldAttempt) -> Option<UnsettledAttempt> {
             outcome: end.outcome,
             provider: end.provider,
             response: end.answer,
+            extra_parts: end.extra_parts,
         }),
         None => None,
     };
@@ -75,7 +77,16 @@ mod tests {
         let provider = "relay".to_owned();
         let response = "250 OK".to_owned();
         let outcome = vec![1, 2].into();
-        let end = UnsettledOutcome { customer, epoch: Epoch(9), number: 3, failed: 1, outcome, provider, response };
+        let end = UnsettledOutcome {
+            customer,
+            epoch: Epoch(9),
+            number: 3,
+            failed: 1,
+            outcome,
+            provider,
+            response,
+            extra_parts: 2,
+        };
         for end in [None, Some(end)] {
             let attempt = UnsettledAttempt { send: SendId(u128::MAX - 7), end };
             assert_eq!(from_pb(to_pb(attempt.clone())), Some(attempt));

@@ -83,6 +83,7 @@ impl Handler<ListUnsettledAttempts> for ShardActor {
                 outcome: records::encode_outcome(&end.outcome),
                 provider: end.provider_reply.provider.clone(),
                 response: end.provider_reply.response.clone(),
+                extra_parts: end.provider_reply.extra_parts,
             }),
         };
         // If the caller has given up, it polls again.
@@ -188,12 +189,11 @@ impl ShardActor {
         let mut best = BTreeMap::<SendId, FinishedAttempt>::new();
         for UnsettledAttempt { send, end } in attempts {
             let Some(end) = end.filter(|_| !self.deliveries.inherited.is_attempted_elsewhere(send)) else { continue };
-            let UnsettledOutcome { customer, epoch, number, failed, outcome, provider, response } = end;
+            let UnsettledOutcome { customer, epoch, number, failed, outcome, provider, response, extra_parts } = end;
             match records::decode_outcome(&outcome) {
                 Ok(outcome) => {
                     let waiting = WaitingSend::new(send, customer, now);
-                    // Other nodes do not report the number of SMS parts, so an inherited message counts as one part.
-                    let provider_reply = ProviderReply { provider, response, extra_parts: 0 };
+                    let provider_reply = ProviderReply { provider, response, extra_parts };
                     let end = FinishedAttempt::new(
                         AttemptId { epoch, number, failed },
                         outcome,
