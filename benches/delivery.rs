@@ -140,7 +140,7 @@ impl Fixture {
         let provider_log = Arc::<ProviderLog>::default();
         let relay = SmtpSink::start(([127, 0, 0, 1], 0).into()).await?;
         let hears = Arc::clone(&provider_log);
-        let api = FakeHttpServer::start(move |asked| hears.respond(&asked)).await;
+        let api = FakeHttpServer::start(move |request| hears.respond(&request)).await;
         let mut settings = vec!["public.url = 'https://news.shop.example'".to_owned()];
         let mut documents = Vec::new();
         for (name, kind, keys) in PROVIDERS {

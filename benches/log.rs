@@ -101,11 +101,11 @@ async fn append(
     while began.elapsed() < Duration::from_secs(options.seconds) {
         let permit = Arc::clone(&room).acquire_owned().await?;
         let results = Arc::clone(&results);
-        let asked = Instant::now();
+        let requested_at = Instant::now();
         let done = move |result: Result<(), _>| {
             if let Ok(mut results) = results.lock() {
                 match result {
-                    Ok(()) => results.latencies.push(asked.elapsed()),
+                    Ok(()) => results.latencies.push(requested_at.elapsed()),
                     Err(error) => results.failure = Some(format!("{error}")),
                 }
             }

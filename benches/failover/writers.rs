@@ -120,9 +120,8 @@ impl ShardWriters {
 
 /// The shards that a node leads.
 pub async fn led_by(client: &Client, node: &LocalNode) -> anyhow::Result<Vec<ShardId>> {
-    let asked =
-        client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await);
-    let cluster = asked.await?;
+    let call = client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await);
+    let cluster = call.await?;
     let address = node.grpc().to_string();
     let id = cluster.nodes.iter().find(|known| known.address == address).map(|known| known.id);
     let id = id.with_context(|| format!("no node listens on {address}"))?;

@@ -83,8 +83,8 @@ async fn approvals_are_decided_and_history_can_be_simulated() {
     assert_eq!(json::from_pb(of(3))["show"], json!({"case": 3}));
     decide(&node, of(0), pb::ApprovalAnswer::Approve).await.unwrap();
     decide(&node, of(1), pb::ApprovalAnswer::Reject).await.unwrap();
-    let again = decide(&node, of(0), pb::ApprovalAnswer::Reject).await.unwrap_err();
-    assert_eq!(again.code(), Code::NotFound, "{again:?}");
+    let error = decide(&node, of(0), pb::ApprovalAnswer::Reject).await.unwrap_err();
+    assert_eq!(error.code(), Code::NotFound, "{error:?}");
     assert_eq!(pending_approvals(&node, "care").await.len(), CUSTOMERS - 2);
 
     let given = eventually("the gift is given", async || {

@@ -115,8 +115,8 @@ async fn calls_that_are_wrong_are_refused_by_code_and_field() {
     let details = unknown.get_error_details();
     let resource = details.resource_info().unwrap();
     assert_eq!((resource.resource_type.as_str(), resource.resource_name.as_str()), ("customer", "nobody"));
-    let asked = pb::TimelineRequest { customer_id: "nobody".to_owned(), ..Default::default() };
-    assert_eq!(connection.customers().timeline(asked).await.unwrap_err().code(), Code::NotFound);
+    let request = pb::TimelineRequest { customer_id: "nobody".to_owned(), ..Default::default() };
+    assert_eq!(connection.customers().timeline(request).await.unwrap_err().code(), Code::NotFound);
     field(&connection.customers().get(whom("")).await.unwrap_err(), "customer_id");
     let page = pb::TimelineRequest { customer_id: "ana".to_owned(), page_size: 1_001, ..Default::default() };
     field(&connection.customers().timeline(page).await.unwrap_err(), "page_size");

@@ -41,7 +41,7 @@ fn three_node_configs_are_valid_with_and_without_join_credentials() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster/config/three-nodes");
     let way_in =
         [("BATON__CLUSTER__ID", "00112233445566778899aabbccddeeff"), ("BATON__CLUSTER__JOIN_TOKEN", "a-token")];
-    let (_folder, tls) = certificates();
+    let (_certificate_directory, tls) = certificates();
     for number in 1..=3 {
         for environment in [&way_in[..], &[]] {
             let mut command = Command::new(baton());

@@ -46,8 +46,8 @@ secret = \"whsec_YmF0b24gdGVzdHMsIG5vdCBhIHNlY3JldCBhdCBhbGw=\"
     let path = directory.path().join("for-support.tar.gz");
     let packed = node.command(&["cluster", "diagnose", "--out", path.to_str().unwrap()]).await;
     assert!(packed.status.success(), "{}", String::from_utf8_lossy(&packed.stderr));
-    let again = node.command(&["cluster", "diagnose", "--out", path.to_str().unwrap()]).await;
-    assert!(!again.status.success(), "a file that is there stays");
+    let rerun = node.command(&["cluster", "diagnose", "--out", path.to_str().unwrap()]).await;
+    assert!(!rerun.status.success(), "a file that is there stays");
     let unpacked = Command::new("tar").arg("-xzf").arg(&path).current_dir(directory.path()).status().unwrap();
     assert!(unpacked.success());
     let read = |name: &str| std::fs::read_to_string(directory.path().join("baton-diagnose").join(name)).unwrap();

@@ -99,8 +99,8 @@ async fn duplicate_is_reported_and_changes_nothing() {
     accepted(connection, vec![signed_up()]).await;
     delivered(&node, "ana").await;
     let before = read_timeline(connection, "ana").await;
-    let again = track("ana", "m-1", "Something Else", &json!({}));
-    for event in [signed_up(), again] {
+    let repeated = track("ana", "m-1", "Something Else", &json!({}));
+    for event in [signed_up(), repeated] {
         assert!(matches!(result(connection, event).await, EventResult::Duplicate(_)));
     }
     let of_another = track("ben", "m-1", "Signed Up", &json!({"plan": "free"}));
@@ -118,8 +118,8 @@ async fn node_serves_reflection_health_and_metrics() {
     let channel = Endpoint::from_shared(node.endpoint().to_owned()).unwrap().connect().await.unwrap();
     // Health follows readiness, a second behind it at most.
     eventually("the health service says serving", async || {
-        let asked = HealthClient::new(channel.clone()).check(HealthCheckRequest::default()).await.unwrap();
-        (asked.into_inner().status() == ServingStatus::Serving).then_some(())
+        let response = HealthClient::new(channel.clone()).check(HealthCheckRequest::default()).await.unwrap();
+        (response.into_inner().status() == ServingStatus::Serving).then_some(())
     })
     .await;
     assert_eq!(

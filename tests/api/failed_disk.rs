@@ -35,7 +35,7 @@ async fn node_exits_with_a_reason_when_a_write_fails() {
     node.start_again().await;
     assert!(!taken.is_empty());
     for number in taken {
-        let again = result(node.connection(), event(number)).await;
-        assert!(matches!(again, EventResult::Duplicate(_)), "event {number} was acknowledged: {again:?}");
+        let retried = result(node.connection(), event(number)).await;
+        assert!(matches!(retried, EventResult::Duplicate(_)), "event {number} was acknowledged: {retried:?}");
     }
 }

@@ -142,8 +142,8 @@ async fn check(name: &str, rows: &str, mapping: &[&str], signal: &str) {
 
     let finished = parse_report(&node.command(&resumable).await, 6);
     assert_eq!(taken(&finished), (accepted, duplicates), "nothing is left to do, and the numbers stay");
-    let again = parse_report(&node.command(&import).await, 6);
-    assert_eq!(taken(&again), (0, good), "without its note everything is a repeat");
+    let rerun = parse_report(&node.command(&import).await, 6);
+    assert_eq!(taken(&rerun), (0, good), "without its note everything is a repeat");
     assert_imported_once(&node).await;
 }
 

@@ -23,8 +23,8 @@ async fn json_responses_match_the_cli_output() {
     assert_eq!((&results[1]["rejected"]["field"], &results[2]), (&json!("type"), &json!({"duplicate": {}})));
     let shown = desk.run("customer get grace -o json").await.parse::<serde_json::Value>().unwrap();
     for version in ["--http1.1", "--http2"] {
-        let asked = desk.curl(&desk.url(GET), &[version, "--json", r#"{"customer_id": "grace"}"#]).await.json();
-        assert_eq!((&asked["traits"], &asked["traits"]), (&traits, &shown["traits"]), "{version}");
+        let response = desk.curl(&desk.url(GET), &[version, "--json", r#"{"customer_id": "grace"}"#]).await.json();
+        assert_eq!((&response["traits"], &response["traits"]), (&traits, &shown["traits"]), "{version}");
     }
     let pause = json!({"customer_id": "grace", "by": "bo", "reason": "holiday"}).to_string();
     assert_eq!(desk.post("/baton.v1.CustomerService/Pause", &pause).await.status, 200);

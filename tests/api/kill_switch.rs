@@ -73,9 +73,9 @@ async fn paused_journey_resumes_when_its_switch_is_turned_off() {
 
     let on = set_kill_switch(&node, journey("wrong"), HOUR).await.unwrap();
     assert_eq!((on.len(), on[0].scope.as_str(), on[0].by.as_str()), (1, "journey wrong", "ada"));
-    let asked =
+    let trigger =
         (0..CUSTOMERS).map(|number| track(&format!("customer-{number}"), "asked", "Asked", &json!({}))).collect();
-    accepted(node.connection(), asked).await;
+    accepted(node.connection(), trigger).await;
     let sent = || sinks.webhook.receipts().sends();
     eventually("the other journey keeps sending", async || (sent() >= CUSTOMERS).then_some(())).await;
     assert_eq!(sent(), CUSTOMERS, "the held one sends nothing");
@@ -105,12 +105,12 @@ async fn messages_are_sent_when_a_long_channel_pause_is_lifted() {
 
     // An explanation as of that time still shows the pause, although it has been lifted.
     let held = stdout.lines().filter(|line| line.contains("channel paused by ada")).count();
-    let asked = async |as_of| {
+    let query = async |as_of| {
         let subject = Some(pb::explain_request::Subject::Journey("right".to_owned()));
         let request = pb::ExplainRequest { workspace: 0, customer_id: "ana".to_owned(), subject, stale: false, as_of };
         let records = node.connection().customers().explain(request).await.unwrap().into_inner().records;
         (records.iter().filter(|record| record.fate == "accepted").count(), records[1].at)
     };
-    let (sent, then) = asked(None).await;
-    assert_eq!((held > 0, sent, asked(then).await.0), (true, 1, 0));
+    let (sent, then) = query(None).await;
+    assert_eq!((held > 0, sent, query(then).await.0), (true, 1, 0));
 }

@@ -108,8 +108,8 @@ async fn failed_messages_are_retried_once_with_the_published_template() {
     sinks.webhook.script([ScriptedResponse::Refuse(410, None)]);
     json(&node, &format!("message retry ana {first}")).await;
     let refused = message(&node, "ana", "failed").await;
-    let again = format!("message retry ana {first}");
-    let (one, other) = tokio::join!(json(&node, &again), json(&node, &again));
+    let retry_command = format!("message retry ana {first}");
+    let (one, other) = tokio::join!(json(&node, &retry_command), json(&node, &retry_command));
     let sent = message(&node, "ana", "accepted").await;
     assert_eq!(json!([one["message"]["id"], other["message"]["id"]]), json!([sent, sent]));
     assert_eq!(one["message"]["resend_of"], json!(refused));

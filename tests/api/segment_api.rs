@@ -127,8 +127,8 @@ async fn invalid_requests_get_specific_errors_and_block_no_others() {
     ] {
         let reply = shop.request(path, words, &body).await;
         // On a busy machine, the node may be unsure whether its list of keys is current.
-        let is_in_doubt = code == "unknown_key" && reply.json()["code"] == "out_of_touch";
-        assert!(is_in_doubt || (reply.status == status && reply.json()["code"] == code), "{code}: {reply:?}");
+        let is_key_unverifiable = code == "unknown_key" && reply.json()["code"] == "out_of_touch";
+        assert!(is_key_unverifiable || (reply.status == status && reply.json()["code"] == code), "{code}: {reply:?}");
     }
     assert_eq!(shop.events("ada").await, [] as [Value; 0]);
     assert_eq!(shop.request("/v1/track", &["--user", &key], &call).await.status, 200);

@@ -163,10 +163,10 @@ async fn three_nodes_count_each_thing_once_on_its_day_and_find_the_lift() {
     assert_eq!(hours, json!([["2024-01-01T17:30:00Z"], ["2024-01-02T05:30:00Z"]]));
 
     shop.cluster.node_mut(2).kill().await.unwrap();
-    let again =
+    let reread =
         eventually("others lead", async || shop.caller.try_run("journey stats offer --by step -o json").await.ok())
             .await;
-    assert_eq!(again.parse::<Value>().unwrap(), before);
+    assert_eq!(reread.parse::<Value>().unwrap(), before);
     assert!(shop.caller.run("journey stats offer").await.contains("better"));
 }
 
@@ -298,8 +298,8 @@ steps: [{id: tell, message: {channel: bell, template: note, guard: customer.id !
     shop.advance_to("2024-01-01T18:00:01Z").await;
     let row = shop.stats("news --days 1").await["rows"][0].take();
     assert_eq!(row["sent"], 2);
-    for (figure, fate) in [("held", "held"), ("not_sent", "not_sent"), ("refused", "kept_out")] {
-        assert_eq!(summarise(&row[figure]), summarise(&audience[fate]));
+    for (row_field, audience_field) in [("held", "held"), ("not_sent", "not_sent"), ("refused", "kept_out")] {
+        assert_eq!(summarise(&row[row_field]), summarise(&audience[audience_field]));
     }
     assert_eq!(columns(&row["held_now"], &["name", "count"]), json!([["quiet_hours", 1]]));
 }

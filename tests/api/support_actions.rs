@@ -181,16 +181,16 @@ async fn a_message_goes_out_again_as_it_was() {
     };
     // Twice at once, and once more after the answer got lost.
     let (one, other) = tokio::join!(resend(&request), resend(&request));
-    let again = one.unwrap();
-    assert_eq!([&again.id, &again.resend_of], [&other.unwrap().id, &first.id]);
-    assert_eq!(resend(&request).await.unwrap().id, again.id);
+    let resent = one.unwrap();
+    assert_eq!([&resent.id, &resent.resend_of], [&other.unwrap().id, &first.id]);
+    assert_eq!(resend(&request).await.unwrap().id, resent.id);
     eventually("it is sent again", async || (sinks.webhook.receipts().sends() == 3).then_some(())).await;
     let text = |id: &str| {
         let body = sinks.webhook.receipts().get(id.parse().unwrap()).unwrap().body.unwrap();
         serde_json::from_slice::<Value>(&body).unwrap()["data"]["message"].clone()
     };
-    assert_eq!(text(&again.id), text(&first.id));
-    assert!(text(&again.id).to_string().contains("a hat"));
+    assert_eq!(text(&resent.id), text(&first.id));
+    assert!(text(&resent.id).to_string().contains("a hat"));
 
     let unknown = pb::ResendMessageRequest { message_id: "0".repeat(32), ..request.clone() };
     assert_eq!(resend(&unknown).await.unwrap_err().code(), Code::NotFound);
@@ -201,12 +201,12 @@ async fn a_message_goes_out_again_as_it_was() {
 
     node.kill().await;
     node.start_again().await;
-    let args = ["message", "resend", "ana", &again.id, "--reason", "still nothing", "--by", "ben"];
+    let args = ["message", "resend", "ana", &resent.id, "--reason", "still nothing", "--by", "ben"];
     let third = run_json(&node, &args).await.unwrap()["message"].clone();
     assert_eq!(third["resend_of"], json!(first.id), "{third}");
     eventually("it is sent once more", async || (sinks.webhook.receipts().sends() == 4).then_some(())).await;
     assert_eq!(text(third["id"].as_str().unwrap()), text(&first.id));
-    let why = run_json(&node, &["customer", "explain", "ana", "--message", &again.id]).await.unwrap().to_string();
+    let why = run_json(&node, &["customer", "explain", "ana", "--message", &resent.id]).await.unwrap().to_string();
     assert!(why.contains("sent again by amira: it never came"), "{why}");
 }
 

@@ -90,8 +90,8 @@ async fn a_key_stays_valid_under_both_ids_of_a_merged_customer() {
     caller(&node).run("cluster settings --merge on").await;
     caller(&node).run("customer merge ada-old ada --reason duplicate").await;
     for customer in ["ada-old", "ada"] {
-        let again = caller(&node).run(&format!("message send {customer} receipt --idempotency-key 1")).await;
-        assert!(again.starts_with(&format!("duplicate: message {}", old.as_str().unwrap())), "{again}");
+        let rerun = caller(&node).run(&format!("message send {customer} receipt --idempotency-key 1")).await;
+        assert!(rerun.starts_with(&format!("duplicate: message {}", old.as_str().unwrap())), "{rerun}");
     }
 }
 

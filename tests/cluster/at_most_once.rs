@@ -86,11 +86,11 @@ impl AtMostOnceLoad {
         self.stop.send_replace(true);
         self.sending.take().unwrap().await.unwrap();
         let mut sends = BTreeSet::new();
-        let mut in_doubt = 0;
+        let mut unknown_outcomes = 0;
         for number in 0..CUSTOMERS {
             let timeline: FullTimeline = settled(&fixture.client, &customer(number)).await;
             sends.extend(timeline.send_outcomes("released").into_iter().map(|record| record.send.clone()));
-            in_doubt += timeline.send_outcomes("unknown").len();
+            unknown_outcomes += timeline.send_outcomes("unknown").len();
         }
         let receipts = self.sink.receipts();
         for send in receipts.send_ids() {
@@ -98,9 +98,9 @@ impl AtMostOnceLoad {
             assert_eq!(permits.len(), 1, "{send} was attempted again: {permits:?}");
             assert!(sends.contains(&send.to_string()), "{send} was never decided");
         }
-        assert!(in_doubt > 0, "no attempt was in flight when a node died");
+        assert!(unknown_outcomes > 0, "no attempt was in flight when a node died");
         println!(
-            "at most once: {} sends, {} arrived, {in_doubt} with an unknown outcome",
+            "at most once: {} sends, {} arrived, {unknown_outcomes} with an unknown outcome",
             sends.len(),
             receipts.sends()
         );

@@ -192,8 +192,8 @@ pub(crate) fn now() -> Timestamp {
 /// Asserts that resent acknowledged events are reported as duplicates.
 async fn check_duplicates(cluster: &Client, client: &LoadClient, customer: &str, sent: &[String]) {
     let acknowledged = sent.iter().filter(|id| client.acknowledged.contains(*id));
-    let again: Vec<pb::Event> = acknowledged.map(|message_id| event(customer, message_id)).collect();
-    for (event, answer) in again.iter().zip(cluster.ingest(again.clone()).await) {
+    let resent: Vec<pb::Event> = acknowledged.map(|message_id| event(customer, message_id)).collect();
+    for (event, answer) in resent.iter().zip(cluster.ingest(resent.clone()).await) {
         assert!(matches!(answer, Answer::Duplicate), "{}: {answer:?}", event.message_id);
     }
 }

@@ -106,10 +106,10 @@ async fn begin_timers(fixture: &ClusterFixture, phase: &str) {
 async fn ended(fixture: &ClusterFixture, customer: &str) -> FullTimeline {
     eventually("the timer fires", async || {
         let read = async |request: pb::TimelineRequest| {
-            let asked = fixture
+            let call = fixture
                 .client
                 .ask_about(customer, request, async |node, request| node.customers().timeline(request).await);
-            asked.await.unwrap()
+            call.await.unwrap()
         };
         let timeline = FullTimeline::read(customer, read).await;
         (!timeline.verdicts("exited").is_empty()).then_some(timeline)

@@ -31,8 +31,8 @@ async fn dev_cluster_accepts_events_and_cleans_up() {
     let answers = client.ingest(vec![identify("ada", "one", &json!({"name": "Ada"}))]).await;
     assert!(matches!(answers.as_slice(), [Answer::Accepted(_)]), "{answers:?}");
 
-    let asked = Command::new("kill").arg(dev.id().unwrap().to_string()).status().await.unwrap();
-    assert!(asked.success());
+    let kill_status = Command::new("kill").arg(dev.id().unwrap().to_string()).status().await.unwrap();
+    assert!(kill_status.success());
     let status = timeout(WAIT_MAX, dev.wait()).await.unwrap().unwrap();
     assert!(status.success(), "it ended with {status}");
     assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0, "the data directory is removed");

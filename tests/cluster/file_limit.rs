@@ -22,12 +22,12 @@ async fn node_out_of_file_descriptors_stops_no_shard() {
 
 async fn a_leader_runs_out_of_files(fixture: &mut ClusterFixture) {
     fixture.wait_for_even_leadership().await;
-    let (sick, shards) = fixture.wait_for_agreed_leaders().await.busiest();
-    let process = fixture.cluster.node_mut(sick).process_id().unwrap();
+    let (unhealthy, shards) = fixture.wait_for_agreed_leaders().await.busiest();
+    let process = fixture.cluster.node_mut(unhealthy).process_id().unwrap();
     let allowed = exhaust_files(process);
-    let well = if sick == 1 { 2 } else { 1 };
-    let address = fixture.cluster.node(sick).grpc().to_string();
-    let endpoint = fixture.cluster.node(well).endpoint();
+    let healthy = if unhealthy == 1 { 2 } else { 1 };
+    let address = fixture.cluster.node(unhealthy).grpc().to_string();
+    let endpoint = fixture.cluster.node(healthy).endpoint();
     let report = eventually("health names the node", async || {
         let status: Value = serde_json::from_str(&run_cli("baton cluster status -o json", &endpoint).await).ok()?;
         let id = status["nodes"].as_array()?.iter().find(|node| node["address"] == address.as_str())?["id"].as_u64()?;
@@ -44,9 +44,9 @@ async fn a_leader_runs_out_of_files(fixture: &mut ClusterFixture) {
     assert!(report.lines().all(is_expected), "nothing else is wrong: {report}");
     fixture.assert_all_shards_writable(SERVING_MAX).await;
     tokio::time::sleep(2 * CHECKPOINT_INTERVAL).await;
-    assert!(fixture.cluster.node_mut(sick).is_running(), "a checkpoint waits for files");
+    assert!(fixture.cluster.node_mut(unhealthy).is_running(), "a checkpoint waits for files");
 
-    let log = std::fs::read_to_string(fixture.cluster.node(sick).log()).unwrap();
+    let log = std::fs::read_to_string(fixture.cluster.node(unhealthy).log()).unwrap();
     let mut loud = BTreeMap::<String, usize>::new();
     for line in log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
         if line["level"] == "ERROR" || line["level"] == "WARN" {
@@ -58,7 +58,7 @@ async fn a_leader_runs_out_of_files(fixture: &mut ClusterFixture) {
     set_file_limit(process, allowed);
     eventually("it leads again", async || {
         let leaders = fixture.wait_for_agreed_leaders().await;
-        (leaders.count_for(sick) == shards.len()).then_some(())
+        (leaders.count_for(unhealthy) == shards.len()).then_some(())
     })
     .await;
 }

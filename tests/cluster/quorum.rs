@@ -34,16 +34,20 @@ async fn a_node_without_a_quorum_is_soon_not_ready_and_says_why() {
 
     let endpoint = cluster.node(1).endpoint();
     let directory = cluster.directory().join("backup");
-    let asked = Instant::now();
+    let requested_at = Instant::now();
     let output = run_cli(&format!("(baton cluster backup {}; echo exit $?)", directory.display()), &endpoint).await;
     assert!(output.contains(&format!("{SHARDS} of {SHARDS} shards have no leader and cannot be read")), "{output}");
     assert!(output.contains("--survivors-of") && output.ends_with("exit 5\n"), "{output}");
-    assert!(asked.elapsed() < Duration::from_secs(15) && !directory.exists(), "{:?}", asked.elapsed());
+    assert!(requested_at.elapsed() < Duration::from_secs(15) && !directory.exists(), "{:?}", requested_at.elapsed());
 
     let archive = cluster.directory().join("diagnose.tar.gz");
-    let asked = Instant::now();
+    let requested_at = Instant::now();
     let output = run_cli(&format!("baton cluster diagnose --out {}", archive.display()), &endpoint).await;
-    assert!(asked.elapsed() < Duration::from_secs(20) && archive.exists(), "{:?}: {output}", asked.elapsed());
+    assert!(
+        requested_at.elapsed() < Duration::from_secs(20) && archive.exists(),
+        "{:?}: {output}",
+        requested_at.elapsed()
+    );
 
     cluster.node_mut(2).start().unwrap();
     cluster.node_mut(3).start().unwrap();

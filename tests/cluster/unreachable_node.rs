@@ -31,9 +31,12 @@ async fn unreachable_node_is_never_chosen() {
     cluster.node_mut(3).kill().await.unwrap();
     sleep(UNREACHABLE_AFTER).await;
 
-    for asked in [format!("transfer 0 --to {away}"), format!("pin 1 --to {away}")] {
-        let output = command(&cluster, &asked).await;
-        assert!(output.contains(&format!("node {away} is down")) && output.ends_with("exit 3\n"), "{asked}: {output}");
+    for arguments in [format!("transfer 0 --to {away}"), format!("pin 1 --to {away}")] {
+        let output = command(&cluster, &arguments).await;
+        assert!(
+            output.contains(&format!("node {away} is down")) && output.ends_with("exit 3\n"),
+            "{arguments}: {output}"
+        );
     }
     // The first node also leads shards in place of the unreachable one.
     let output = command(&cluster, &format!("drain {first} --wait=60s")).await;

@@ -65,7 +65,7 @@ fn statistics_of_measures_segments_and_channels_match_golden_bytes() {
     let weighted = |weighting| CounterKey { weighting: Some(Arc::new(weighting)), ..sliced(CounterKind::Spent) };
     let observed = CounterKind::Observed { group: "pro".to_owned(), up_to: BucketBound::UNBOUNDED };
     let of_measure = [observed, CounterKind::Started, CounterKind::Completed];
-    let figures = (of_journey.map(|measure| (cart.clone(), sliced(measure))).into_iter())
+    let counters = (of_journey.map(|measure| (cart.clone(), sliced(measure))).into_iter())
         .chain(of_measure.map(|measure| (StatsScope::Measure("effort".parse().unwrap()), CounterKey::new(measure))))
         .chain(
             [CounterKind::Joined, CounterKind::Departed]
@@ -78,15 +78,15 @@ fn statistics_of_measures_segments_and_channels_match_golden_bytes() {
                 weighted(AssignmentWeighting::Trial { design: "a".to_owned(), waived: 5_000 }),
             ),
         ]);
-    check_statistics(figures, "analytics-1.txt");
+    check_statistics(counters, "analytics-1.txt");
 }
 
-pub(crate) fn check_statistics(figures: impl Iterator<Item = (StatsScope, CounterKey)>, name: &str) {
+pub(crate) fn check_statistics(counters: impl Iterator<Item = (StatsScope, CounterKey)>, name: &str) {
     let mut entry = StatsJournalEntry::default();
-    entry.extend(figures.map(|(scope, figure)| CounterDelta {
+    entry.extend(counters.map(|(scope, counter)| CounterDelta {
         subject: StatsSubject { scope, version: DefinitionsVersion(3) },
         at: Some(Timestamp::UNIX_EPOCH),
-        key: figure,
+        key: counter,
         amount: CounterValue { value: 1.5, ..CounterValue::from_count(2) },
     }));
 

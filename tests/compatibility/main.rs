@@ -245,11 +245,11 @@ fn outcome_applied_only_to_its_message_matches_golden_bytes() {
 #[test]
 fn provider_responses_match_golden_bytes() {
     let customer = full_customer(DataFormat::NEWEST).0;
-    let asked =
+    let provider_reply =
         ProviderReply { provider: "relay".to_owned(), response: "250 2.0.0 queued as 4F1".to_owned(), extra_parts: 0 };
     let input = |outcome, only_noted| {
-        let asked = asked.clone();
-        HistoryInput::Attempted { send: samples::RELEASED, outcome, asked, only_noted }
+        let provider_reply = provider_reply.clone();
+        HistoryInput::Attempted { send: samples::RELEASED, outcome, provider_reply, only_noted }
     };
     let refused = AttemptOutcome::Refused(Reason::new(ReasonCode::Provider, "550 5.1.1 no such user"));
     let inputs = [input(refused, false), input(AttemptOutcome::Accepted, true)];
@@ -270,11 +270,11 @@ fn provider_responses_match_golden_bytes() {
 fn support_actions_match_golden_bytes() {
     let (known, mut decision) = full_customer(DataFormat::NEWEST);
     let sections = known.sections();
-    let carried = sections.enrolments.live.values().next().unwrap().render_data();
+    let enrolment_data = sections.enrolments.live.values().next().unwrap().render_data();
     let send = SendId(4);
-    let again = SendId(300);
-    let resends = [(SendId(1), Some(carried.clone())), (again, None)];
-    let resends = resends.map(|(id, carried)| (id, DetachedSend { origin: send, enrolment_data: carried })).into();
+    let new_send = SendId(300);
+    let resends = [(SendId(1), Some(enrolment_data.clone())), (new_send, None)];
+    let resends = resends.map(|(id, enrolment_data)| (id, DetachedSend { origin: send, enrolment_data })).into();
     let ledger = sections.ledger.clone().with_detached(resends);
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
@@ -283,7 +283,7 @@ fn support_actions_match_golden_bytes() {
     let journey = "cart".parse().unwrap();
     let key = Some("cart-1".parse().unwrap());
     let inputs = [
-        HistoryInput::Resent { send, again, carried, by: by.clone(), reason: reason.clone() },
+        HistoryInput::Resent { send, new_send, enrolment_data, by: by.clone(), reason: reason.clone() },
         HistoryInput::JourneyEnded { journey, key, by, reason },
     ];
     decision.history = (2_000..)
@@ -382,11 +382,11 @@ fn a_cluster_of_version_1_is_read() {
 
 #[test]
 fn replica_moves_match_golden_bytes() {
-    let (placement, operation, duty) = samples::move_in_progress();
+    let (placement, operation, restriction) = samples::move_in_progress();
     let rows = [
         records::placement_write(&placement),
         records::operation_write(&operation),
-        records::node_restriction_write(duty.node, Some(&duty)),
+        records::node_restriction_write(restriction.node, Some(&restriction)),
     ];
     let written: Vec<String> = rows.iter().map(text).collect();
     assert_eq!(written, golden("placement-1.txt", &written));
@@ -394,7 +394,7 @@ fn replica_moves_match_golden_bytes() {
     let keyspace = stored(&directory, "placement-1.txt");
     assert_eq!(records::placement(keyspace.as_ref()).unwrap(), placement);
     assert_eq!(records::operations(keyspace.as_ref()).unwrap(), [operation]);
-    assert_eq!(records::node_restrictions(keyspace.as_ref()).unwrap(), [duty]);
+    assert_eq!(records::node_restrictions(keyspace.as_ref()).unwrap(), [restriction]);
 }
 
 #[test]
@@ -423,8 +423,10 @@ fn restore_origin_of_a_shard_matches_golden_bytes() {
 fn shard_segment_and_document_state_matches_golden_bytes() {
     let vip = "vip".parse().unwrap();
     let ana = "ana".parse().unwrap();
-    let adoption =
-        records::AdoptionProgress { everybody: DefinitionsVersion(2), reached: Some((DefinitionsVersion(300), ana)) };
+    let adoption = records::AdoptionProgress {
+        adopted_by_all: DefinitionsVersion(2),
+        reached: Some((DefinitionsVersion(300), ana)),
+    };
     let rows = [records::segment_size_write(&vip, 300), records::adoption_write(&adoption)];
     let written: Vec<String> = rows.iter().map(text).collect();
     assert_eq!(written, golden("segments-1.txt", &written));

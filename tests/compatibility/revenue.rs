@@ -64,11 +64,11 @@ fn evidence_matches_golden_bytes() {
         .map(|it| CounterKind::Participants(ObservationHorizon::Continuous, it));
     let unvalued = [UnvaluedReason::MissingValue, UnvaluedReason::UnknownCurrency].map(CounterKind::Unvalued);
     let weighting = Some(Arc::new(AssignmentWeighting::Arm { cohort: cohort(), name: "warm".to_owned() }));
-    let figure = |measure| {
+    let counter = |measure| {
         (
             StatsScope::Journey("a".parse().unwrap()),
             CounterKey { weighting: weighting.clone(), ..CounterKey::new(measure) },
         )
     };
-    check_statistics(first.into_iter().chain(later).chain(unvalued).map(figure), "evidence-1.txt");
+    check_statistics(first.into_iter().chain(later).chain(unvalued).map(counter), "evidence-1.txt");
 }

@@ -555,7 +555,13 @@ pub fn move_in_progress() -> (PlacementRecord, MoveOperation, NodeRestrictionRec
     (
         placement,
         operation,
-        NodeRestrictionRecord { node: NodeId(1), duty: NodeRestriction::Decommissioning, by, reason, since: at(61) },
+        NodeRestrictionRecord {
+            node: NodeId(1),
+            restriction: NodeRestriction::Decommissioning,
+            by,
+            reason,
+            since: at(61),
+        },
     )
 }
 

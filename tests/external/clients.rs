@@ -123,8 +123,8 @@ async fn numbers(client: &Client, customer: usize) -> Vec<(usize, jiff::Timestam
 
 /// Asserts that the node has what the program sent for its customer, in order.
 async fn assert_ingested(node: &NodeProcess, customer: &str, output: &str) {
-    let asked = node.command(&["customer", "get", customer]).await;
-    let profile: Value = serde_json::from_slice(&asked.stdout).unwrap();
+    let shown = node.command(&["customer", "get", customer]).await;
+    let profile: Value = serde_json::from_slice(&shown.stdout).unwrap();
     assert_eq!(profile["traits"]["email"], format!("{customer}@example.com"), "{profile}");
     let timeline = read_timeline(node.connection(), customer).await;
     let sent: Vec<&str> = output.lines().map(|line| line.split(' ').next().unwrap()).collect();

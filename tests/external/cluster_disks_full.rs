@@ -71,10 +71,10 @@ pub(crate) async fn cluster_recovers_from_full_disks() -> Result<String, Skipped
     .await;
     let refused = sent.count - sent.acknowledged.len();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
-    let again = client.ingest(sent.acknowledged.iter().map(|number| event(*number)).collect()).await;
+    let retried = client.ingest(sent.acknowledged.iter().map(|number| event(*number)).collect()).await;
     assert!(
-        again.iter().all(|answer| matches!(answer, Answer::Duplicate)),
-        "what was acknowledged is there: {again:?}"
+        retried.iter().all(|answer| matches!(answer, Answer::Duplicate)),
+        "what was acknowledged is there: {retried:?}"
     );
     cluster.stop().await.unwrap();
     Ok(format!("{} events were acknowledged, {refused} were not while the disks were full", sent.acknowledged.len()))

@@ -104,15 +104,16 @@ pub(crate) async fn each_provider_signs_users_in() -> Result<String, Skipped> {
 pub(crate) async fn run_script(directory: &Path, script: &str, setup: &serde_json::Value) -> String {
     std::fs::write(directory.join("walk.mjs"), script).unwrap();
     std::fs::write(directory.join("browser.mjs"), include_str!("console/browser.mjs")).unwrap();
-    let mut walk = Command::new("node");
-    walk.arg("walk.mjs")
+    let mut command = Command::new("node");
+    command
+        .arg("walk.mjs")
         .env("STAGE", setup.to_string())
         .current_dir(directory)
         .stdout(Stdio::piped())
         .kill_on_drop(true);
-    let walked = walk.spawn().unwrap().wait_with_output().await.unwrap();
-    assert!(walked.status.success(), "the script failed: see its error above");
-    String::from_utf8_lossy(&walked.stdout).trim().to_owned()
+    let output = command.spawn().unwrap().wait_with_output().await.unwrap();
+    assert!(output.status.success(), "the script failed: see its error above");
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
 pub(crate) async fn install(directory: &Path) -> Result<(), Skipped> {

@@ -54,9 +54,8 @@ pub(crate) async fn leader_low_on_space_transfers_leadership() -> Result<String,
 
 /// How many shards the node leads.
 async fn leads(cluster: &LocalCluster, client: &Client) -> usize {
-    let asked =
-        client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await);
-    let view = asked.await.unwrap();
+    let call = client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await);
+    let view = call.await.unwrap();
     let address = cluster.node(NODE).grpc().to_string();
     let id = view.nodes.iter().find(|node| node.address == address).unwrap().id;
     view.shards.iter().filter(|shard| shard.leader == id).count()

@@ -149,12 +149,12 @@ impl Prometheus {
     /// The series that a query gives, one a line. It waits for a server that has just been started.
     async fn query(&self, query: &str) -> String {
         eventually("Prometheus answers", async || {
-            let asked = promtool(&["query", "instant", &self.address, query], "").await;
-            let refused = String::from_utf8_lossy(&asked.stderr).into_owned();
+            let output = promtool(&["query", "instant", &self.address, query], "").await;
+            let refused = String::from_utf8_lossy(&output.stderr).into_owned();
             assert!(!refused.contains("bad_data"), "{query}: {refused}");
             // Nothing changes sooner, and each query starts a process.
             tokio::time::sleep(QUERY_PAUSE).await;
-            asked.status.success().then(|| String::from_utf8(asked.stdout).unwrap().trim().to_owned())
+            output.status.success().then(|| String::from_utf8(output.stdout).unwrap().trim().to_owned())
         })
         .await
     }

@@ -29,7 +29,7 @@ pub(crate) async fn page_cache_is_dropped_after_a_disk_failure() -> Result<Strin
 
 /// How much of a file is in memory.
 fn cached(file: &Path) -> Result<usize, Skipped> {
-    let asked = Command::new("fincore").args(["--bytes", "--noheadings", "--output", "RES"]).arg(file).output();
-    let output = asked.map_err(|error| Skipped(format!("fincore does not run: {error}")))?;
+    let result = Command::new("fincore").args(["--bytes", "--noheadings", "--output", "RES"]).arg(file).output();
+    let output = result.map_err(|error| Skipped(format!("fincore does not run: {error}")))?;
     Ok(String::from_utf8(output.stdout).unwrap().trim().parse().unwrap())
 }

@@ -62,8 +62,8 @@ pub(crate) async fn a_backup_in_a_bucket_comes_back_whole() -> Result<String, Sk
     let another = NodeProcess::start().await;
     let restored = server.run_json(&another, &["restore", "s3://shop/baton"], 0).await;
     assert_eq!((&restored["place"], &restored["decides"]), (&second["place"], &json!(true)));
-    let again = count_duplicates(&another, &customers).await;
-    assert_eq!(again, EVENTS, "every event is known");
+    let duplicates = count_duplicates(&another, &customers).await;
+    assert_eq!(duplicates, EVENTS, "every event is known");
 
     let kept = server.run_json(&node, &["backup", "s3://shop/baton", "--keep", "1"], 0).await;
     let listed = server.run_json(&node, &["backup", "list", "s3://shop/baton"], 0).await;

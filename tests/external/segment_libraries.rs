@@ -98,8 +98,8 @@ pub(crate) async fn each_event_is_there_once() -> Result<String, Skipped> {
 
 async fn install(directory: &Path) -> Result<(), Skipped> {
     for (program, flag) in PROGRAMS {
-        let asked = Command::new(program).arg(flag).output().await;
-        asked.map_err(|error| Skipped(format!("{program} does not run: {error}")))?;
+        let output = Command::new(program).arg(flag).output().await;
+        output.map_err(|error| Skipped(format!("{program} does not run: {error}")))?;
     }
     let scripts = concat!(env!("CARGO_MANIFEST_DIR"), "/external/segment_libraries");
     let mut shell = Command::new("sh");

@@ -68,8 +68,8 @@ impl SmallDisk {
     /// What is left, in MiB.
     pub(crate) async fn free_mib(&self) -> usize {
         // `df` would look the disk up in its own mount table, which does not have it.
-        let asked = Command::new("stat").args(["--file-system", "--format=%a %S"]).arg(&self.seen_at).output().await;
-        let printed = String::from_utf8(asked.unwrap().stdout).unwrap();
+        let output = Command::new("stat").args(["--file-system", "--format=%a %S"]).arg(&self.seen_at).output().await;
+        let printed = String::from_utf8(output.unwrap().stdout).unwrap();
         let numbers: Vec<usize> = printed.split_whitespace().map(|number| number.parse().unwrap()).collect();
         numbers[0] * numbers[1] / MIB
     }

@@ -62,8 +62,8 @@ pub(crate) async fn from_the_call_to_the_provider() -> Result<String, Skipped> {
     eventually("the receiver listens", async || TcpStream::connect(port.address()).ok()).await;
     let (header, headers) = mpsc::sync_channel(1_000);
     let has_failed = AtomicBool::new(false);
-    let provider = FakeHttpServer::start(move |asked| {
-        let traced = asked.headers.get("traceparent").map(|value| header.send(value.clone()).unwrap());
+    let provider = FakeHttpServer::start(move |request| {
+        let traced = request.headers.get("traceparent").map(|value| header.send(value.clone()).unwrap());
         let status = if traced.is_none() || has_failed.swap(true, Ordering::Relaxed) { 200 } else { 500 };
         FakeResponse { status, body: PERSONAL.to_owned(), ..FakeResponse::default() }
     });

@@ -72,7 +72,7 @@ fn decide(shop: &ExampleShop, customer: &mut Customer, command: CustomerCommand,
             decide(
                 shop,
                 customer,
-                CustomerCommand::Settle { send, attempt: None, outcome, asked: ProviderReply::default() },
+                CustomerCommand::Settle { send, attempt: None, outcome, provider_reply: ProviderReply::default() },
                 sizes,
             );
         }

@@ -101,8 +101,8 @@ impl TestCaller {
     /// their preferred leaders and the suppression list elects one.
     pub async fn until_settled(&self) {
         let is_settled = async || {
-            let asked = ClusterServiceClient::new(self.channel().await).get_cluster(GetClusterRequest {}).await;
-            let cluster = asked.ok()?.into_inner();
+            let response = ClusterServiceClient::new(self.channel().await).get_cluster(GetClusterRequest {}).await;
+            let cluster = response.ok()?.into_inner();
             let led = |node: u64| cluster.shards.iter().filter(|shard| shard.leader == node).count();
             let share = cluster.shards.len().div_ceil(cluster.nodes.len());
             cluster.nodes.iter().all(|node| led(node.id) <= share).then_some(())?;

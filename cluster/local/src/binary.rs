@@ -38,11 +38,11 @@ pub fn binary_under_test(built: Option<OsString>, cargo: Option<&OsStr>) -> Resu
     }
     let test = std::env::current_exe()?;
     // `<target>/<profile>/deps/<test>-<hash>`
-    let profile_folder = test.ancestors().nth(2).unwrap_or(Path::new("."));
+    let profile_directory = test.ancestors().nth(2).unwrap_or(Path::new("."));
     if let Some(cargo) = cargo {
-        build(cargo, profile_folder)?;
+        build(cargo, profile_directory)?;
     }
-    existing(profile_folder.join("baton"))
+    existing(profile_directory.join("baton"))
 }
 
 /// Variables that cargo sets for a test, and that the nested build must not inherit. Build scripts of dependencies
@@ -58,15 +58,15 @@ const CARGO_PACKAGE_VARIABLES: [&str; 8] = [
     "CARGO_PKG_VERSION_PRE",
 ];
 
-fn build(cargo: &OsStr, profile_folder: &Path) -> Result<(), LocateBinaryError> {
-    let profile = match profile_folder.file_name().and_then(OsStr::to_str) {
+fn build(cargo: &OsStr, profile_directory: &Path) -> Result<(), LocateBinaryError> {
+    let profile = match profile_directory.file_name().and_then(OsStr::to_str) {
         Some("debug") | None => "dev",
         Some(name) => name,
     };
     let mut command = Command::new(cargo);
     command.args(["build", "--quiet", "--locked", "--package", "baton", "--profile", profile]);
     command.args(cfg!(feature = "kafka").then_some("--features=kafka"));
-    command.arg("--target-dir").arg(profile_folder.parent().unwrap_or(Path::new(".")));
+    command.arg("--target-dir").arg(profile_directory.parent().unwrap_or(Path::new(".")));
     for name in CARGO_PACKAGE_VARIABLES {
         command.env_remove(name);
     }

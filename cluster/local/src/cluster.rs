@@ -159,14 +159,14 @@ impl LocalCluster {
     pub fn stop(&mut self) -> BoxFuture<'_, Result<(), LocalNodeError>> {
         Box::pin(async move {
             let mut outcome = Ok(());
-            let mut asked = Vec::new();
+            let mut signalled = Vec::new();
             for node in self.nodes.iter_mut().filter_map(|node| node.is_running().then_some(node)) {
                 match node.request_stop() {
-                    Ok(()) => asked.push(node),
+                    Ok(()) => signalled.push(node),
                     error => outcome = outcome.and(error),
                 }
             }
-            for node in asked {
+            for node in signalled {
                 outcome = outcome.and(node.wait_until_stopped().await.map(drop));
             }
             outcome

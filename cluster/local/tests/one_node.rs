@@ -135,9 +135,9 @@ async fn directory_is_kept_on_request_and_not_reused() {
     cluster.keep();
     drop(cluster);
     assert!(directory.join("node-1.toml").is_file() && directory.join("node-1.log").is_file());
-    let mut again = config();
-    again.directory = Some(directory.clone());
-    let error = LocalCluster::start(again).await.unwrap_err();
+    let mut same_directory = config();
+    same_directory.directory = Some(directory.clone());
+    let error = LocalCluster::start(same_directory).await.unwrap_err();
     assert!(matches!(error, ClusterStartError::File { .. }), "{error}");
     std::fs::remove_dir_all(directory).unwrap();
 }

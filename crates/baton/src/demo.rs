@@ -104,8 +104,8 @@ async fn replay_and_report(
     let story = story::build(cluster, &findings).await?;
     print_progress("Sending every order again to check that duplicates are ignored");
     let repeated = replay::repeat(cluster, orders, shoppers).await?;
-    let again = DemoFindings::read(cluster, shoppers).await?;
-    let unchanged = again.digest == findings.digest && again.received == findings.received;
+    let reread = DemoFindings::read(cluster, shoppers).await?;
+    let unchanged = reread.digest == findings.digest && reread.received == findings.received;
     // A blank line separates the progress from the report.
     print_progress("");
     Ok(DemoReport::new(&findings, results, replayed, repeated, &check, story).with_repeat(unchanged, began.elapsed()))

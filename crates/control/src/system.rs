@@ -45,18 +45,21 @@ pub struct SystemGroup {
     replica: Arc<dyn ReplicaPort>,
     clock: Arc<dyn Clock>,
     node: NodeId,
+    /// The handles with which this node reports its own status and polls its peers.
     local: LocalNode,
     peers: Arc<PeerWatch>,
     topology: watch::Sender<Arc<Topology>>,
     /// Locked from reading the topology until publishing it, so that an older one never replaces a newer one.
     refreshing: Mutex<()>,
+    /// The lock that serialises writes to the group. Its guard is a `GroupWriter`.
     writer: SoleWriter,
     /// The last term in which this node led.
     term: std::sync::Mutex<Option<LeaderTerm>>,
     /// Whether a peer has reported that this node was removed. A node that was down never replicates its own removal.
     removed: AtomicBool,
-    /// When this node last audited each paginated export, by `[caller, action, subject]`.
-    paged_actions: std::sync::Mutex<BTreeMap<[String; 3], Instant>>,
+    /// When this node last wrote an audit entry for each data export, by `[caller, action, subject]`. A client fetches
+    /// an export page by page, and this avoids one entry per page.
+    audited_exports: std::sync::Mutex<BTreeMap<[String; 3], Instant>>,
 }
 
 /// A term in which this node leads the group.
@@ -101,7 +104,7 @@ impl SystemGroup {
             writer,
             term,
             removed: AtomicBool::new(false),
-            paged_actions: std::sync::Mutex::default(),
+            audited_exports: std::sync::Mutex::default(),
         })
     }
 

@@ -44,7 +44,7 @@ pub enum CustomerCommand {
         /// How the attempt ended.
         outcome: AttemptOutcome,
         /// The provider that was called, and its response.
-        asked: ProviderReply,
+        provider_reply: ProviderReply,
     },
     /// Records an outcome on the send alone, so that the message is not sent again. It replaces `Settle` if the
     /// customer is parked, or that decision failed.
@@ -56,7 +56,7 @@ pub enum CustomerCommand {
         /// How the attempt ended.
         outcome: AttemptOutcome,
         /// The provider that was called, and its response.
-        asked: ProviderReply,
+        provider_reply: ProviderReply,
     },
     /// Records a delivery report, such as a bounce or a click. It is refused for a message that was never attempted.
     Report {
@@ -76,9 +76,9 @@ pub enum CustomerCommand {
         /// The original message.
         send: SendId,
         /// The id of the new message, which is [`SendId::retry`] for a retry. If it already exists, nothing happens.
-        again: SendId,
+        new_send: SendId,
         /// The entry event and context to render from, or `None` if they are no longer stored.
-        carried: Option<EnrolmentData>,
+        enrolment_data: Option<EnrolmentData>,
         /// The operator.
         by: Owner,
         /// The operator's reason.

@@ -1,5 +1,6 @@
 //! Dispatches a customer's commands to their handlers, one per file. A handler changes the `Turn` (the decision in
-//! progress), then lets segments and journeys react.
+//! progress), then lets segments and journeys react. Most commands first *adopt* the newest published documents
+//! (journeys, segments and policies), that is, move the customer to that version.
 
 mod adopt;
 mod agent_action;
@@ -39,6 +40,8 @@ pub(crate) fn run(
     if turn.state.identity.seal.is_some() {
         return merge::seal::run_as_alias(turn, &command);
     }
+    // `Screen` only validates an event, so it always aborts the decision. For a valid event, `Parked` makes the shard
+    // store it for later.
     if let CustomerCommand::Screen(event) = command {
         return Err(ingest::screen(turn, *event).err().unwrap_or(AbortReason::Parked));
     }
@@ -62,18 +65,20 @@ pub(crate) fn run(
             None => ingest::run(turn, *event),
         },
         CustomerCommand::Wake if fire_timers::fire_due(turn) => Ok(CommandResponse::Done),
-        // New documents may have made the timer obsolete.
+        // A `Wake` can find no timer due because the adoption above removed it. That adoption must still be recorded.
         CustomerCommand::Wake | CustomerCommand::Adopt => adopt::run(turn),
         CustomerCommand::Permit { send, epoch } => permit::run(turn, send, epoch),
-        CustomerCommand::Settle { send, attempt, outcome, asked } => settle::run(turn, send, attempt, &outcome, asked),
-        CustomerCommand::NoteOutcome { send, attempt, outcome, asked } => {
-            note_outcome::run(turn, send, attempt, &outcome, asked)
+        CustomerCommand::Settle { send, attempt, outcome, provider_reply } => {
+            settle::run(turn, send, attempt, &outcome, provider_reply)
+        }
+        CustomerCommand::NoteOutcome { send, attempt, outcome, provider_reply } => {
+            note_outcome::run(turn, send, attempt, &outcome, provider_reply)
         }
         CustomerCommand::Report { send, status, at, detail, attempted } => {
             report::run(turn, send, &report::ReportArgs { status, at, detail, attempted })
         }
-        CustomerCommand::Resend { send, again, carried, by, reason } => {
-            resend::run(turn, send, again, carried, &resend::ResendArgs { by, reason })
+        CustomerCommand::Resend { send, new_send, enrolment_data, by, reason } => {
+            resend::run(turn, send, new_send, enrolment_data, &resend::ResendArgs { by, reason })
         }
         CustomerCommand::EndJourney { journey, key, by, reason } => {
             end_journey::run(turn, &end_journey::EndJourneyArgs { journey, key, by, reason })
@@ -88,12 +93,14 @@ pub(crate) fn run(
         CustomerCommand::Load => Err(AbortReason::NoChange),
         CustomerCommand::Unhold => Ok(unhold::run(turn)),
         CustomerCommand::Overdue { send, drop } => Ok(overdue::run(turn, send, drop)),
-        // The last step of a catch-up after a restore. The kill switch may have been the old cluster's, or have been
-        // turned off since. `Unknown` tells the caller that no step is left.
+        // After a restore, the shard repeats `CatchUp` to work off what is overdue. It gets here only when nothing is
+        // left, which `Unknown` reports, as a response or as an abort. Sends and enrolments that wait for a pause or a
+        // kill switch (an operator's stop on sending) are checked again, because it may no longer exist.
         CustomerCommand::CatchUp { .. } if waits_for_pause_end(&turn.state.ledger, &turn.state.enrolments) => {
             unhold::run(turn);
             Ok(CommandResponse::Unknown)
         }
+        // `Screen`, `Erase` and `Allow` are handled before this point.
         CustomerCommand::Screen(_)
         | CustomerCommand::CatchUp { .. }
         | CustomerCommand::Erase(_)

@@ -83,7 +83,7 @@ pub enum HistoryInput {
         /// How the attempt ended.
         outcome: AttemptOutcome,
         /// The provider that was called, and its response.
-        asked: ProviderReply,
+        provider_reply: ProviderReply,
         /// Whether the outcome was recorded without running journeys.
         only_noted: bool,
     },
@@ -112,9 +112,9 @@ pub enum HistoryInput {
         /// The original message.
         send: SendId,
         /// The id of the new message.
-        again: SendId,
+        new_send: SendId,
         /// The entry event and context to render from.
-        carried: EnrolmentData,
+        enrolment_data: EnrolmentData,
         /// The operator.
         by: Owner,
         /// The operator's reason.

@@ -80,13 +80,13 @@ impl RenderInputs {
     /// Takes from a permit what its template `reads`.
     pub fn from_permit(permitted: &DeliveryPermit, reads: &FieldSelection, library: &DefinitionsLibrary) -> Self {
         let channel_kind = library.current().taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind);
-        let carried = permitted.carried.as_ref().filter(|_| permitted.call.is_none());
+        let enrolment_data = permitted.enrolment_data.as_ref().filter(|_| permitted.call.is_none());
         let mut captured = Fields::new();
-        if let Some(EnrolmentData { event, context: Some(_) }) = carried {
+        if let Some(EnrolmentData { event, context: Some(_) }) = enrolment_data {
             captured.clone_from(&permitted.context);
             captured.retain(|name, value| event.properties.get(name).as_ref() != Some(value));
         }
-        let event = carried.map(|EnrolmentData { event, .. }| {
+        let event = enrolment_data.map(|EnrolmentData { event, .. }| {
             let step = library.message_step(permitted.version, &permitted.journey, &permitted.step);
             let (properties, context) = event_reads(step, reads);
             let select = |selection: &FieldSelection, field: &str| match permitted.event.get(field) {
@@ -148,7 +148,7 @@ impl RenderInputs {
 
     /// Rebuilds the enrolment's event and context. `full_event` is [its event](Self::matches_event) with all fields,
     /// if that is still stored.
-    pub fn carried(&self, full_event: Option<Arc<StoredEvent>>) -> Option<EnrolmentData> {
+    pub fn to_enrolment_data(&self, full_event: Option<Arc<StoredEvent>>) -> Option<EnrolmentData> {
         let stored = self.event.as_ref()?;
         let event = full_event
             .map_or_else(|| Arc::clone(stored), |full_event| Provenance::from_event(stored).attach(&full_event));
@@ -163,7 +163,7 @@ impl RenderInputs {
     /// A permit that renders the same message. It is only for showing: it lacks what delivery needs.
     pub fn into_permit(self, send: &OutboundMessage) -> DeliveryPermit {
         let kind = &*send.kind;
-        let carried = self.carried(None);
+        let enrolment_data = self.to_enrolment_data(None);
         DeliveryPermit {
             send: send.id,
             attempt: AttemptId { epoch: Epoch(0), number: 1, failed: 0 },
@@ -184,9 +184,9 @@ impl RenderInputs {
             providers: self.providers,
             customer: self.traits,
             language: self.language,
-            event: carried.as_ref().map(|carried| event_fields(&carried.event)).unwrap_or_default(),
-            context: carried.as_ref().map(|carried| carried.context().to_fields()).unwrap_or_default(),
-            carried,
+            event: enrolment_data.as_ref().map(|data| event_fields(&data.event)).unwrap_or_default(),
+            context: enrolment_data.as_ref().map(|data| data.context().to_fields()).unwrap_or_default(),
+            enrolment_data,
             vars: self.vars,
             lacks_items: self.lacks_items,
             tracking: None,

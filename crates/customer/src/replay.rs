@@ -217,7 +217,7 @@ impl HistoryReplayer {
             HistoryInput::OutcomeNoted { send, outcome } => {
                 self.outcome_command(send, outcome, ProviderReply::default(), true)
             }
-            HistoryInput::Attempted { send, outcome, asked: provider_reply, only_noted } => {
+            HistoryInput::Attempted { send, outcome, provider_reply, only_noted } => {
                 self.outcome_command(send, outcome, provider_reply, only_noted)
             }
             HistoryInput::Report { send, status, reported_at, detail } => {
@@ -231,8 +231,8 @@ impl HistoryReplayer {
                     attempted: self.original_versions.is_some(),
                 }
             }
-            HistoryInput::Resent { send, again, carried, by, reason } => {
-                CustomerCommand::Resend { send, again, carried: Some(carried), by, reason }
+            HistoryInput::Resent { send, new_send, enrolment_data, by, reason } => {
+                CustomerCommand::Resend { send, new_send, enrolment_data: Some(enrolment_data), by, reason }
             }
             HistoryInput::JourneyEnded { journey, key, by, reason } => {
                 CustomerCommand::EndJourney { journey, key, by, reason }
@@ -319,9 +319,9 @@ impl HistoryReplayer {
         only_noted: bool,
     ) -> CustomerCommand {
         if only_noted && self.original_versions.is_some() {
-            CustomerCommand::NoteOutcome { send, attempt: None, outcome, asked: provider_reply }
+            CustomerCommand::NoteOutcome { send, attempt: None, outcome, provider_reply }
         } else {
-            CustomerCommand::Settle { send, attempt: None, outcome, asked: provider_reply }
+            CustomerCommand::Settle { send, attempt: None, outcome, provider_reply }
         }
     }
 
@@ -350,7 +350,7 @@ impl HistoryReplayer {
             if matches!(response, CommandResponse::Permit(PermitResponse::Given(_))) {
                 let outcome = AttemptOutcome::Accepted;
                 let provider_reply = ProviderReply::default();
-                self.decide(CustomerCommand::Settle { send, attempt: None, outcome, asked: provider_reply })?;
+                self.decide(CustomerCommand::Settle { send, attempt: None, outcome, provider_reply })?;
             }
         }
     }

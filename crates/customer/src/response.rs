@@ -156,7 +156,7 @@ pub struct DeliveryPermit {
     /// The enrolment's context: the entry event's properties, and the values that steps have captured.
     pub context: Fields,
     /// The enrolment data from which `event` and `context` were derived.
-    pub carried: Option<EnrolmentData>,
+    pub enrolment_data: Option<EnrolmentData>,
     /// The `vars` of the step.
     pub vars: Fields,
     /// Whether the catalog items that `vars` name, or the attachments, are still to be fetched.

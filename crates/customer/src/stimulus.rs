@@ -21,10 +21,11 @@ pub(crate) enum Stimulus {
         /// `true` if the customer entered it, `false` if they left it.
         entered: bool,
     },
-    /// The facts in [`ChangedFacts`](crate::phases::pass::changed_facts::ChangedFacts) have changed.
-    Fact,
-    /// Historical events have changed facts. Rules are evaluated again, but branches that wait for a rule to become
-    /// true (`edge: new`) do not fire.
+    /// Data that rules read (*facts*, such as traits, consents and segment memberships) may have changed, so the rules
+    /// that depend on it are evaluated again.
+    FactsChanged,
+    /// Events that must not trigger journeys, such as imported ones, have changed facts. Rules are evaluated again, but
+    /// branches that wait for a rule to become true (`edge: new`) do not fire.
     Historical,
 }
 

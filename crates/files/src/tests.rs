@@ -378,8 +378,8 @@ fn progress_file_restores_the_position() {
     let counts = ImportCounts { accepted: 497, rejected: 3, ..ImportCounts::default() };
     let place = FilePosition { line: 502, rows: 500, content_hash: 7 };
     progress.advance(place, counts).unwrap();
-    let again = ProgressFile::open(&path, "orders.jsonl").unwrap();
-    assert_eq!((again.position(), again.counts()), (place, counts));
+    let reopened = ProgressFile::open(&path, "orders.jsonl").unwrap();
+    assert_eq!((reopened.position(), reopened.counts()), (place, counts));
     let other = ProgressFile::open(&path, "other.jsonl").unwrap_err().to_string();
     assert!(other.ends_with("belongs to the import of orders.jsonl: pass a different file to --resume, or delete it"));
     std::fs::write(

@@ -62,7 +62,7 @@ fn random() -> u64 {
 fn background_route(provider: String) -> DeliveryRoute {
     DeliveryRoute {
         category: Category::Marketing,
-        was_turned_away: true,
+        was_rejected_temporarily: true,
         ..DeliveryRoute::urgent("none".parse().expect("the id is valid"), vec![provider])
     }
 }

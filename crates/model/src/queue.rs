@@ -77,13 +77,13 @@ pub struct DeliveryRoute {
     pub platform: Option<String>,
     /// Whether a provider has temporarily rejected this send before. Such a send is preferred for probing whether a
     /// paused provider has recovered, so that failed probes are not recorded in other customers' histories.
-    pub was_turned_away: bool,
+    pub was_rejected_temporarily: bool,
 }
 
 impl DeliveryRoute {
     /// Creates the route of a message that is sent at once: a test, a reply to a keyword, or a request for a catalog
     /// item.
     pub fn urgent(channel: ChannelId, providers: Vec<String>) -> Self {
-        Self { category: Category::Transactional, channel, providers, platform: None, was_turned_away: false }
+        Self { category: Category::Transactional, channel, providers, platform: None, was_rejected_temporarily: false }
     }
 }

@@ -131,7 +131,7 @@ impl From<BootstrapError> for StartError {
     /// Problems with the disk get the same advice whenever they occur.
     fn from(error: BootstrapError) -> Self {
         match error {
-            BootstrapError::Directory { folder, source } => Self::Directory { path: folder, source },
+            BootstrapError::Directory { path, source } => Self::Directory { path, source },
             BootstrapError::Identity(error) => Self::Identity(error),
             BootstrapError::InvalidConfig { .. } | BootstrapError::Refused { .. } => Self::Join(error),
         }

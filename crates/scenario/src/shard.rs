@@ -149,7 +149,8 @@ impl ScenarioShard {
     fn settle(&mut self, send: SendId, outcome: AttemptOutcome) -> Result<(), String> {
         self.delivery.end(send);
         self.permits.end(send, &outcome);
-        self.decide(CustomerCommand::Settle { send, attempt: None, outcome, asked: ProviderReply::default() }).map(drop)
+        self.decide(CustomerCommand::Settle { send, attempt: None, outcome, provider_reply: ProviderReply::default() })
+            .map(drop)
     }
 
     fn request_permit(&mut self, send: SendId) -> Result<(), String> {

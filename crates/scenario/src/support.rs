@@ -15,9 +15,15 @@ pub(super) fn resend(shard: &ScenarioShard, line: &ScenarioLine) -> Result<Custo
     let sends = sends_of(&shard.customer, step);
     let send = sends.iter().find(|send| !shard.customer.sections().ledger.is_resend(send.id));
     let send = send.with_context(|| format!("step `{step}` sent nothing"))?;
-    let carried = shard.enrolment_data(send).map_err(|error| anyhow!(error))?;
-    let again = send.id.for_resend(line.named.get("request").map_or("1", String::as_str));
-    Ok(CustomerCommand::Resend { send: send.id, again, carried, by: Owner::new("operator")?, reason: reason.join(" ") })
+    let enrolment_data = shard.enrolment_data(send).map_err(|error| anyhow!(error))?;
+    let new_send = send.id.for_resend(line.named.get("request").map_or("1", String::as_str));
+    Ok(CustomerCommand::Resend {
+        send: send.id,
+        new_send,
+        enrolment_data,
+        by: Owner::new("operator")?,
+        reason: reason.join(" "),
+    })
 }
 
 /// Parses `retry STEP`, for the step's newest message or its last retry.
@@ -30,9 +36,9 @@ pub(super) fn retry(shard: &ScenarioShard, line: &ScenarioLine) -> Result<Custom
     let first = sends.iter().filter(is_meant).find(|send| !ledger.is_resend_or_retry(send.id));
     let first = first.with_context(|| format!("step `{step}` sent nothing"))?;
     let send = ledger.last_retry(first.id).unwrap_or_else(|| first.clone());
-    let carried = shard.enrolment_data(&send).map_err(|error| anyhow!(error))?;
+    let enrolment_data = shard.enrolment_data(&send).map_err(|error| anyhow!(error))?;
     let by = Owner::new("operator")?;
-    Ok(CustomerCommand::Resend { send: send.id, again: send.id.retry(), carried, by, reason: String::new() })
+    Ok(CustomerCommand::Resend { send: send.id, new_send: send.id.retry(), enrolment_data, by, reason: String::new() })
 }
 
 /// Parses `end JOURNEY REASON`. `key=…` selects one of several enrolments.

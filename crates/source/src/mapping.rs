@@ -206,13 +206,13 @@ impl PayloadMapper<'_> {
         let source = self.source;
         let payload = self.payload;
         let mut is_taken = false;
-        let mut doubt = None;
+        let mut first_fault = None;
         for (number, mapping) in source.mappings.iter().enumerate() {
             match mapping.when.as_ref().map_or(Ok(true), |when| evaluate_condition(when, values, &mut self.budget)) {
                 Ok(true) => is_taken = true,
                 Ok(false) => continue,
                 Err(fault) => {
-                    doubt.get_or_insert((number, fault));
+                    first_fault.get_or_insert((number, fault));
                     continue;
                 }
             }
@@ -253,8 +253,9 @@ impl PayloadMapper<'_> {
             self.items += 1;
             return self.check_bounds();
         }
-        let doubt = doubt.map(|(number, fault)| format!(" (events[{number}].when: {fault})")).unwrap_or_default();
-        self.skip_item(SkippedItemKind::Unmatched, position, &format!("no entry in `events` matches{doubt}"))
+        let first_fault =
+            first_fault.map(|(number, fault)| format!(" (events[{number}].when: {fault})")).unwrap_or_default();
+        self.skip_item(SkippedItemKind::Unmatched, position, &format!("no entry in `events` matches{first_fault}"))
     }
 
     /// An `id` that another list of the payload has too, such as a line number in two orders, is unique only within its

@@ -143,12 +143,12 @@ impl LocalCustomers {
         scan: impl Fn(&dyn Records) -> Result<T, ReadRowError> + Send + Sync + 'static,
     ) -> Result<Vec<T>, QueryError> {
         let scan = Arc::new(scan);
-        let mut walks = Vec::new();
+        let mut scans = Vec::new();
         for served in self.led() {
             let scan = Arc::clone(&scan);
-            walks.push(async move { served.scan(move |records| scan(records)).await }.boxed());
+            scans.push(async move { served.scan(move |records| scan(records)).await }.boxed());
         }
-        futures::stream::iter(walks).buffered(baton_consensus::config::parallel_scans()).try_collect().await
+        futures::stream::iter(scans).buffered(baton_consensus::config::parallel_scans()).try_collect().await
     }
 
     /// Reads committed rows of the customer's shard, after a check that this node still leads it. Fails for an alias.

@@ -74,7 +74,7 @@ async fn shows_and_resends(node: &NodeProcess) {
     let bill = listed["messages"].as_array().unwrap().iter().rev().nth(1).unwrap()["id"].as_str().unwrap();
     assert_eq!(run(node, &["message", "resend", "ada", bill, "--reason", "lost"]).await.0, 0);
     let is_hers = |sent: &Value| sent["customer_id"] == "ada";
-    let again = eventually("it is sent again", async || deliveries(node).into_iter().find(is_hers)).await;
-    assert_eq!(again["message"]["body"], "Due: 60");
+    let new_delivery = eventually("it is sent again", async || deliveries(node).into_iter().find(is_hers)).await;
+    assert_eq!(new_delivery["message"]["body"], "Due: 60");
     advance(node, "2026-01-01T12:00:00Z").await;
 }

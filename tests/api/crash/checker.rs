@@ -62,9 +62,9 @@ impl CrashChecker {
     async fn check_duplicates(&mut self, connection: &ClusterConnection, client: &CrashClient, customer: &str) {
         let acknowledged =
             client.sent[customer].iter().filter(|number| client.is_acknowledged(&client.message_id(**number)));
-        let again: Vec<pb::Event> = acknowledged.map(|number| client.event(customer, *number)).collect();
-        for again in again.chunks(QUEUED_MAX) {
-            for (event, answer) in again.iter().zip(ingest(connection, again.to_vec()).await.unwrap()) {
+        let resent: Vec<pb::Event> = acknowledged.map(|number| client.event(customer, *number)).collect();
+        for resent in resent.chunks(QUEUED_MAX) {
+            for (event, answer) in resent.iter().zip(ingest(connection, resent.to_vec()).await.unwrap()) {
                 assert!(matches!(answer, EventResult::Duplicate(_)), "{}: {answer:?}", event.message_id);
             }
         }

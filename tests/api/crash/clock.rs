@@ -71,10 +71,10 @@ async fn kills_while_time_is_stepped_change_nothing_that_is_decided() {
     let mut node = populated().await;
     let mut interrupted = 0;
     for _ in 0..kills.rounds {
-        let walk = tokio::spawn(step_to_the_end(node.another_connection().await));
+        let stepping = tokio::spawn(step_to_the_end(node.another_connection().await));
         kills.wait_for_next(ROUND_MAX).await;
         node.kill().await;
-        interrupted += usize::from(walk.await.unwrap().is_err());
+        interrupted += usize::from(stepping.await.unwrap().is_err());
         node.start_again().await;
     }
     assert!(interrupted >= INTERRUPTED_MIN.min(kills.rounds), "only {interrupted} kills met a walk");

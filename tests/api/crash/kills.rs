@@ -23,8 +23,8 @@ impl KillSchedule {
     pub(super) fn planned(test: &str, rounds: usize) -> Self {
         let seed = setting("BATON_CRASH_SEED", SEED);
         let rounds = setting("BATON_CRASH_ROUNDS", rounds);
-        let again = format!("again: BATON_CRASH_SEED={seed} BATON_CRASH_ROUNDS={rounds} cargo xtask test {test}");
-        Self { seed, rounds, replay_hint: again, rng: SimRng::new(u64::try_from(seed).unwrap()) }
+        let replay_hint = format!("again: BATON_CRASH_SEED={seed} BATON_CRASH_ROUNDS={rounds} cargo xtask test {test}");
+        Self { seed, rounds, replay_hint, rng: SimRng::new(u64::try_from(seed).unwrap()) }
     }
 
     /// Waits for the moment of the next kill.

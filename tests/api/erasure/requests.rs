@@ -37,8 +37,8 @@ async fn a_file_is_erased_only_if_every_row_is_valid_and_can_be_run_again() {
     assert_eq!(items(&erasures["erasures"]).len(), 3);
 
     fixture.advance(TUESDAY).await;
-    let again = fixture.json(&format!("customer erase {arguments} --reason ticket-2")).await;
-    assert_eq!(counts(again), json!([0, 3, 0]));
+    let rerun = fixture.json(&format!("customer erase {arguments} --reason ticket-2")).await;
+    assert_eq!(counts(rerun), json!([0, 3, 0]));
     assert_eq!(fixture.json("erasure list").await, erasures, "the records are those of the first run");
 }
 

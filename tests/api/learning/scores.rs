@@ -22,11 +22,11 @@ learn: {every: 365d, approve: automatic}
 
 /// Everybody ordered 200 days ago. Those who ordered again 35 days ago, 80 days ago or not at all returned with a
 /// chance of 90, 50 or 10 %.
-async fn import(shop: &StatsFixture, customers: std::ops::Range<u64>, again: [Option<i64>; 3]) {
+async fn import(shop: &StatsFixture, customers: std::ops::Range<u64>, second_order_days: [Option<i64>; 3]) {
     let now: Timestamp = "2024-01-01T18:00:00Z".parse().unwrap();
     let orders = |number: u64| {
         let group = usize::try_from(number % 3).unwrap();
-        let days = [Some(200), again[group], (number / 3 % 10 < [9, 5, 1][group]).then_some(10)];
+        let days = [Some(200), second_order_days[group], (number / 3 % 10 < [9, 5, 1][group]).then_some(10)];
         days.into_iter().flatten().map(move |days| pb::Event {
             timestamp: (now - SignedDuration::from_hours(24 * days)).to_string(),
             historical: true,
@@ -65,15 +65,15 @@ async fn on_three_nodes_a_fitted_score_starts_a_journey_and_says_which_signals_r
 
 async fn a_fitted_score_starts_a_journey(nodes: usize) {
     let shop = StatsFixture::open(nodes, DOCUMENTS).await;
-    let again = [Some(35), Some(80), None];
+    let second_order_days = [Some(35), Some(80), None];
     let explained = async |id: &str| shop.caller.run(&format!("customer explain {id} --segment fading")).await;
-    import(&shop, 0..90, again).await;
+    import(&shop, 0..90, second_order_days).await;
     let fitted = shop.caller.run("model fit lapsing").await;
     assert!(fitted.contains("too little data") && fitted.contains("are 45 and 45"), "{fitted}");
     assert!(explained("c5").await.contains("none yet"));
 
     shop.ingest([old_event()]).await;
-    import(&shop, 90..600, again).await;
+    import(&shop, 90..600, second_order_days).await;
     shop.caller.run("model fit lapsing").await;
     let fit = shop.json("model show lapsing").await["fits"][0].take();
     let [own, baseline] = ["fit", "baseline"].map(|field| fit["quality"][0][field].as_f64().unwrap());

@@ -82,8 +82,8 @@ async fn an_old_list_of_each_vendor_moves_in_silently_and_its_subscribers_get_th
             json!([vendor, count, count / 2]),
             "{forecast}"
         );
-        let again = shop.json(&command).await;
-        assert_eq!(json!([again["unchanged"], again["suppressed"]]), json!([count, 0]), "{again}");
+        let rerun = shop.json(&command).await;
+        assert_eq!(json!([rerun["unchanged"], rerun["suppressed"]]), json!([count, 0]), "{rerun}");
     }
     let ada = shop.json("customer get mailchimp0@example.org").await;
     assert_eq!(ada["traits"]["tags"], json!(["VIP", "Tea, green"]));

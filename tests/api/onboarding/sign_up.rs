@@ -47,19 +47,19 @@ async fn a_sign_up_reveals_and_changes_nothing_until_it_is_confirmed() {
     for email in ["Buy pills <b@x.org>", "\"Buy pills\"@x.org", "b@x.org,c@x.org", "b@x.org\nBcc: c@x.org"] {
         assert_eq!(shop.sign_up(email).await.status, 400, "{email}");
     }
-    let mut asked = shop.sent_by("02T10:00").await;
-    asked.sort_by_key(|email| email["to"].to_string());
-    assert_eq!(recipients(&asked), ["ada@x.org", "erased@x.org", "new@x.org", "silent@x.org"]);
+    let mut confirmations = shop.sent_by("02T10:00").await;
+    confirmations.sort_by_key(|email| email["to"].to_string());
+    assert_eq!(recipients(&confirmations), ["ada@x.org", "erased@x.org", "new@x.org", "silent@x.org"]);
     assert_eq!(shop.caller.run("customer timeline ada").await, before);
 
-    for email in asked[..3].iter().chain(&asked[..3]) {
+    for email in confirmations[..3].iter().chain(&confirmations[..3]) {
         shop.confirm(email).await;
     }
     assert_eq!(shop.sent_by("02T11:00").await.iter().filter(|email| email["subject"] == "Hello").count(), 3);
-    assert_eq!(recipients(&shop.newsletter("hello").await), recipients(&asked[..3]));
+    assert_eq!(recipients(&shop.newsletter("hello").await), recipients(&confirmations[..3]));
 
     shop.caller.run("event send new@x.org --trait email=moved@x.org").await;
-    shop.confirm(&asked[2]).await;
+    shop.confirm(&confirmations[2]).await;
     shop.sent_by("12T09:00").await;
     let customers = async || shop.caller.post("/baton.v1.JourneyService/Stats", "{}").await.json()["customers"].clone();
     eventually("pending sign-ups are erased", async || {

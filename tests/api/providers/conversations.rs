@@ -42,8 +42,8 @@ async fn inbound_email_goes_to_the_last_messaged_customer_and_replies_keep_the_t
     );
 
     caller.run(&command(caller, "reply ben Sorry").await).await;
-    let asked = grid.wait_for_requests().await.remove(0);
-    let sent = body(&asked);
+    let request = grid.wait_for_requests().await.remove(0);
+    let sent = body(&request);
     assert_eq!(sent["headers"], json!({"In-Reply-To": "<3@b>", "References": "<1@a> <2@a> <3@b>"}));
     assert_eq!([&sent["subject"], &sent["reply_to"]["email"]], ["AW: Urgent", "in@shop.example"]);
     assert!(
@@ -51,7 +51,7 @@ async fn inbound_email_goes_to_the_last_messaged_customer_and_replies_keep_the_t
     );
 
     caller.run(&command(caller, "close ben").await).await;
-    ProviderWebhook::report(grid, "bounced", &asked).unwrap().deliver(&fixture).await;
+    ProviderWebhook::report(grid, "bounced", &request).unwrap().deliver(&fixture).await;
     assert_eq!(thread(caller, "ben").await["conversation"]["state"], "open");
     assert!(caller.try_run(&command(caller, "reply ben Again").await).await.unwrap_err().contains("bounce"));
 }

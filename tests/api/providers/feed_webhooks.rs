@@ -18,11 +18,11 @@ async fn a_failing_webhook_delays_no_message_and_misses_no_change() {
     let server = FakeHttpServer::start({
         let is_up = Arc::clone(&is_up);
         let received = Arc::clone(&received);
-        move |asked| {
-            if !is_up.load(Ordering::Relaxed) || !asked.headers.contains_key("webhook-signature") {
+        move |request| {
+            if !is_up.load(Ordering::Relaxed) || !request.headers.contains_key("webhook-signature") {
                 return parse_response(&json!({"status": 400}));
             }
-            received.lock().unwrap().push(body(&asked));
+            received.lock().unwrap().push(body(&request));
             parse_response(&json!({"status": 200}))
         }
     })

@@ -41,9 +41,9 @@ async fn the_recipient_is_screened_and_bounces_in_place_of_the_customer() {
 
     fixture.operator.run("event send ada -t manager=max@shop.example").await;
     assert_eq!(state_and_reason(&fixture.send("ada", "manager").await), "accepted");
-    let asked = resend.take_requests().remove(0);
-    assert_eq!(json!([body(&asked)["to"], body(&asked)["text"]]), json!([["max@shop.example"], "Call ada"]));
-    ProviderWebhook::report(resend, "bounced", &asked).unwrap().deliver(&fixture).await;
+    let request = resend.take_requests().remove(0);
+    assert_eq!(json!([body(&request)["to"], body(&request)["text"]]), json!([["max@shop.example"], "Call ada"]));
+    ProviderWebhook::report(resend, "bounced", &request).unwrap().deliver(&fixture).await;
     assert_eq!(state_and_reason(&fixture.send("ada", "manager").await), "failed suppression_list");
     assert_eq!(state_and_reason(&fixture.send("ada", "resend").await), "accepted");
     assert!(!fixture.operator.run("customer get ada").await.contains("bounced"));

@@ -105,13 +105,13 @@ async fn the_url_comes_before_the_trait_the_browser_and_the_brand() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_form_gives_consent_and_only_once() {
     let (fixture, _accounts, link) = start("ask", "").await;
-    let asked = fixture.newest("ada").await.id;
+    let confirmation_id = fixture.newest("ada").await.id;
     let form = agreement(&fixture, &link).await;
     fixture.visit(1, &link, &["--data", ""]).await;
     fixture.visit(1, &link, &["--data", &form, "--request", "GET"]).await;
     assert_eq!(fixture.visit(1, &link[..link.len() - 4], &["--data", &form]).await.status, 404);
     assert_eq!(state_and_reason(&fixture.send("ada", "news").await), "dropped consent");
-    assert!(fixture.operator.run(&format!("message show ada {asked}")).await.contains("/confirm/test"));
+    assert!(fixture.operator.run(&format!("message show ada {confirmation_id}")).await.contains("/confirm/test"));
 
     assert!(fixture.visit(1, &link, &["--data", &form]).await.body.contains("is confirmed"));
     assert_eq!(state_and_reason(&fixture.send("ada", "news").await), "accepted");
@@ -119,7 +119,7 @@ async fn only_the_form_gives_consent_and_only_once() {
         fixture.operator.post("/baton.v1.CustomerService/Timeline", r#"{"customer_id": "ada"}"#).await.json();
     let mut events = timeline["entries"].as_array().unwrap().iter().map(|entry| &entry["event"]);
     let proof = &events.find(|event| event["name"] == "Consent Changed").unwrap()["properties"];
-    assert_eq!(json!([proof["address"], proof["message_id"]]), json!(["ada@example.org", asked]));
+    assert_eq!(json!([proof["address"], proof["message_id"]]), json!(["ada@example.org", confirmation_id]));
     assert!(proof["statement"].as_str().unwrap().contains("I want to receive"), "{proof}");
 
     let denied = json!({"purpose": "ads", "status": "denied"});

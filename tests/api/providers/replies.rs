@@ -31,8 +31,8 @@ async fn stop_applies_to_current_and_future_owners_of_the_number() {
         reply.body
     };
     let confirmed = async |account: &FakeAccount, field: &str| {
-        let [asked] = &account.wait_for_requests().await[..] else { panic!("one confirmation") };
-        body(asked)[field].as_str().unwrap().to_owned()
+        let [request] = &account.wait_for_requests().await[..] else { panic!("one confirmation") };
+        body(request)[field].as_str().unwrap().to_owned()
     };
 
     // No customer has the number yet. Two opt-outs get one confirmation.

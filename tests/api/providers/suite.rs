@@ -216,9 +216,9 @@ impl RecipeTest<'_> {
     async fn check_settled_with(&self, customer: &str, first: &RecordedRequest, later: &[RecordedRequest]) {
         let message = self.fixture.newest(customer).await;
         if self.account.recipe.is_idempotent {
-            let [again] = later else { panic!("{customer}: {later:?}") };
+            let [retried] = later else { panic!("{customer}: {later:?}") };
             assert_eq!(
-                (&again.headers["idempotency-key"], &again.body),
+                (&retried.headers["idempotency-key"], &retried.body),
                 (&first.headers["idempotency-key"], &first.body)
             );
             assert_eq!(message.state, "accepted", "{message:?}");

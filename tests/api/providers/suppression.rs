@@ -250,7 +250,7 @@ async fn a_push_token_belongs_to_the_customer_who_registered_it_last() {
     }
     let token_of = async |customer| {
         fixture.send(customer, "fcm").await;
-        fcm.take_requests().pop().map(|asked| body(&asked)["message"]["token"].clone())
+        fcm.take_requests().pop().map(|request| body(&request)["message"]["token"].clone())
     };
     assert_eq!(token_of("ben").await.unwrap(), "the tablet");
     assert_eq!(eventually("she has lost the tablet", async || token_of("ada").await).await, "her phone");

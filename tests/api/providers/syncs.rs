@@ -77,8 +77,8 @@ pub(super) async fn expect_members(meta: &FakeAdPlatform, names: &str) {
 async fn every_way_of_leaving_removes_a_member() {
     let meta = FakeAdPlatform::start(|_, _, _| {}).await;
     let fixture = start(&meta).await;
-    let everybody = "stays leaves withdraws unsubscribes erased moves parked paused suppressed";
-    fixture.ingest(fans(everybody)).await;
+    let all_ids = "stays leaves withdraws unsubscribes erased moves parked paused suppressed";
+    fixture.ingest(fans(all_ids)).await;
     fixture
         .ingest(vec![
             set("never-asked", &json!({"email": "never@example.org", "fan": true})),
@@ -89,7 +89,7 @@ async fn every_way_of_leaving_removes_a_member() {
         ])
         .await;
     status(&fixture, json!({"state": "synced", "size": 9, "without_consent": 1, "invalid": 1, "lag_seconds": 0})).await;
-    expect_members(&meta, everybody).await;
+    expect_members(&meta, all_ids).await;
 
     fixture.operator.run("customer erase erased --reason asked").await;
     fixture.operator.run("customer pause paused --reason restricted").await;

@@ -76,9 +76,9 @@ async fn a_complaint_is_listed_after_its_customer_was_erased_or_merged() {
         let offer = shop.trigger(customer, "offer-email").await.remove(0);
         shop.operator.run(&format!("customer {command} --reason asked")).await;
         shop.operator.run(&format!("message report {customer} {} complained", offer.id)).await;
-        let again = format!("{customer}-again");
-        shop.ingest([traits(&again, &json!({"email": offer.to})), consent(&again, "granted")]).await;
-        assert!(shop.trigger(&again, "offer-email").await.is_empty(), "{customer}");
+        let new_id = format!("{customer}-again");
+        shop.ingest([traits(&new_id, &json!({"email": offer.to})), consent(&new_id, "granted")]).await;
+        assert!(shop.trigger(&new_id, "offer-email").await.is_empty(), "{customer}");
     }
     shop.operator.run("customer allow erased").await;
     shop.ingest([traits("erased", &json!({"email": "new@example.org"})), consent("erased", "granted")]).await;

@@ -241,9 +241,9 @@ fn channel_documents(channel: &str) -> String {
 }
 
 async fn provider(received: Arc<Mutex<Vec<DeliveredMessage>>>, status: Arc<AtomicU16>) -> FakeHttpServer {
-    FakeHttpServer::start(move |asked| {
+    FakeHttpServer::start(move |request| {
         let status = status.load(Ordering::SeqCst);
-        let body: Value = serde_json::from_slice(&asked.body).unwrap();
+        let body: Value = serde_json::from_slice(&request.body).unwrap();
         let message = &body["data"]["message"];
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let id = text(&body["data"]["send_id"]);

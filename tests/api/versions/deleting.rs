@@ -136,8 +136,8 @@ async fn customers_finish_a_deleted_journey_and_its_statistics_remain() {
         texts.push(operator.run(&format!("get {name} --version 1")).await);
     }
     operator.apply(&texts.join("\n---\n")).await;
-    let again = outline(&node, "course").await;
-    assert_eq!((again.state.as_str(), again.version, again.versions.len()), ("running", 4, 2));
+    let republished = outline(&node, "course").await;
+    assert_eq!((republished.state.as_str(), republished.version, republished.versions.len()), ("running", 4, 2));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -145,8 +145,8 @@ impl LoadClient {
     fn keep_for_later(&mut self, batch: Vec<pb::Event>) {
         let mut kept = Vec::new();
         for event in batch {
-            let again = self.retry_style == RetryStyle::Patient || self.rng.once_in(2);
-            if !self.acknowledged.contains(&event.message_id) && again {
+            let should_retry = self.retry_style == RetryStyle::Patient || self.rng.once_in(2);
+            if !self.acknowledged.contains(&event.message_id) && should_retry {
                 kept.push(event);
             }
         }

@@ -62,6 +62,6 @@ impl PeerOptions {
 
     /// Returns the path of a server program: in `--programs`, or else in `usual`, or else on the PATH.
     pub fn program(&self, name: &str, usual: Option<&Path>) -> PathBuf {
-        self.programs.as_deref().or(usual).map_or_else(|| name.into(), |folder| folder.join(name))
+        self.programs.as_deref().or(usual).map_or_else(|| name.into(), |directory| directory.join(name))
     }
 }

@@ -49,8 +49,8 @@ impl User {
     }
 
     /// Makes the user the owner of a directory.
-    pub fn own(self, folder: &Path) -> io::Result<()> {
-        chown(folder, Some(self.id), Some(self.group))
+    pub fn own(self, directory: &Path) -> io::Result<()> {
+        chown(directory, Some(self.id), Some(self.group))
     }
 
     /// Lets the user run a command.

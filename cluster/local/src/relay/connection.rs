@@ -25,8 +25,8 @@ pub(super) async fn carry(
     let forth =
         RelayStream { direction: RelayDirection::Forth, settings: settings.clone(), counters: Arc::clone(&counters) };
     let back = RelayStream { direction: RelayDirection::Back, settings, counters: Arc::clone(&counters) };
-    let carried = tokio::try_join!(forth.carry(from_client, to_server), back.carry(from_server, to_client));
-    if carried.is_err() {
+    let relayed = tokio::try_join!(forth.carry(from_client, to_server), back.carry(from_server, to_client));
+    if relayed.is_err() {
         counters.torn.add(1);
     }
 }

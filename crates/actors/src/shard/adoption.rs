@@ -98,16 +98,15 @@ impl ShardActor {
         let library = Arc::clone(&context.library.borrow());
         let version = library.current().version;
         let progress = &self.adoption.progress;
-        // `everybody` is the newest version that all customers have adopted.
-        if progress.everybody >= version || self.adoption.in_progress == Some(version) || self.is_catching_up() {
+        if progress.adopted_by_all >= version || self.adoption.in_progress == Some(version) || self.is_catching_up() {
             return;
         }
-        let affected = library.affected_since(progress.everybody);
+        let affected = library.affected_since(progress.adopted_by_all);
         if affected == AffectedCustomers::None {
-            if version.0 - progress.everybody.0 >= UNRECORDED_VERSIONS_MAX {
+            if version.0 - progress.adopted_by_all.0 >= UNRECORDED_VERSIONS_MAX {
                 self.record_adoption(
                     context,
-                    |progress| *progress = records::AdoptionProgress { everybody: version, ..Default::default() },
+                    |progress| *progress = records::AdoptionProgress { adopted_by_all: version, ..Default::default() },
                     ctx,
                 );
             }
@@ -223,7 +222,7 @@ impl ShardActor {
         self.adoption.in_progress = None;
         self.record_adoption(
             context,
-            |progress| *progress = records::AdoptionProgress { everybody: version, reached: None },
+            |progress| *progress = records::AdoptionProgress { adopted_by_all: version, reached: None },
             ctx,
         );
         tracing::info!(shard = %self.shard, %version, "the published documents have been applied to all customers");

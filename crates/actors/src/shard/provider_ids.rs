@@ -15,8 +15,8 @@ pub(crate) fn row_for_command(
     customer: &CustomerId,
     command: &CustomerCommand,
 ) -> Option<RowWrite> {
-    let (CustomerCommand::Settle { send, outcome, asked: provider_reply, .. }
-    | CustomerCommand::NoteOutcome { send, outcome, asked: provider_reply, .. }) = command
+    let (CustomerCommand::Settle { send, outcome, provider_reply, .. }
+    | CustomerCommand::NoteOutcome { send, outcome, provider_reply, .. }) = command
     else {
         return None;
     };

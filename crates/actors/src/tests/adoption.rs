@@ -30,7 +30,7 @@ fn sign_up_all(fixture: &Fixture) {
 }
 
 fn until_adopted(fixture: &Fixture, version: u64) {
-    let adopted_version = || records::adoption(&fixture.replica.rows()).unwrap().everybody;
+    let adopted_version = || records::adoption(&fixture.replica.rows()).unwrap().adopted_by_all;
     fixture.until("all customers have adopted the documents", || adopted_version() == DefinitionsVersion(version));
 }
 
@@ -82,7 +82,7 @@ fn a_publish_that_affects_no_idle_customer_starts_no_scan() {
     fixture.publish(&DOCUMENTS.replace("{for: 1d}", "{for: 2d}"), DefinitionsVersion(2));
     fixture.ingest(&[("bob", "m1")]);
     assert_eq!(fixture.input_count("ana"), inputs);
-    assert_eq!(records::adoption(&fixture.replica.rows()).unwrap().everybody, DefinitionsVersion(0));
+    assert_eq!(records::adoption(&fixture.replica.rows()).unwrap().adopted_by_all, DefinitionsVersion(0));
 }
 
 #[test]

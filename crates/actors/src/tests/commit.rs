@@ -53,12 +53,12 @@ fn a_duplicate_waits_for_the_batch_of_its_original() {
     fixture.replica.pause_applying();
     let original = fixture.spawn_ingest(&[("ana", "m1")]);
     fixture.until("the original is proposed", || fixture.replica.proposals() == 2);
-    let again = fixture.spawn_ingest(&[("ana", "m1")]);
+    let retried = fixture.spawn_ingest(&[("ana", "m1")]);
     sleep_briefly();
-    assert!(!again.is_finished());
+    assert!(!retried.is_finished());
     fixture.replica.resume_applying();
     assert!(matches!(fixture.wait(original).unwrap()[..], [EventOutcome::Accepted(_)]));
-    assert_eq!(fixture.wait(again).unwrap(), [EventOutcome::Duplicate]);
+    assert_eq!(fixture.wait(retried).unwrap(), [EventOutcome::Duplicate]);
 }
 
 #[test]
@@ -94,8 +94,8 @@ fn resending_an_event_resolves_an_unknown_outcome() {
         let old = fixture.shard.status().epoch;
         assert_eq!(fixture.ingest(&[("ana", "m1")]), [EventOutcome::Unknown]);
         fixture.until_epoch_after(old);
-        let again = fixture.ingest(&[("ana", "m1")]);
-        assert_eq!(again == [EventOutcome::Duplicate], again_is_duplicate, "{fault:?}: {again:?}");
+        let retried = fixture.ingest(&[("ana", "m1")]);
+        assert_eq!(retried == [EventOutcome::Duplicate], again_is_duplicate, "{fault:?}: {retried:?}");
         let sends = fixture.until_attempts(1);
         assert!(sends.iter().all(|delivery| delivery.send_id == sends[0].send_id));
     }

@@ -3,7 +3,8 @@
 //!
 //! An erasure replaces a customer's rows with a *tombstone*. An *expiry* is an erasure by retention, and an *alias* is
 //! an id that was merged into another customer. The *warm standby* is a follower's cache of customers, to which a
-//! former leader *hands off* its own.
+//! former leader *hands off* its own. A merge *seals* a customer to make them an alias. A customer is *parked* after
+//! repeated failed decisions: their events are stored, but not processed.
 //!
 //! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
 //! given as (customer, event id), whose journey sends one message immediately and another after a day.
@@ -119,13 +120,14 @@ fn accept(fixture: &Fixture, events: Vec<IngestEvent>) {
 fn become_follower(fixture: &Fixture) {
     fixture.replica.set_leadership(ReplicaLeadership::Following { leader: None });
     fixture.until("another node leads", || !fixture.shard.status().leading);
-    // The status is published before the warm standby opens. This response comes after both.
+    // The status is published before the warm standby opens, so wait until the shard has handled one more request.
+    // `adopt` serves only as that barrier, and returns `false` on a follower.
     assert!(!fixture.wait(fixture.shard.adopt(DefinitionsVersion(1))));
 }
 
 fn become_leader(fixture: &Fixture) {
     fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
-    fixture.until("the shard decides", || fixture.shard.status().leading);
+    fixture.until("this node leads", || fixture.shard.status().leading);
 }
 
 /// Applies the batches of another leader.
@@ -256,6 +258,7 @@ fn the_next_leader_completes_an_erasure_whichever_batch_was_the_last() {
 #[test]
 fn an_expiry_spares_a_customer_who_has_become_active_since_the_scan() {
     let fixture = Fixture::with(config(), DOCUMENTS);
+    // `is_first`: the id has no earlier tombstone.
     let expiry = Some(RetentionExpiry { cutoff: START.parse().unwrap(), is_first: true });
     accept(&fixture, vec![sign_up(FINN, "m1")]);
     let before = stored_kinds(&fixture, FINN);
@@ -311,13 +314,14 @@ fn check_counts(fixture: &Fixture) {
 
 #[test]
 fn a_parked_customer_is_erased_with_their_stored_events() {
-    for is_found_at_activation in [false, true] {
+    for is_left_by_former_leader in [false, true] {
+        // Decisions panic in this fixture, which is how `park` parks the customer.
         let fixture = damaged_fixture();
         park(&fixture, FINN);
         accept(&fixture, vec![named_event(FINN, "s1", "Seen"), named_event(FINN, "s2", "Seen")]);
         let stored = stored_kinds(&fixture, FINN);
         assert!(stored.contains(&RowKind::Backlog) && stored.contains(&RowKind::Attention), "{stored:?}");
-        if is_found_at_activation {
+        if is_left_by_former_leader {
             become_follower(&fixture);
             fixture.replica.write(&[erasures::pending_write(&id(FINN), &tombstone(FINN))]);
             become_leader(&fixture);
@@ -434,7 +438,7 @@ fn check_not_cached(fixture: &Fixture) {
 fn a_warm_standby_drops_a_customer_who_is_erased() {
     let fixture = Fixture::new();
     let leader = with_finn_and_bob();
-    fixture.replica.join_succession();
+    fixture.replica.become_leader_candidate();
     become_follower(&fixture);
     apply(&fixture, &leader.replica.batches());
     fixture.until("both are cached", || fixture.shard.status().standby_customers == 2);

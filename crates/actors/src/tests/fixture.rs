@@ -167,7 +167,7 @@ impl Fixture {
             other_replicas,
             services,
         };
-        fixture.until("the shard decides", || fixture.shard.status().leading);
+        fixture.until("this node leads", || fixture.shard.status().leading);
         fixture
     }
 

@@ -33,8 +33,8 @@ fn a_full_customer_queue_affects_only_that_customer() {
     // All remaining events are accepted when they are sent again in order.
     let mut sent = accepted;
     while sent < 20 {
-        let again = fixture.ingest(&events[sent..20]);
-        sent += again.iter().filter(|result| matches!(result, EventOutcome::Accepted(_))).count();
+        let retried = fixture.ingest(&events[sent..20]);
+        sent += retried.iter().filter(|result| matches!(result, EventOutcome::Accepted(_))).count();
     }
 }
 

@@ -137,13 +137,13 @@ impl FakeReplica {
     }
 
     /// Makes this replica the preferred leader or the next in line, so that it caches customers while it follows.
-    pub(super) fn join_succession(&self) {
+    pub(super) fn become_leader_candidate(&self) {
         self.state().is_in_succession = true;
     }
 
     /// Makes this replica a follower that is next in line to lead.
     pub(super) fn become_standby(&self) {
-        self.join_succession();
+        self.become_leader_candidate();
         self.set_leadership(ReplicaLeadership::Following { leader: None });
     }
 

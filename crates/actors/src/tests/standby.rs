@@ -37,7 +37,7 @@ fn the_next_leader_uses_up_to_date_cached_customers_without_reads() {
     assert_eq!(fixture.shard.status().customers_to_read, 0);
 
     fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
-    fixture.until("the shard decides", || fixture.shard.status().leading);
+    fixture.until("this node leads", || fixture.shard.status().leading);
     let read = fixture.observer.read_count();
     let results = fixture.ingest(&[("ana", "m4"), ("eve", "m2")]);
     assert!(results.iter().all(|result| matches!(result, EventOutcome::Accepted(_))), "{results:?}");
@@ -138,7 +138,7 @@ fn a_transfer_leaves_all_active_customers_cached() {
 
     fixture.replica.resume_reads();
     fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
-    fixture.until("the shard decides", || fixture.shard.status().leading);
+    fixture.until("this node leads", || fixture.shard.status().leading);
     let read = fixture.observer.read_count();
     let results = fixture.ingest(&[("ana", "m3"), ("ben", "m2")]);
     assert!(results.iter().all(|result| matches!(result, EventOutcome::Accepted(_))), "{results:?}");
@@ -149,7 +149,7 @@ fn a_transfer_leaves_all_active_customers_cached() {
 #[test]
 fn idle_customers_are_cached_even_if_the_transfer_completes_late() {
     let fixture = Fixture::new();
-    fixture.replica.join_succession();
+    fixture.replica.become_leader_candidate();
     fixture.ingest(&[("ana", "m1"), ("ben", "m1")]);
     fixture.until_settled();
     fixture.transfer_leadership(async {}).unwrap();
@@ -182,7 +182,7 @@ fn nothing_is_handed_off_if_another_leader_was_already_active() {
 #[test]
 fn only_customers_with_a_command_after_a_failed_transfer_are_reloaded() {
     let fixture = Fixture::new();
-    fixture.replica.join_succession();
+    fixture.replica.become_leader_candidate();
     fixture.ingest(&[("ana", "m1"), ("ben", "m1")]);
     fixture.until_settled();
     fixture.transfer_leadership(async {}).unwrap();

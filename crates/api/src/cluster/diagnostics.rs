@@ -98,13 +98,13 @@ mod tests {
             serde_json::from_str::<Value>(&redact_line(&line.to_string(), &names)).unwrap()
         };
         let ada = line("ada");
-        let again = line("ada");
+        let repeated = line("ada");
         let other = line("zoe@example.com");
         let name = ada["customer"].as_str().unwrap();
         assert!(name.starts_with("customer-"), "{ada}");
         assert_eq!(ada["reason"], format!("{name} has no rows; ask (hidden)"));
         assert_eq!((&ada["level"], &ada["shard"]), (&json!("ERROR"), &json!(3)));
-        assert_eq!(ada, again, "the same customer has the same name");
+        assert_eq!(ada, repeated, "the same customer has the same name");
         assert_ne!(ada["customer"], other["customer"]);
         assert!(!other.to_string().contains("zoe"), "{other}");
         assert_eq!(redact_line("no JSON of bo@example.com", &names), "no JSON of (hidden)");

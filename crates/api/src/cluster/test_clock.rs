@@ -67,8 +67,8 @@ impl ClusterService {
         self.test_clock()?;
         let _stepping = self.stepping.lock().await;
         let led = self.customers.led();
-        let walks = led.iter().map(|served| served.handle.advance_clock(to));
-        if join_all(walks).await.into_iter().all(|arrived| arrived) {
+        let advances = led.iter().map(|served| served.handle.advance_clock(to));
+        if join_all(advances).await.into_iter().all(|arrived| arrived) {
             return Ok(());
         }
         let reason =

@@ -241,10 +241,10 @@ impl CustomerService {
         let mut begins_late = false;
         if kept.first().is_none_or(|first| first.number > 1) {
             let first = kept.first().map(|first| first.input);
-            let again = decided_until(&self.customers, customer, until).await?;
-            records = again.records;
+            let reread = decided_until(&self.customers, customer, until).await?;
+            records = reread.records;
             records.retain(|record| first.is_none_or(|first| record.input < first));
-            begins_late = again.is_truncated;
+            begins_late = reread.is_truncated;
         }
         records.extend(kept.into_iter().filter(|record| record.at <= until));
         records.retain(|record| is_about(record, subject));

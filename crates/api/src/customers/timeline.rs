@@ -120,7 +120,7 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
         HistoryInput::Permit { send, .. } => routine_entry(format!("a delivery attempt was requested for {send}")),
         HistoryInput::Outcome { send, outcome } => attempt_entry(send, &outcome, &ProviderReply::default(), false),
         HistoryInput::OutcomeNoted { send, outcome } => attempt_entry(send, &outcome, &ProviderReply::default(), true),
-        HistoryInput::Attempted { send, outcome, asked: reply, only_noted } => {
+        HistoryInput::Attempted { send, outcome, provider_reply: reply, only_noted } => {
             attempt_entry(send, &outcome, &reply, only_noted)
         }
         HistoryInput::Report { send, status, detail, .. } => {
@@ -128,11 +128,11 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
             routine_entry(format!("{send} was reported as {}{}", status.name(), mark.unwrap_or_default()))
         }
         HistoryInput::Redelivered { send, by, .. } => other(format!("{by} retried or dropped {send}")),
-        HistoryInput::Resent { send, again, by, .. } if again == send.retry() => {
-            other(format!("{by} retried {send} as {again}"))
+        HistoryInput::Resent { send, new_send, by, .. } if new_send == send.retry() => {
+            other(format!("{by} retried {send} as {new_send}"))
         }
-        HistoryInput::Resent { send, again, by, reason, .. } => {
-            other(format!("{by} resent {send} as {again}: {reason}"))
+        HistoryInput::Resent { send, new_send, by, reason, .. } => {
+            other(format!("{by} resent {send} as {new_send}: {reason}"))
         }
         HistoryInput::JourneyEnded { journey, key, by, reason } => {
             let key = key.map(|key| format!(" with correlation key {key}")).unwrap_or_default();

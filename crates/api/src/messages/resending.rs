@@ -80,24 +80,24 @@ impl MessageService {
         let send = parse_send_id(&message_id)?;
         let by = by.owner()?;
         let reason = validate_reason(reason)?;
-        let again = send.for_resend(&request_id);
+        let new_send = send.for_resend(&request_id);
         self.system.check_format(DataFormat::SUPPORT_ACTIONS)?;
         let known = self.customers.customer(&customer).await?;
         let ledger = known.sections().ledger;
         let Some(record) = ledger.get(send) else {
             return Err(no_message(send).into());
         };
-        if ledger.get(again).is_none() {
+        if ledger.get(new_send).is_none() {
             // The customer's actor refuses to resend a message in any other state.
-            let carried = match record.state {
+            let enrolment_data = match record.state {
                 SendState::Accepted { .. } | SendState::Unknown { .. } => self.enrolment_data_of(known, record).await?,
                 _ => None,
             };
             self.customers
-                .execute(customer.clone(), CustomerCommand::Resend { send, again, carried, by, reason })
+                .execute(customer.clone(), CustomerCommand::Resend { send, new_send, enrolment_data, by, reason })
                 .await?;
         }
-        Ok(pb::ResendMessageResponse { message: Some(self.new_send(&customer, again).await?) })
+        Ok(pb::ResendMessageResponse { message: Some(self.new_send(&customer, new_send).await?) })
     }
 
     /// Returns the retry of a failed message, and whether it existed already. A further retry is made only if the last
@@ -118,12 +118,18 @@ impl MessageService {
             });
         }
         let send = last.id;
-        let again = last.id.retry();
-        let carried = self.enrolment_data_of(known, last).await?;
+        let new_send = last.id.retry();
+        let enrolment_data = self.enrolment_data_of(known, last).await?;
         self.customers
-            .execute(customer.clone(), CustomerCommand::Resend { send, again, carried, by, reason: String::new() })
+            .execute(
+                customer.clone(),
+                CustomerCommand::Resend { send, new_send, enrolment_data, by, reason: String::new() },
+            )
             .await?;
-        Ok(pb::RetryMessageResponse { message: Some(self.new_send(&customer, again).await?), already_retried: false })
+        Ok(pb::RetryMessageResponse {
+            message: Some(self.new_send(&customer, new_send).await?),
+            already_retried: false,
+        })
     }
 
     /// The send that a resend or a retry has made.
@@ -181,7 +187,7 @@ impl MessageService {
                            instead";
             return Err(QueryError::Invalid { field: FIELD, message: message.to_owned() });
         }
-        Ok(stored.carried(whole))
+        Ok(stored.to_enrolment_data(whole))
     }
 
     /// Finds the enrolment's data by a replay, for a message that was sent below data format 8.

@@ -219,7 +219,7 @@ impl LoadClients {
             }
             Err(status) => return Err(status).context("the cluster rejected the events"),
         };
-        let mut again = Vec::new();
+        let mut to_retry = Vec::new();
         let mut after = Duration::ZERO;
         let mut why = String::new();
         for (position, result) in positions.into_iter().zip(results) {
@@ -232,17 +232,17 @@ impl LoadClients {
                     after = after.max(delay.unwrap_or_default());
                     tally.retries += 1;
                     why = retry.reason;
-                    again.push(position);
+                    to_retry.push(position);
                 }
                 Answer::Unknown(pb::Unknown {}) => {
                     tally.unknown += 1;
                     "outcome unknown".clone_into(&mut why);
-                    again.push(position);
+                    to_retry.push(position);
                 }
             }
         }
         self.0.tally.set(tally);
-        Ok((again, after, why))
+        Ok((to_retry, after, why))
     }
 }
 

@@ -95,13 +95,13 @@ impl BenchCluster {
         if nodes.process_ids().await.len() < addresses.len() {
             return Vec::new();
         }
-        let asked = addresses
+        let calls = addresses
             .into_iter()
             .map(|address| timeout(METRICS_WAIT_MAX, baton_local_cluster::get(address, "/metrics")));
         let bytes = |answer: Result<io::Result<ProbeResponse>, _>| {
             Some(customers_bytes(&answer.ok()?.ok().filter(|answer| answer.status == 200)?.body))
         };
-        join_all(asked).await.into_iter().map(|answer| Some(bytes(answer)? >> 20)).collect()
+        join_all(calls).await.into_iter().map(|answer| Some(bytes(answer)? >> 20)).collect()
     }
 
     /// Kills a node and restarts it at once. Returns a description for the user.

@@ -112,9 +112,9 @@ impl BenchHarness {
     /// Runs the cluster's consistency check over all customers.
     pub(super) async fn check(&self) -> anyhow::Result<admin::CheckResponse> {
         let client = self.connection.client();
-        let asked =
+        let call =
             client.ask_for_long(admin::CheckRequest {}, async |node, request| node.cluster().check(request).await);
-        Ok(asked.await.map_err(CliError::from)?)
+        Ok(call.await.map_err(CliError::from)?)
     }
 
     /// Stops any nodes that the benchmark started and deletes their data, and their logs unless `keep_logs`.

@@ -239,8 +239,8 @@ pub(super) async fn read_timeline(cluster: &DemoCluster, id: &str) -> anyhow::Re
     let mut entries = Vec::new();
     loop {
         let client = cluster.connection.client();
-        let asked = client.ask(request.clone(), async |node, request| node.customers().timeline(request).await);
-        let page = asked.await.map_err(baton_ctl::CliError::from)?;
+        let call = client.ask(request.clone(), async |node, request| node.customers().timeline(request).await);
+        let page = call.await.map_err(baton_ctl::CliError::from)?;
         entries.extend(page.entries);
         request.page_token = page.next_page_token;
         if request.page_token.is_empty() {

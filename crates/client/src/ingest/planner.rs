@@ -233,7 +233,7 @@ impl IngestPlanner {
                     self.settle(*event, answer);
                     continue;
                 }
-                Err(again) => again,
+                Err(retry) => retry,
             };
             if outcome.has_accepted {
                 self.settle(*event, Answer::Unanswered("overtaken".to_owned()));

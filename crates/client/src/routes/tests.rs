@@ -86,8 +86,8 @@ fn former_leader_is_forgotten_until_a_leader_is_reported() {
 #[test]
 fn routes_are_refreshed_at_most_every_half_second() {
     let mut routes = routes();
-    let asked: Vec<u32> = (0..20).filter(|tenth| routes.begin_refresh(*tenth * 100 * MS).is_some()).collect();
-    assert_eq!(asked, [0, 5, 10, 15]);
+    let refresh_ticks: Vec<u32> = (0..20).filter(|tenth| routes.begin_refresh(*tenth * 100 * MS).is_some()).collect();
+    assert_eq!(refresh_ticks, [0, 5, 10, 15]);
     routes.learn_cluster(&cluster(&[1, 0], 5));
     assert!(routes.begin_refresh(3_000 * MS).is_some(), "a shard has no leader");
     routes.learn_cluster(&cluster(&[1, 2], 5));
@@ -124,13 +124,13 @@ fn next_call_goes_to_another_node() {
     let mut routes = routes();
     routes.learn_cluster(&cluster(&[1], 5));
     let mut last = None;
-    let mut asked = Vec::new();
+    let mut called = Vec::new();
     for _ in 0..6 {
         let next = routes.any_node(MS, last.as_ref()).clone();
-        asked.push(next.to_string().replace("http://", ""));
+        called.push(next.to_string().replace("http://", ""));
         last = Some(next);
     }
-    assert_eq!(asked, ["e1", "e2", "n1", "n2", "n3", "e1"]);
+    assert_eq!(called, ["e1", "e2", "n1", "n2", "n3", "e1"]);
     for name in ["e1", "e2", "n1", "n2", "n3"] {
         routes.record_failure(&node_address(name), CallFailure::NotSent, MS);
     }
@@ -162,8 +162,8 @@ fn node_without_a_route_is_skipped_until_the_leader_is_known() {
     routes.learn_cluster(&cluster(&[0], 5));
     check(&routes, "ada", MS, "e1");
     for next in ["e2", "n1", "n2", "n3", "e1"] {
-        let asked = routes.node_for_customer("ada", MS);
-        routes.record_result(&asked, "ada", &no_leader());
+        let called = routes.node_for_customer("ada", MS);
+        routes.record_result(&called, "ada", &no_leader());
         check(&routes, "ada", MS, next);
     }
     routes.learn(hint(0, "n3", 6));
@@ -175,8 +175,8 @@ fn node_without_a_route_is_skipped_until_the_leader_is_known() {
 #[test]
 fn each_refresh_queries_another_node() {
     let mut routes = routes();
-    let asked: Vec<Option<Address>> = (0..3).map(|second| routes.begin_refresh(second * 1_000 * MS)).collect();
-    assert_eq!(asked, ["e1", "e2", "e1"].map(|name| Some(node_address(name))));
+    let called: Vec<Option<Address>> = (0..3).map(|second| routes.begin_refresh(second * 1_000 * MS)).collect();
+    assert_eq!(called, ["e1", "e2", "e1"].map(|name| Some(node_address(name))));
 }
 
 #[test]

@@ -14,8 +14,8 @@ use super::LogStore;
 use crate::codec;
 use crate::type_config::{RaftLogEntry, TypeConfig, Vote};
 
-/// The most encoded bytes per read. This fits one replication message, and bounds memory while a long log is replayed.
-/// A larger entry is read alone.
+/// The most encoded bytes in a limited read, or in one batch of a stream. This fits one replication message, and bounds
+/// memory while a long log is replayed. A larger entry is read alone.
 const READ_BYTES_MAX: usize = 1 << 20;
 
 impl RaftLogReader<TypeConfig> for LogStore {
@@ -23,6 +23,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
+        // openraft expects the whole range from this method.
         entries(&self.log, self.group, half_open(&range), usize::MAX).await
     }
 
@@ -46,7 +47,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 }
 
-/// Reads and decodes entries of `range`, about `bytes_max` of them but at least one.
+/// Reads and decodes the first entries of `range`: about `bytes_max` bytes, but at least one entry.
 pub(crate) async fn entries(
     log: &RaftLog,
     group: u32,

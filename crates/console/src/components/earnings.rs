@@ -95,5 +95,5 @@ fn finding(journey: &pb::JourneyInsight) -> Markup {
 
 /// Renders headline numbers side by side, from `(label, value, remark)`.
 pub(crate) fn tiles(tiles: &[(&str, String, String)]) -> Markup {
-    html! { dl.sheet.tiles { @for (label, figure, remark) in tiles { div { dt { (label) } dd { b { (figure) } span.soft { (remark) } } } } } }
+    html! { dl.sheet.tiles { @for (label, value, remark) in tiles { div { dt { (label) } dd { b { (value) } span.soft { (remark) } } } } } }
 }

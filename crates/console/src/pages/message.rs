@@ -136,8 +136,8 @@ fn render_details(message: &pb::Message, others: &[pb::Message], clock: &TimeFor
                 dt { "category" } dd { (message.category) }
                 @for (name, at) in times { @if at.is_some() { dt { (name) } dd { (clock.full(at)) } } }
                 @if !first.is_empty() { dt { "resend of" } dd { a href=(PageUrl::message(customer, first)) { "the original message" } } }
-                @for again in others.iter().filter(|other| other.resend_of == message.id) {
-                    dt { "resent" } dd { a href=(PageUrl::message(customer, &again.id)) { (clock.full(again.decide_time)) } }
+                @for resent in others.iter().filter(|other| other.resend_of == message.id) {
+                    dt { "resent" } dd { a href=(PageUrl::message(customer, &resent.id)) { (clock.full(resent.decide_time)) } }
                 }
                 dt { "id" } dd { code { (message.id) } }
             }

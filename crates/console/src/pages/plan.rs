@@ -27,7 +27,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
 
 fn render_plan(context: PageContext<'_>, plan: &admin::Plan) -> Markup {
     let change = |[now, after]: [String; 2]| html! { td.num { (now) @if after != now { " → " b { (after) } } } };
-    let rows = html! { @for node in &plan.nodes { tr { td { "Node " (node.node) } @for figure in baton_wire::plan::figures(node) { (change(figure)) } } } };
+    let rows = html! { @for node in &plan.nodes { tr { td { "Node " (node.node) } @for values in baton_wire::plan::figures(node) { (change(values)) } } } };
     html! {
         @for stuck in &plan.stuck { p.note.bad {
             "Shard " (stuck.shard) " cannot leave node " (stuck.node) " because no other node can host it. Add a node."

@@ -217,7 +217,7 @@ impl PlacementController {
             let is_decommissioning = topology
                 .restrictions
                 .get(&from.node)
-                .is_some_and(|record| record.duty == NodeRestriction::Decommissioning);
+                .is_some_and(|record| record.restriction == NodeRestriction::Decommissioning);
             if !is_decommissioning || !self.system.silent_nodes(topology).contains(&from.node) {
                 let response = self.request_step(node, operation.shard, MembershipStep::Inspect, STATUS_TIMEOUT).await;
                 let response = response.map_err(|reason| {

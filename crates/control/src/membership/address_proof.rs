@@ -2,8 +2,9 @@
 //! unreachable is not enough: it may only be restarting, while the new node has a copy of its configuration.
 //!
 //! While a node joins, it responds to a probe on its peer port with the hash of its nonce (the random id of its join
-//! request). A second probe lets the first seed node check that this node belongs to no cluster yet. Every other
-//! connection is closed.
+//! request). A second probe asks whether the node belongs to no cluster yet: with `cluster.bootstrap`, the first of the
+//! configured seed nodes initialises a cluster once all the others have confirmed that. Every other connection is
+//! closed.
 
 use std::convert::Infallible;
 use std::io;
@@ -14,7 +15,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 
+/// Requests the hash of the node's nonce.
 const NONCE_PROBE: [u8; 8] = *b"joining?";
+/// Requests the hash of the node's advertised address. Only a node without a cluster responds.
 const NEW_NODE_PROBE: [u8; 8] = *b"new yet?";
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -25,7 +28,7 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Responds to probes until the future is dropped.
 pub async fn serve_probes(listener: TcpListener, nonce: &str, advertised: &str) -> Infallible {
     let proof = Sha256::digest(nonce);
-    let name = Sha256::digest(advertised);
+    let address_hash = Sha256::digest(advertised);
     loop {
         let Ok((mut stream, _)) = listener.accept().await else {
             sleep(ACCEPT_RETRY_DELAY).await;
@@ -36,7 +39,7 @@ pub async fn serve_probes(listener: TcpListener, nonce: &str, advertised: &str) 
             stream.read_exact(&mut request).await?;
             match request {
                 NONCE_PROBE => stream.write_all(&proof).await,
-                NEW_NODE_PROBE => stream.write_all(&name).await,
+                NEW_NODE_PROBE => stream.write_all(&address_hash).await,
                 _ => Ok(()),
             }
         }));
@@ -48,10 +51,10 @@ pub(crate) async fn leads_to(address: &str, nonce: &str) -> bool {
     probe_matches(address, NONCE_PROBE, nonce).await
 }
 
-/// Returns whether the node that advertises the address `seed` listens at `address` and belongs to no cluster. The
+/// Returns whether the node whose peer address is `advertised` listens at `address` and belongs to no cluster. The
 /// advertised address is checked because a stale DNS entry can lead to another new node.
-pub(crate) async fn is_new(address: &str, seed: &str) -> bool {
-    probe_matches(address, NEW_NODE_PROBE, seed).await
+pub(crate) async fn is_new(address: &str, advertised: &str) -> bool {
+    probe_matches(address, NEW_NODE_PROBE, advertised).await
 }
 
 async fn probe_matches(address: &str, request: [u8; 8], expected: &str) -> bool {

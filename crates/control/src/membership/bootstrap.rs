@@ -53,10 +53,10 @@ pub enum BootstrapError {
         reason: String,
     },
     /// Its data directory cannot be used.
-    #[error("cannot use the directory {}", folder.display())]
+    #[error("cannot use the directory {}", path.display())]
     Directory {
         /// The directory.
-        folder: PathBuf,
+        path: PathBuf,
         /// What happened.
         source: io::Error,
     },
@@ -144,7 +144,7 @@ pub async fn join(
     let directory = &config.storage.dir;
     let addresses = AdvertisedAddresses::from_config(config);
     let nonce = load_or_create_nonce(directory)
-        .map_err(|source| BootstrapError::Directory { folder: directory.clone(), source })?;
+        .map_err(|source| BootstrapError::Directory { path: directory.clone(), source })?;
     let listener = TcpListener::bind(config.node.peer).await.map_err(|error| BootstrapError::InvalidConfig {
         reason: format!("cannot listen on {} (node.peer): {error}", config.node.peer),
     })?;

@@ -33,9 +33,9 @@ pub struct NodeIdentity {
     system_replica: u64,
     /// The number of shards that the cluster was initialised with.
     pub shard_count: u32,
-    /// Set only on the node that initialised ("founded") the cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub founding: Option<InitSettings>,
+    /// Set only on the node that initialised the cluster.
+    #[serde(rename = "founding", default, skip_serializing_if = "Option::is_none")]
+    pub init_settings: Option<InitSettings>,
     /// Whether the cluster is secured, that is, requires TLS and API keys. Stored here because a node listens and calls
     /// before it has read the replicated state, which may also be behind.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -96,12 +96,12 @@ impl NodeIdentity {
         node: NodeId,
         system_replica: ReplicaId,
         shard_count: u32,
-        founding: Option<InitSettings>,
+        init_settings: Option<InitSettings>,
     ) -> Self {
         let cluster = cluster.to_string();
         let node = node.0;
         let system_replica = system_replica.0;
-        Self { format: FORMAT, cluster, node, system_replica, shard_count, founding, closed: false }
+        Self { format: FORMAT, cluster, node, system_replica, shard_count, init_settings, closed: false }
     }
 
     /// Reads the identity of a data directory. Returns `None` if the directory belongs to no node yet.
@@ -156,7 +156,7 @@ impl NodeIdentity {
         }
         // The node that initialised the cluster took the count from its configuration, so that must always match. A
         // node that joined took it from the cluster, so only a non-default count must match.
-        let initial_count = self.founding.is_some().then_some(configured.shard_count);
+        let initial_count = self.init_settings.is_some().then_some(configured.shard_count);
         let expected = initial_count.or(configured.chosen_shard_count());
         if let Some(expected) = expected.filter(|expected| *expected != self.shard_count) {
             return mismatch("cluster.shard_count", expected.to_string(), self.shard_count.to_string());

@@ -254,7 +254,7 @@ fn describe_settings(cluster: &ClusterRecord) -> [(String, String); 7] {
 
 /// Describes a node's maintenance or decommissioning, with its operator and reason.
 pub fn describe_restriction(record: &NodeRestrictionRecord) -> String {
-    let NodeRestrictionRecord { duty: restriction, by, reason, .. } = record;
+    let NodeRestrictionRecord { restriction, by, reason, .. } = record;
     let what = match restriction {
         NodeRestriction::Maintenance => "maintenance",
         NodeRestriction::Decommissioning => "decommissioned",

@@ -163,7 +163,8 @@ impl Topology {
                 .voters
                 .insert(RaftGroup::Shard(shard.shard), shard.replicas.iter().map(|placed| placed.node).collect());
         }
-        let in_maintenance = self.restrictions.values().filter(|record| record.duty == NodeRestriction::Maintenance);
+        let in_maintenance =
+            self.restrictions.values().filter(|record| record.restriction == NodeRestriction::Maintenance);
         ObservedState { in_maintenance: in_maintenance.map(|record| record.node).collect(), ..observed }
     }
 }

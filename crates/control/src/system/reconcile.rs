@@ -118,7 +118,7 @@ impl SystemGroup {
         let candidates = topology.nodes.values().map(|node| {
             let replica = node.system_replica;
             let is_lost = silence.get(&node.node).is_some_and(|silence| *silence >= patience);
-            let restriction = topology.restrictions.get(&node.node).map(|record| record.duty);
+            let restriction = topology.restrictions.get(&node.node).map(|record| record.restriction);
             let is_decommissioning = restriction == Some(NodeRestriction::Decommissioning);
             let is_unreachable = unreachable.contains(&node.node);
             let role = match voters.contains(&replica) {

@@ -24,10 +24,10 @@ use crate::suppression::writing::LeaderLocation;
 const COMMIT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The pages of an export count as one action for this long.
-const PAGED_ACTION_WINDOW: Duration = Duration::from_mins(10);
+const EXPORT_AUDIT_WINDOW: Duration = Duration::from_mins(10);
 
 /// The most paged actions that are remembered. Further ones get an entry for each page.
-const PAGED_ACTIONS_MAX: usize = 1_000;
+const AUDITED_EXPORTS_MAX: usize = 1_000;
 
 impl SystemGroup {
     /// Adds an entry to the audit log. Call it before the action, so that no action lacks one.
@@ -48,8 +48,8 @@ impl SystemGroup {
     pub async fn record_paged_audit(&self, call: AuditedCall, subject: String) -> Result<(), ClusterError> {
         let key = [call.by.clone(), call.action.clone(), subject.clone()];
         let recent = || {
-            let mut recent = self.paged_actions.lock().unwrap_or_else(PoisonError::into_inner);
-            recent.retain(|_, at| at.elapsed() < PAGED_ACTION_WINDOW);
+            let mut recent = self.audited_exports.lock().unwrap_or_else(PoisonError::into_inner);
+            recent.retain(|_, at| at.elapsed() < EXPORT_AUDIT_WINDOW);
             recent
         };
         if recent().contains_key(&key) {
@@ -57,7 +57,7 @@ impl SystemGroup {
         }
         self.record_audit(call, subject, "exported".to_owned()).await?;
         let mut recent = recent();
-        if recent.len() < PAGED_ACTIONS_MAX {
+        if recent.len() < AUDITED_EXPORTS_MAX {
             recent.insert(key, Instant::now());
         }
         Ok(())

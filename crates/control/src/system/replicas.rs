@@ -39,7 +39,7 @@ impl Topology {
     /// The nodes and replicas as they will be when all operations have ended.
     pub fn layout(&self) -> ClusterLayout {
         let nodes = self.nodes.values().map(|node| {
-            let restriction = self.restrictions.get(&node.node).map(|record| record.duty);
+            let restriction = self.restrictions.get(&node.node).map(|record| record.restriction);
             let takes_replicas = restriction != Some(NodeRestriction::Decommissioning);
             let may_lead = restriction.is_none();
 

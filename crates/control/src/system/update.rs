@@ -246,7 +246,7 @@ impl TopologyUpdate {
                 replicas.iter().filter(|node| may_lead(node)).map(ToString::to_string).collect();
             let instead =
                 if eligible.is_empty() { String::new() } else { format!(", or choose node {}", eligible.join(" or ")) };
-            return Err(refused(match self.topology.restrictions.get(&node).map(|record| record.duty) {
+            return Err(refused(match self.topology.restrictions.get(&node).map(|record| record.restriction) {
                 Some(NodeRestriction::Maintenance) => format!(
                     "node {node} cannot lead in maintenance: run `baton cluster maintenance {node} --off`{instead}"
                 ),

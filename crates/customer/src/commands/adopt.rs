@@ -19,7 +19,7 @@ pub(super) fn run(turn: &mut Turn<'_>) -> Result<CommandResponse, AbortReason> {
         return Err(AbortReason::NoChange);
     }
     turn.open_input(DecisionCause::Publish(version), HistoryInput::Adopted(version));
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     Ok(CommandResponse::Done)
 }
 

@@ -102,9 +102,9 @@ fn send_reply(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) -> Option<()> {
     // A WhatsApp reply must expire with the reply window, which the customer's last message opened.
     let window = conversation::edit(turn).whatsapp.as_ref().filter(|_| channel.kind == ChannelKind::Whatsapp);
     let defer_base = window.map_or(event.occurred_at, |(opened_at, _)| *opened_at);
-    let carried = EnrolmentData { event: Arc::clone(event), context: None };
+    let enrolment_data = EnrolmentData { event: Arc::clone(event), context: None };
     let (id, decided) = turn.govern(|ledger, policy_context, _| {
-        baton_governance::send_detached(&intent, &channel.id, carried, defer_base, ledger, policy_context)
+        baton_governance::send_detached(&intent, &channel.id, enrolment_data, defer_base, ledger, policy_context)
     })?;
     turn.record_send_decisions([decided]);
     conversation::edit(turn).last_reply = Some(id);

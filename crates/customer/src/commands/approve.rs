@@ -38,7 +38,7 @@ pub(super) fn run(
     let cause = DecisionCause::Operator(by.as_str().to_owned());
     turn.open_input(cause, HistoryInput::Approved { enrolment, approved, by, reason, choice });
     apply_response(turn, enrolment, response);
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     Ok(CommandResponse::Done)
 }
 

@@ -41,7 +41,7 @@ pub(super) fn run(turn: &mut Turn<'_>, request: &EndJourneyArgs) -> Result<Comma
     for id in &ended {
         exit(turn, *id, ending(&detail));
     }
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     Ok(CommandResponse::Ended(ended))
 }
 

@@ -19,10 +19,10 @@ use crate::{CommandResponse, HistoryInput, PermitResponse, WaitState};
 pub(super) fn run(turn: &mut Turn<'_>, send: SendId, drop: bool) -> CommandResponse {
     fire_timers::fire_due(turn);
     turn.open_input(DecisionCause::Operator("catch-up".to_owned()), HistoryInput::Overdue { send, drop });
-    let carried = permit::enrolment_data(turn, send);
+    let enrolment_data = permit::enrolment_data(turn, send);
     let permitted = if drop { permit::preview_permit(turn, send) } else { None };
     let decided = turn.govern(|ledger, policy_context, budget| {
-        baton_governance::resolve_overdue(send, drop, carried, ledger, policy_context, budget)
+        baton_governance::resolve_overdue(send, drop, enrolment_data, ledger, policy_context, budget)
     });
     turn.record_send_decisions(decided);
     let message = turn.state.ledger.get(send);
@@ -33,7 +33,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, drop: bool) -> CommandRespo
     {
         *deadline = None;
     }
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     let dropped = permitted.filter(|_| message.is_some_and(|message| message.counted_at().is_some()));
     dropped
         .map_or(CommandResponse::Done, |permitted| CommandResponse::Permit(PermitResponse::Given(Box::new(permitted))))

@@ -18,6 +18,6 @@ pub(super) fn run(turn: &mut Turn<'_>, pause: SendingPause) -> CommandResponse {
     let mut profile = Profile::clone(&turn.state.profile);
     profile.pause = Some(pause);
     turn.state.set_profile(profile);
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     CommandResponse::Done
 }

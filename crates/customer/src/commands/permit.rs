@@ -1,4 +1,6 @@
-//! Handles requests for a *permit*, which allows one attempt to deliver a send and has the data needed to render it.
+//! Handles requests for a *permit*, which allows one attempt to deliver a send and has the data needed to render it. A
+//! *guard* is a condition that a message step checks before each attempt. A *guest* is a recipient other than the
+//! customer.
 
 pub(crate) mod addresses;
 pub(crate) mod correction;
@@ -57,17 +59,17 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
     let outdated =
         turn.state.ledger.pending().find(|pending| pending.id == send && pending.kind.version < turn.current.version);
     if let Some(name) = outdated.and_then(|pending| deleted_document(turn, pending)) {
-        // A send can outlive a document that it uses, because deleting one does not wait for dead letters, nor for
-        // enrolments and retries that begin meanwhile.
+        // A send can outlive a document that it uses: an operator may retry a failed send after the deletion, and an
+        // enrolment or a retry may begin while the document is being deleted.
         let reason = Reason::new(ReasonCode::WorkflowChanged, format!("it uses {name}, which was deleted"));
         cancel(turn, send, &reason);
-        pass::react(turn, Stimulus::Fact);
+        pass::react(turn, Stimulus::FactsChanged);
         return Ok(CommandResponse::Permit(PermitResponse::Refused(reason)));
     }
-    let carried = enrolment_data(turn, send);
+    let enrolment_data = enrolment_data(turn, send);
     let preview = preview_for_checks(turn, send);
     let values = StepValues {
-        context: carried.as_ref().map(EnrolmentData::context),
+        context: enrolment_data.as_ref().map(EnrolmentData::context),
         vars: preview.as_ref().filter(|preview| !preview.lacks_items).map(|preview| &preview.vars),
         lacks_recipient: preview
             .as_ref()
@@ -77,16 +79,17 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
     let permit = turn.govern(|ledger, policy_context, budget| {
         baton_governance::permit(send, values, ledger, policy_context, budget)
     });
+    // `turn.budget` limits the work of evaluating expressions in one decision.
     let failures = turn.budget.failures();
     let mut response = match permit.verdict {
         PermitVerdict::Granted { attempt, is_at_most_once } => {
-            grant(turn, send, carried.as_ref(), attempt, is_at_most_once)
+            prepare_permit(turn, send, enrolment_data.as_ref(), attempt, is_at_most_once)
         }
         PermitVerdict::Refused { reason, .. } => PermitResponse::Refused(reason),
         PermitVerdict::Gone => PermitResponse::Gone,
     };
-    if let (PermitResponse::Given(permitted), Some(carried)) = (&mut response, &carried) {
-        permitted.revealed = revealed_fields(turn, permitted, carried);
+    if let (PermitResponse::Given(permitted), Some(enrolment_data)) = (&mut response, &enrolment_data) {
+        permitted.revealed = revealed_fields(turn, permitted, enrolment_data);
     }
     if turn.budget.failures() == failures {
         turn.record_send_decisions(permit.decision);
@@ -100,31 +103,36 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
         cancel(turn, send, &reason);
         response = PermitResponse::Refused(reason);
     }
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     Ok(CommandResponse::Permit(response))
 }
 
-/// Evaluates a permit's variables again with the sensitive values, if the enrolment has any. Inbox messages and the
-/// responses to calls are stored, so they keep the placeholders.
+/// Evaluates a permit's variables with the real values of the event's sensitive properties, which otherwise appear as
+/// placeholders. Returns `None` if there are none. Also returns `None` where the values could end up in storage: for an
+/// inbox message, and for an HTTP call, whose stored response may echo them.
 fn revealed_fields(
     turn: &mut Turn<'_>,
     permitted: &DeliveryPermit,
-    carried: &EnrolmentData,
+    enrolment_data: &EnrolmentData,
 ) -> Option<Box<RevealedFields>> {
-    let values = Provenance::from_event(&carried.event).sensitive;
+    let values = Provenance::from_event(&enrolment_data.event).sensitive;
     if values.0.is_empty()
         || permitted.call.is_some()
         || turn.current.taxonomy.channels.get(&permitted.channel)?.kind == ChannelKind::Inbox
     {
         return None;
     }
-    let event =
-        StoredEvent { properties: values.reveal(&carried.event.properties), ..StoredEvent::clone(&carried.event) };
-    let carried = EnrolmentData {
-        event: Arc::new(event),
-        context: carried.context.as_ref().map(|context| values.reveal(context)),
+    let event = StoredEvent {
+        properties: values.reveal(&enrolment_data.event.properties),
+        ..StoredEvent::clone(&enrolment_data.event)
     };
-    let PermitResponse::Given(revealed) = grant(turn, permitted.send, Some(&carried), permitted.attempt, false) else {
+    let enrolment_data = EnrolmentData {
+        event: Arc::new(event),
+        context: enrolment_data.context.as_ref().map(|context| values.reveal(context)),
+    };
+    let PermitResponse::Given(revealed) =
+        prepare_permit(turn, permitted.send, Some(&enrolment_data), permitted.attempt, false)
+    else {
         return None;
     };
     Some(Box::new(RevealedFields { values, event: revealed.event, context: revealed.context, vars: revealed.vars }))
@@ -137,17 +145,21 @@ fn preview_for_checks(turn: &mut Turn<'_>, send: SendId) -> Option<DeliveryPermi
     is_needed.then(|| preview_permit(turn, send))?
 }
 
-/// Whether a guard that does not depend on catalog items is false.
+/// Returns whether the step's guard is false. A guard that reads the template's `vars` is not evaluated, because they
+/// may include catalog items that have not been fetched yet.
 pub(crate) fn is_guard_false(turn: &mut Turn<'_>, send: SendId) -> bool {
     let guard = step_and_template(turn, send)
         .and_then(|(message, _)| message.guard.as_ref())
         .filter(|guard| !guard.reads().vars);
     guard.is_some_and(|guard| {
-        let carried = enrolment_data(turn, send);
+        let enrolment_data = enrolment_data(turn, send);
         !turn
             .evaluate(
                 guard,
-                EvaluationView { context: carried.as_ref().map(EnrolmentData::context), ..EvaluationView::default() },
+                EvaluationView {
+                    context: enrolment_data.as_ref().map(EnrolmentData::context),
+                    ..EvaluationView::default()
+                },
             )
             .value
     })
@@ -169,8 +181,8 @@ fn cancel(turn: &mut Turn<'_>, send: SendId, reason: &Reason) {
     turn.record_send_decisions(decided);
 }
 
-/// Returns the entry event and context that a message is rendered from. A resend has its own copy, and other sends use
-/// their enrolment's.
+/// Returns the entry event and context that a message is rendered from. A *detached* send, such as a resend, has its
+/// own copy, and other sends use their enrolment's.
 pub(super) fn enrolment_data(turn: &Turn<'_>, send: SendId) -> Option<EnrolmentData> {
     if let Some(resend) = turn.state.ledger.detached().get(&send) {
         return resend.enrolment_data.clone();
@@ -181,8 +193,8 @@ pub(super) fn enrolment_data(turn: &Turn<'_>, send: SendId) -> Option<EnrolmentD
 /// Returns what a permit would contain now, without checking whether the send may go out.
 pub(crate) fn preview_permit(turn: &mut Turn<'_>, send: SendId) -> Option<DeliveryPermit> {
     let attempt = AttemptId { epoch: turn.environment.epoch, number: 1, failed: 0 };
-    let carried = enrolment_data(turn, send);
-    match grant(turn, send, carried.as_ref(), attempt, false) {
+    let enrolment_data = enrolment_data(turn, send);
+    match prepare_permit(turn, send, enrolment_data.as_ref(), attempt, false) {
         PermitResponse::Given(permitted) => Some(*permitted),
         PermitResponse::Refused(_) | PermitResponse::Gone => None,
     }
@@ -203,7 +215,7 @@ pub(crate) fn plan(turn: &mut Turn<'_>, id: SendId) -> Option<DeliveryPlan> {
         channel,
         providers,
         platform: device.map(|(_, device)| device.kind),
-        was_turned_away: false,
+        was_rejected_temporarily: false,
     };
     Some(DeliveryPlan { route, deadline, lacks_items: lacks_items(turn, &send) })
 }
@@ -230,6 +242,7 @@ fn device(turn: &mut Turn<'_>, send: &OutboundMessage) -> Option<(String, Device
     })
 }
 
+/// Returns whether the template needs catalog items or attachments that have not been fetched yet.
 fn lacks_items(turn: &Turn<'_>, send: &OutboundMessage) -> bool {
     let template =
         turn.environment.library.version(send.kind.version).and_then(|it| it.templates.get(&send.kind.template));
@@ -238,29 +251,29 @@ fn lacks_items(turn: &Turn<'_>, send: &OutboundMessage) -> bool {
 }
 
 /// Builds a permit, without letting untrusted values determine its addresses.
-fn grant(
+fn prepare_permit(
     turn: &mut Turn<'_>,
     id: SendId,
-    carried: Option<&EnrolmentData>,
+    enrolment_data: Option<&EnrolmentData>,
     attempt: AttemptId,
     is_at_most_once: bool,
 ) -> PermitResponse {
-    with_trusted_addresses(turn, step_and_template(turn, id), carried, |turn, carried| {
-        assemble(turn, id, carried, attempt, is_at_most_once)
+    with_trusted_addresses(turn, step_and_template(turn, id), enrolment_data, |turn, enrolment_data| {
+        assemble(turn, id, enrolment_data, attempt, is_at_most_once)
     })
 }
 
 fn assemble(
     turn: &mut Turn<'_>,
     id: SendId,
-    carried: Option<&EnrolmentData>,
+    enrolment_data: Option<&EnrolmentData>,
     attempt: AttemptId,
     is_at_most_once: bool,
 ) -> PermitResponse {
     let Some(send) = turn.state.ledger.get(id) else {
         return PermitResponse::Gone;
     };
-    let provenance = addresses::provenance(turn, &send, carried);
+    let provenance = addresses::provenance(turn, &send, enrolment_data);
     let definitions = turn.environment.library.version(send.kind.version);
     let journey = definitions.and_then(|definitions| definitions.journeys.get(&send.kind.journey)).cloned();
     let template = definitions.and_then(|definitions| definitions.templates.get(&send.kind.template));
@@ -287,7 +300,7 @@ fn assemble(
         let view = EvaluationView {
             journey: journey.as_deref(),
             provenance: Some(&provenance),
-            context: carried.map(EnrolmentData::context),
+            context: enrolment_data.map(EnrolmentData::context),
             ..EvaluationView::default()
         };
         vars.extend(variables(turn, message, view));
@@ -317,7 +330,7 @@ fn assemble(
         address,
         device,
         providers,
-        carried: carried.cloned(),
+        enrolment_data: enrolment_data.cloned(),
         vars,
         lacks_items,
         tracking,
@@ -333,7 +346,7 @@ struct PermitContents {
     address: String,
     device: Option<Device>,
     providers: Vec<String>,
-    carried: Option<EnrolmentData>,
+    enrolment_data: Option<EnrolmentData>,
     vars: Fields,
     lacks_items: bool,
     tracking: Option<Tracking>,
@@ -370,9 +383,9 @@ fn build_permit(
         providers: contents.providers,
         customer: recipient.traits.clone(),
         language: Language::from_profile(&recipient).filter(|_| is_to_customer),
-        event: contents.carried.as_ref().map(|carried| event_fields(&carried.event)).unwrap_or_default(),
-        context: contents.carried.as_ref().map(|carried| carried.context().to_fields()).unwrap_or_default(),
-        carried: contents.carried,
+        event: contents.enrolment_data.as_ref().map(|data| event_fields(&data.event)).unwrap_or_default(),
+        context: contents.enrolment_data.as_ref().map(|data| data.context().to_fields()).unwrap_or_default(),
+        enrolment_data: contents.enrolment_data,
         vars: contents.vars,
         lacks_items: contents.lacks_items,
         tracking: contents.tracking,
@@ -383,8 +396,8 @@ fn build_permit(
     }
 }
 
-/// What an attempt takes from the journey's budget. The step's own cost is part of it until one send of the visit has
-/// gone out.
+/// Returns the money that an attempt takes from the journey's spending budget. The step's own cost is due once per
+/// *visit* (one pass of an enrolment through the step), so it is included until one send of that visit has gone out.
 fn charge(turn: &Turn<'_>, send: &OutboundMessage) -> Option<BudgetCharge> {
     let DecisionEnvironment { library, settings, .. } = turn.environment;
     let budget = library.budget(&send.kind)?;

@@ -30,7 +30,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, retry: bool, by: Owner) -> 
         }
     });
     turn.record_send_decisions(decided);
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     Ok(CommandResponse::Done)
 }
 
@@ -40,7 +40,7 @@ fn readdress(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     let send = turn.state.ledger.get(id)?;
     let event = super::resend::with_corrected_address(turn, &send, &super::permit::enrolment_data(turn, id)?.event);
     match Arc::make_mut(&mut turn.state.ledger).enrolment_data_mut(id) {
-        Some(carried) => carried.event = event,
+        Some(enrolment_data) => enrolment_data.event = event,
         None => turn.enrolment_mut(send.enrolment)?.event = event,
     }
     Some(())

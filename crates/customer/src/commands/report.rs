@@ -59,7 +59,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Res
         count_click(turn, send, &report.detail);
     }
     if can_decide {
-        pass::react(turn, Stimulus::Fact);
+        pass::react(turn, Stimulus::FactsChanged);
     } else {
         note_outcome::fault_waiting_enrolment(turn, send, false);
     }

@@ -31,15 +31,15 @@ pub(crate) struct ResendArgs {
     pub reason: String,
 }
 
-/// Sends a copy of `send` with the id `again`, which is a retry if that id is [`SendId::retry`]. It is idempotent.
+/// Sends a copy of `send` with the id `new_send`, which is a retry if that id is [`SendId::retry`]. It is idempotent.
 pub(super) fn run(
     turn: &mut Turn<'_>,
     send: SendId,
-    again: SendId,
-    carried: Option<EnrolmentData>,
+    new_send: SendId,
+    enrolment_data: Option<EnrolmentData>,
     request: &ResendArgs,
 ) -> Result<CommandResponse, AbortReason> {
-    if turn.state.ledger.get(again).is_some() {
+    if turn.state.ledger.get(new_send).is_some() {
         return Err(AbortReason::NoChange);
     }
     let Some(original) = turn.state.ledger.get(send) else {
@@ -50,25 +50,25 @@ pub(super) fn run(
             "the message is an agent's reply: write a new one in the conversation".to_owned(),
         ));
     }
-    let is_retry = again == send.retry();
+    let is_retry = new_send == send.retry();
     if is_retry { check_retry(turn, &original) } else { check_resend(turn, &original) }
         .map_err(AbortReason::Refused)?;
     if turn.state.ledger.pending().len() >= SendLedger::PENDING_MAX {
         let why = format!("the customer already has {} pending messages: try again later", SendLedger::PENDING_MAX);
         return Err(AbortReason::Refused(why));
     }
-    let Some(carried) = carried else {
+    let Some(enrolment_data) = enrolment_data else {
         let why = "cannot render the message again: its enrolment has ended and its context is no longer stored";
         return Err(AbortReason::Refused(why.to_owned()));
     };
     let journey = turn.current.journeys.get(&original.kind.journey);
     let is_sensitive =
         |name: &&str| journey.is_some_and(|journey| journey.sensitive.iter().any(|marked| marked == name));
-    if let Some(name) = placeholders(carried.context()).find(is_sensitive) {
+    if let Some(name) = placeholders(enrolment_data.context()).find(is_sensitive) {
         let why = format!("cannot render the message again: `{name}` is sensitive and is not kept; send a new message");
         return Err(AbortReason::Refused(why));
     }
-    if carried.size_bytes() > turn.state.remaining_bytes() {
+    if enrolment_data.size_bytes() > turn.state.remaining_bytes() {
         let why = "cannot render the message again: the customer's stored state has reached its size limit";
         return Err(AbortReason::Refused(why.to_owned()));
     }
@@ -77,19 +77,20 @@ pub(super) fn run(
     let detail = if is_retry { format!("retried by {by}") } else { format!("sent again by {by}: {reason}") };
     turn.open_input(
         DecisionCause::Operator(by.as_str().to_owned()),
-        HistoryInput::Resent { send, again, carried: carried.clone(), by, reason },
+        HistoryInput::Resent { send, new_send, enrolment_data: enrolment_data.clone(), by, reason },
     );
-    let carried = EnrolmentData { event: with_corrected_address(turn, &original, &carried.event), ..carried };
+    let enrolment_data =
+        EnrolmentData { event: with_corrected_address(turn, &original, &enrolment_data.event), ..enrolment_data };
     let version = turn.current.version;
     let decided = turn.govern(|ledger, policy_context, _| {
         if is_retry {
-            baton_governance::retry_failed(&original, version, carried, &detail, ledger, policy_context)
+            baton_governance::retry_failed(&original, version, enrolment_data, &detail, ledger, policy_context)
         } else {
-            baton_governance::resend(send, again, carried, &detail, ledger, policy_context)
+            baton_governance::resend(send, new_send, enrolment_data, &detail, ledger, policy_context)
         }
     });
     turn.record_send_decisions(decided);
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     Ok(CommandResponse::Done)
 }
 

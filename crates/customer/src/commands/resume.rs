@@ -27,6 +27,6 @@ pub(super) fn run(turn: &mut Turn<'_>, by: Owner, reason: String) -> Result<Comm
     adopt::retry_faulted(turn);
     // A timer whose decision failed was discarded. Evaluating all rules arms it again.
     turn.changed_facts.all |= has_failures;
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     Ok(CommandResponse::Done)
 }

@@ -32,7 +32,7 @@ pub(super) fn run(
     if let AttemptOutcome::Responded(response) = outcome {
         call::on_response(turn, send, response);
     }
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     Ok(CommandResponse::Done)
 }
 
@@ -47,7 +47,7 @@ pub(super) fn record_input(
 ) {
     let format = turn.environment.settings.format;
     let input = if format >= DataFormat::ATTEMPT_RESPONSES && provider_reply != ProviderReply::default() {
-        HistoryInput::Attempted { send, outcome, asked: provider_reply, only_noted }
+        HistoryInput::Attempted { send, outcome, provider_reply, only_noted }
     } else if format >= DataFormat::NOTED_OUTCOMES && only_noted {
         HistoryInput::OutcomeNoted { send, outcome }
     } else {

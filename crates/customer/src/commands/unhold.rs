@@ -11,6 +11,6 @@ use crate::{CommandResponse, HistoryInput};
 pub(super) fn run(turn: &mut Turn<'_>) -> CommandResponse {
     fire_timers::fire_due(turn);
     turn.open_input(DecisionCause::Operator("kill switch".to_owned()), HistoryInput::Unheld);
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     CommandResponse::Done
 }

@@ -68,7 +68,7 @@ steps:
 /// Returns the command which reports that the provider `relay` accepted the send.
 fn settle_as_accepted(send: SendId) -> CustomerCommand {
     let reply = ProviderReply { provider: "relay".to_owned(), response: "250 OK".to_owned(), extra_parts: 0 };
-    CustomerCommand::Settle { send, attempt: None, outcome: AttemptOutcome::Accepted, asked: reply }
+    CustomerCommand::Settle { send, attempt: None, outcome: AttemptOutcome::Accepted, provider_reply: reply }
 }
 
 /// One in-memory customer with the published documents (initially [`JOURNEY`]) and a clock that tests set by hand.
@@ -234,7 +234,8 @@ fn the_provider_reply_is_stored_only_if_the_data_format_supports_it() {
         (
             DataFormat::ATTEMPT_RESPONSES,
             "Attempted { send: _, outcome: Accepted, \
-             asked: ProviderReply { provider: \"relay\", response: \"250 OK\", extra_parts: 0 }, only_noted: false }",
+             provider_reply: ProviderReply { provider: \"relay\", response: \"250 OK\", extra_parts: 0 }, \
+             only_noted: false }",
         ),
     ] {
         let mut fixture = Fixture::new();

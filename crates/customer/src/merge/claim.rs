@@ -109,7 +109,7 @@ pub(super) fn close(
     fire_timers::fire_due(turn);
     refuse(turn, secondary, claim, reason);
     // Messages may have waited for the merge.
-    pass::react(turn, Stimulus::Fact);
+    pass::react(turn, Stimulus::FactsChanged);
     Ok(CommandResponse::Done)
 }
 

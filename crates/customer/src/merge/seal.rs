@@ -114,10 +114,10 @@ pub(super) fn without_sensitive(state: &Arc<MergeHandover>) -> Arc<MergeHandover
         }
     }
     for (send, resend) in state.ledger.detached() {
-        if let Some(event) = resend.enrolment_data.as_ref().and_then(|carried| strip(&carried.event))
-            && let Some(carried) = Arc::make_mut(&mut stripped).ledger.enrolment_data_mut(*send)
+        if let Some(event) = resend.enrolment_data.as_ref().and_then(|data| strip(&data.event))
+            && let Some(enrolment_data) = Arc::make_mut(&mut stripped).ledger.enrolment_data_mut(*send)
         {
-            carried.event = event;
+            enrolment_data.event = event;
         }
     }
     stripped

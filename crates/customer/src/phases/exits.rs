@@ -69,7 +69,7 @@ pub(crate) fn check(
 ) -> ControlFlow<()> {
     // An event from another person in the customer's browser matches no exit. Only the facts that it has changed count.
     let stimulus = if stimulus.event().is_some_and(|event| turn.is_from_other_person(event, id)) {
-        &Stimulus::Fact
+        &Stimulus::FactsChanged
     } else {
         stimulus
     };

@@ -61,7 +61,7 @@ pub(crate) fn advance_migrated(turn: &mut Turn<'_>, moved: &[EnrolmentId]) {
     let everything = ChangedFacts::everything();
     for id in moved {
         // An enrolment that exits here needs no further handling.
-        let _ = exits::check(turn, *id, &Stimulus::Fact, &everything);
+        let _ = exits::check(turn, *id, &Stimulus::FactsChanged, &everything);
     }
     rounds::run(turn, &everything);
 }
@@ -94,7 +94,7 @@ fn next_internal_input(turn: &mut Turn<'_>) -> Option<Stimulus> {
             segments::update(turn);
             Some(Stimulus::Event(event))
         }
-        None => (!turn.changed_facts.is_empty()).then_some(Stimulus::Fact),
+        None => (!turn.changed_facts.is_empty()).then_some(Stimulus::FactsChanged),
     }
 }
 
@@ -116,7 +116,7 @@ fn pass(turn: &mut Turn<'_>, stimulus: Stimulus) {
         Stimulus::Event(event) => entries::react(turn, event),
         Stimulus::Segment { segment, entered } => entries::react_to_segment(turn, segment, *entered),
         Stimulus::Timer(TimerKey::Invitations) => scheduled_entries::enter_due(turn),
-        Stimulus::Timer(_) | Stimulus::Fact | Stimulus::Historical => {}
+        Stimulus::Timer(_) | Stimulus::FactsChanged | Stimulus::Historical => {}
     }
     rounds::run(turn, &changed_facts);
 }

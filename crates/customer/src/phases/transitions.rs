@@ -16,8 +16,8 @@ use super::exits::{EnrolmentExit, complete, exit};
 use crate::turn::Turn;
 use crate::{StepDeparture, StepPosition, WaitState};
 
-/// The most steps that one enrolment takes in one decision. One more ends it with the reason `step_budget`. Publishing
-/// refuses loops without a wait, so only `max_visits` loops come near it.
+/// The most steps that one enrolment takes in one decision. One more ends it with the reason `step_budget`. A loop that
+/// never waits can reach this limit; publishing allows such a loop only if the journey sets `max_visits`.
 pub(crate) const STEPS_MAX: u32 = 256;
 
 /// Carries out a transition, or stores it if the enrolment is paused.
@@ -103,6 +103,7 @@ fn leave_step(
     turn.record(verdict, checks, None);
     match departure.to {
         Some(step) => arrive(turn, id, journey, step, departure.base),
+        // There is no next step, so the enrolment ends normally. `false`: this exit does not count as a goal.
         None => complete(turn, id, EnrolmentExit::natural("completed", false)),
     }
 }

@@ -77,8 +77,8 @@ fn group_traits_are_nested_under_the_group_trait() {
 fn repeating_a_trait_changes_nothing() {
     let mut profile = Profile::default();
     identify(&mut profile, r#"{"plan": "free"}"#);
-    let again = event(EventKind::Identify, "identify", "{}", "{}", r#"{"plan": "free"}"#);
-    assert_eq!(after_event(&profile, &again, event_times(), &EventLog::default()), Ok(None));
+    let repeated = event(EventKind::Identify, "identify", "{}", "{}", r#"{"plan": "free"}"#);
+    assert_eq!(after_event(&profile, &repeated, event_times(), &EventLog::default()), Ok(None));
 }
 
 #[test]

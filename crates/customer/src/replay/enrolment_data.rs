@@ -39,7 +39,7 @@ pub fn recover_enrolment_data(
     let id = recorded.rename_sends(customer, cluster, settings, send.id);
     let mut inputs = recorded.inputs;
     let resent = inputs.iter().find_map(|row| match &row.input {
-        HistoryInput::Resent { again, carried, .. } if *again == send.id => Some(carried.clone()),
+        HistoryInput::Resent { new_send, enrolment_data, .. } if *new_send == send.id => Some(enrolment_data.clone()),
         _ => None,
     });
     if resent.is_some() {

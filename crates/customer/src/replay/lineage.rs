@@ -39,7 +39,7 @@ impl RecordedHistory {
                 | HistoryInput::Redelivered { send, .. }
                 | HistoryInput::Overdue { send, .. } => *send = renamed(*send),
                 // The id of a retry follows from the id that it replaces.
-                HistoryInput::Resent { send, again, .. } if *again != send.retry() => *send = renamed(*send),
+                HistoryInput::Resent { send, new_send, .. } if *new_send != send.retry() => *send = renamed(*send),
                 _ => {}
             }
         }

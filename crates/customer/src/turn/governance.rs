@@ -105,7 +105,7 @@ impl Turn<'_> {
             } = &decided.verdict
                 && reason.code == ReasonCode::SuppressionList
             {
-                let unsent = permit::preview_permit(self, *send).filter(|unsent| unsent.carried.is_some());
+                let unsent = permit::preview_permit(self, *send).filter(|unsent| unsent.enrolment_data.is_some());
                 self.output.suppressed.extend(unsent);
             }
             self.output.outbox.extend(decided.outbox);

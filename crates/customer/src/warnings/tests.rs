@@ -56,7 +56,7 @@ fn a_misspelled_special_event_gets_a_suggestion() {
         assert_eq!(warnings.len(), 1, "{name}");
         assert!(warnings[0].message.ends_with(&format!("did you mean `{suggestion}`?")), "{}", warnings[0].message);
     }
-    for custom_name in [
+    for valid_name in [
         "Order Completed",
         "Subscription Charged",
         "Subscription Started",
@@ -65,7 +65,7 @@ fn a_misspelled_special_event_gets_a_suggestion() {
         "Consult Changed",
         "Über",
     ] {
-        assert_eq!(warnings(&event(custom_name, "{}", "{}"), &taxonomy()), [], "{custom_name}");
+        assert_eq!(warnings(&event(valid_name, "{}", "{}"), &taxonomy()), [], "{valid_name}");
     }
 }
 
@@ -101,6 +101,7 @@ fn unknown_purposes_topics_and_time_zones_cause_warnings() {
 fn a_device_removal_without_a_token_is_reported() {
     for (name, properties, fields) in [
         ("Device Removed", r#"{"token": "t"}"#, &[][..]),
+        // Customer.io's name for `Device Removed`, which is also accepted.
         ("Device Deleted", r#"{"serial": 7}"#, &["properties.token"]),
         ("device_removed", r#"{"token": "t"}"#, &["name"]),
     ] {

@@ -16,6 +16,7 @@ pub(crate) fn blocking_policies<'s>(candidate: &SendCandidate<'s>, budget: &mut 
     let SendCandidate { send, message, ledger, context } = *candidate;
     let mut under_trial: Vec<_> =
         policies_including_waived(context, message).filter(|policy| policy.trial.is_some()).collect();
+    // The checks that no trial waives: the send is paused, has already ended, has no address, or is not permitted.
     let stages = [PipelineStage::Pauses, PipelineStage::Ended, PipelineStage::Reachability, PipelineStage::Permission];
     if under_trial.is_empty()
         || send.kind.category != Category::Marketing
@@ -23,9 +24,10 @@ pub(crate) fn blocking_policies<'s>(candidate: &SendCandidate<'s>, budget: &mut 
     {
         return Vec::new();
     }
-    let needs_reservation = matches!(send.state, SendState::Deferred { .. }) && !ledger.is_exempt(send);
+    // Frequency caps and spacing apply only to a send that still waits to be released for delivery.
+    let checks_frequency = matches!(send.state, SendState::Deferred { .. }) && !ledger.is_exempt(send);
     under_trial.retain(|policy| {
-        (needs_reservation && (caps::blocks(candidate, policy) || spacing::blocks(candidate, policy)))
+        (checks_frequency && (caps::blocks(candidate, policy) || spacing::blocks(candidate, policy)))
             || suppression::blocks(candidate, policy, budget)
     });
     under_trial

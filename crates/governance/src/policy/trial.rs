@@ -72,7 +72,8 @@ impl PolicyTrial {
         HashVersion::V2.bucket(&self.seed, customer.as_str()) < self.share
     }
 
-    /// Returns the key that identifies the trial's results. They start again when it changes.
+    /// Returns the key that identifies the trial's results. They start again when it changes. `share` and `filter` are
+    /// not part of it, so changing them keeps the key.
     pub fn design_key(&self) -> String {
         let value = self.value.as_ref().map_or("", Expression::source);
         format!("{}\n{}\n{}\n{value}", self.seed, self.event, self.within)
@@ -109,8 +110,10 @@ impl TrialDocument {
                 report.error(format!("checks[{index}]"), message);
             }
         }
+        // Records what the policy depends on: the data format that introduced trials, and the goal event.
         report.add_reference("trial", ReferenceTarget::Format(DataFormat::LEARNING));
         report.add_reference("trial.goal.event", ReferenceTarget::Event(goal.event.to_string()));
+        // A goal can read the same data as a journey's entry rule: an event, but no enrolment context.
         let filter = goal.filter.as_ref().map(|rule| Rule::compile(rule, RuleSite::ENTRY, names));
         let value = goal.value.as_ref().map(|source| Expression::compile(source, RuleSite::ENTRY));
         PolicyTrial {

@@ -84,7 +84,7 @@ impl Archiver {
         let rebuild = shard.and_then(|shard| Some(self.customers.system.topology().rebuilds.get(&shard)?.replica.0));
         let library = self.customers.definitions.newest();
         let read = move |records: &dyn Records| -> Result<_> {
-            let mut adopted = adoption(records)?.everybody;
+            let mut adopted = adoption(records)?.adopted_by_all;
             if shard.is_some()
                 && adopted < library.current().version
                 && library.affected_since(adopted) == AffectedCustomers::None

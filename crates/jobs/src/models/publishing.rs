@@ -44,14 +44,14 @@ impl ModelFitter {
                 return Ok(without_fit("not_learning", detail.to_owned()));
             }
         };
-        let doubt = approval_reason(model, &fit);
-        if model.is_automatic() && doubt.is_none() {
+        let concern = approval_reason(model, &fit);
+        if model.is_automatic() && concern.is_none() {
             return Ok(self.publish_fit(&fit, AuditActor::component("standing approval (approve: automatic)")).await?);
         }
         let number = fit.number;
         let proposal = self.propose_fit(model, &fit).await?;
-        let doubt = doubt.map(|doubt| format!("{doubt}, and ")).unwrap_or_default();
-        let detail = format!("fit {number} {doubt}waits for approval as proposal {proposal}");
+        let concern = concern.map(|concern| format!("{concern}, and ")).unwrap_or_default();
+        let detail = format!("fit {number} {concern}waits for approval as proposal {proposal}");
         Ok(pb::FitModelResponse { result: "proposed".to_owned(), detail, number, proposal })
     }
 

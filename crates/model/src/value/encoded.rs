@@ -35,7 +35,8 @@ impl EncodedFields {
         self.0.is_none()
     }
 
-    /// Returns the encoded size in bytes.
+    /// Returns the *weight*, which size limits count: the number of encoded bytes held in memory. An empty object holds
+    /// none, although it is serialised as one byte.
     pub fn weight(&self) -> usize {
         self.bytes().len()
     }

@@ -44,7 +44,7 @@ pub(super) async fn wait_for_init(config: &Config, guard: &Arc<NodeGatekeeper>) 
     )?;
     tracing::info!(target: LOG_TARGET, grpc = %config.node.grpc, "this node is not part of a cluster: waiting for `baton cluster init`");
     let mut seen = new_identity.clone();
-    let was_founded = Box::pin(async move {
+    let until_initialised = Box::pin(async move {
         // The wait also ends if the server has stopped.
         let _ = seen.wait_for(Option::is_some).await;
     });
@@ -52,7 +52,7 @@ pub(super) async fn wait_for_init(config: &Config, guard: &Arc<NodeGatekeeper>) 
                   cluster.join_token and cluster.seeds";
     let obstacle = ReadinessBlocker { reason: "no_cluster", detail: detail.to_owned() };
     Box::pin(serve_probes_during(config, guard, obstacle, async {
-        server.run(was_founded).await.map_err(StartError::from)
+        server.run(until_initialised).await.map_err(StartError::from)
     }))
     .await?;
     let identity = new_identity.borrow_and_update().clone();
@@ -92,9 +92,9 @@ pub(super) async fn serve_probes_during<T>(
 
 /// Returns the handler that initialises a cluster at most once.
 fn init_handler(config: Config, initialised: watch::Sender<Option<NodeIdentity>>) -> InitCluster {
-    let founding = Mutex::new(());
+    let init_lock = Mutex::new(());
     Arc::new(move |request| {
-        let _founding = founding.lock().unwrap_or_else(PoisonError::into_inner);
+        let _guard = init_lock.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(cluster) = initialised.borrow().as_ref().and_then(NodeIdentity::cluster) {
             return Err(MembershipError::AlreadyInitialised { cluster });
         }

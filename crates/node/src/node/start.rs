@@ -111,8 +111,8 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
 
     let vitals = start_vitals(&context, &leadership, &disk.readiness, peer_watch);
     let api = api::build(&context, &disk, &raft, &started, vitals, credentials, archive);
-    let asked = Arc::downgrade(&api.vitals);
-    context.metrics.set_node_state_source(move || Some(asked.upgrade()?.state()));
+    let weak_vitals = Arc::downgrade(&api.vitals);
+    context.metrics.set_node_state_source(move || Some(weak_vitals.upgrade()?.state()));
     let servers = servers::open(&context, &raft, &api, web)?;
     jobs::spawn(&context, &api, started.merges);
 

@@ -108,8 +108,8 @@ proptest! {
         for nodes in after.shards.values().filter(|nodes| able(nodes)) {
             prop_assert!(after.may_lead(nodes[0]), "an ineligible node leads although another could");
         }
-        let again = super::plan(after);
-        prop_assert!(again.is_empty(), "a second plan: {:?} {:?}", again.moves, again.leaders);
+        let second_plan = super::plan(after);
+        prop_assert!(second_plan.is_empty(), "a second plan: {:?} {:?}", second_plan.moves, second_plan.leaders);
     }
 
     #[test]

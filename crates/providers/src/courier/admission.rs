@@ -120,7 +120,7 @@ impl ProviderCourier {
         }
         let now = self.clock.machine_now();
         let mut gates = self.gates();
-        let entered = gates.enter(order, now, route.was_turned_away);
+        let entered = gates.enter(order, now, route.was_rejected_temporarily);
         let chosen =
             order.iter().copied().find(|index| !gates.all()[*index].is_circuit_open()).or(order.first().copied());
         if let Some(mut share) =

@@ -263,7 +263,7 @@ async fn node_is_limited_to_its_share_of_a_cluster_rate() {
 fn marketing() -> DeliveryRoute {
     DeliveryRoute {
         category: Category::Marketing,
-        was_turned_away: false,
+        was_rejected_temporarily: false,
         ..DeliveryRoute::urgent(email(), Vec::new())
     }
 }

@@ -1,5 +1,6 @@
 //! Access control for the peer port, which admits only this cluster's nodes and nodes that are joining it. A joining
-//! node has no id yet, and calls as node 0. A refusal reveals nothing that the caller did not send.
+//! node has no id yet, and calls as node 0. A refusal gives its reason, but never this cluster's id or a member's
+//! address.
 //!
 //! Over TLS, the caller's certificate must name the host of the node that it claims to be. In plaintext the claim is
 //! trusted, but only until the cluster is secured, which makes TLS mandatory.
@@ -68,6 +69,7 @@ impl PeerAdmission {
 
     /// Decides whether an open connection must be closed, or stays open until the next review.
     pub(crate) fn review(&self, origin: &ConnectionOrigin) -> ConnectionVerdict {
+        // `admitted` is unset until the first admitted call, and contains `None` for a caller that is not a node.
         match (&origin.certificate, origin.admitted.get()) {
             (None, _) if self.gatekeeper.is_secured() => {
                 ConnectionVerdict::Close("the cluster is secured and requires TLS")

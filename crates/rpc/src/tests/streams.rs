@@ -105,9 +105,9 @@ async fn a_customer_is_blocked_until_the_unaccepted_event_is_resent() {
         ["6 rejected invalid_event timestamp"],
         "an invalid event does not block its customer"
     );
-    let again = vec![event("b", "m2", "busy"), event("a", "m1", "buy"), event("a", "m3", "buy")];
+    let repeated = vec![event("b", "m2", "busy"), event("a", "m1", "buy"), event("a", "m3", "buy")];
     assert_eq!(
-        client.send_and_wait(again).await,
+        client.send_and_wait(repeated).await,
         ["8 retry customer_busy"],
         "`a` is unblocked, and `b` is blocked again"
     );

@@ -18,12 +18,12 @@ use super::scan::CustomerIds;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AdoptionProgress {
     /// All customers have adopted this version or a newer one.
-    pub everybody: DefinitionsVersion,
+    pub adopted_by_all: DefinitionsVersion,
     /// The version that the current scan adopts, and the last customer that it has reached.
     pub reached: Option<(DefinitionsVersion, CustomerId)>,
 }
 
-layout_struct!(AdoptionProgress { everybody, reached });
+layout_struct!(AdoptionProgress { adopted_by_all, reached });
 
 /// Reads the shard's adoption progress.
 pub fn adoption(records: &dyn Records) -> Result<AdoptionProgress, ReadRowError> {

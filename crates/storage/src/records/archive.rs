@@ -34,9 +34,10 @@ pub struct ArchiveStatus {
 /// The source and options of a restore.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RestoreSource {
-    /// The address of the archive, and its last round; `None` for a backup.
+    /// The address of the archive, and its last round; `None` if the source is a one-off backup.
     pub archive: Option<(String, u64)>,
-    /// The version of the documents that some customers had not picked up yet, or 0.
+    /// The version of the published documents (journeys, segments and policies) that the old cluster was still rolling
+    /// out to its customers, or 0. Restored customers on an older version move to it while they catch up.
     pub unadopted_version: DefinitionsVersion,
     /// Whether the restore is a rehearsal, in which the cluster must have no external effects.
     pub is_rehearsal: bool,
@@ -55,7 +56,8 @@ pub fn archived_rows() -> impl Iterator<Item = KeyRange> {
     RowKind::ALL.iter().filter(|kind| is_archived(**kind)).map(|kind| KeyRange::prefix(key::prefix(*kind)))
 }
 
-/// Returns the key range of a shard's counts of event, property and trait names.
+/// Returns the key range of a shard's counts of event, property and trait names. A restore accepts these rows in
+/// addition to those of a one-off backup.
 pub fn event_name_rows() -> KeyRange {
     KeyRange::prefix(key::prefix(RowKind::EventNames))
 }

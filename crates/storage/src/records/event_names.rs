@@ -12,6 +12,7 @@ use super::layout::layout_struct;
 use super::{ReadRowError, cluster};
 
 layout_struct!(NameUsage { count, last_at, types });
+// `dropped_at` is the last arrival of any name that was dropped from the counts.
 layout_struct!(EventNames { usage, started_at, dropped_at });
 
 /// Reads the shard's counts.

@@ -39,8 +39,8 @@ layout_enum!(HistoryInput {
     12 => Unheld,
     13 => Approved { enrolment, approved, by, reason, choice },
     14 => OutcomeNoted { send, outcome },
-    15 => Attempted { send, outcome, asked, only_noted },
-    16 => Resent { send, again, carried, by, reason },
+    15 => Attempted { send, outcome, provider_reply, only_noted },
+    16 => Resent { send, new_send, enrolment_data, by, reason },
     17 => JourneyEnded { journey, key, by, reason },
     18 => Overdue { send, drop },
     19 => Returned(kept),
@@ -110,7 +110,7 @@ pub(crate) fn read_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<AttemptRes
             HistoryInput::Outcome { send, outcome } | HistoryInput::OutcomeNoted { send, outcome } => {
                 Some((send, outcome, ProviderReply::default()))
             }
-            HistoryInput::Attempted { send, outcome, asked: reply, .. } => Some((send, outcome, reply)),
+            HistoryInput::Attempted { send, outcome, provider_reply: reply, .. } => Some((send, outcome, reply)),
             _ => None,
         };
         Ok((at, ended))

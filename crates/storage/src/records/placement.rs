@@ -76,7 +76,7 @@ pub struct NodeRestrictionRecord {
     /// The node.
     pub node: NodeId,
     /// The restriction.
-    pub duty: NodeRestriction,
+    pub restriction: NodeRestriction,
     /// The operator who set the restriction.
     pub by: String,
     /// The reason that the operator gave.
@@ -85,7 +85,7 @@ pub struct NodeRestrictionRecord {
     pub since: Timestamp,
 }
 
-layout_struct!(NodeRestrictionRecord { node, duty, by, reason, since });
+layout_struct!(NodeRestrictionRecord { node, restriction, by, reason, since });
 
 layout_struct!(BalancerSettings { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second });
 layout_struct!(BalancerPause { by, reason, until });

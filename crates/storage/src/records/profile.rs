@@ -1,10 +1,13 @@
 //! The profile section (number 2) of a customer's state: traits, devices, consents and subscriptions.
 //!
 //! * Layout version 1 is written only for older data formats.
-//! * Version 2 adds when each trait was set, closed tickets and barred addresses.
-//! * Version 3 adds which values came from unsigned events, and when addresses were stated again.
-//! * Version 4 adds the *authority* of consents and subscriptions (the basis that decides whether they can reverse an
-//!   opt-out), former addresses, and a *guest* (another person who used one of the customer's anonymous ids).
+//! * Version 2 adds when each trait was set, closed tickets, and `barred`: blocked addresses that the customer no
+//!   longer uses. Blocks on current addresses are in `suppressed`.
+//! * Version 3 adds which values came from *unsigned* events (sent by a browser without the site's signature, and so
+//!   untrusted), and since when the customer has had each *restated* address (one that an event set again, unchanged).
+//! * Version 4 adds former addresses, a *guest* (another person who used one of the customer's anonymous ids), and the
+//!   *authority* of each consent and subscription. That is how it was given, for example live by the recipient or in
+//!   an undated import, which decides whether it can reverse an opt-out.
 //!
 //! Versions 3 and 4 are written only for profiles that need them.
 
@@ -26,20 +29,20 @@ use super::layout::{
 pub(crate) const SECTION: u8 = 2;
 /// The layout version of an ordinary profile.
 pub(crate) const VERSION: u8 = 2;
-/// The layout of a profile with unsigned values or restated addresses.
-const VERSION_UNSIGNED: u8 = 3;
+/// The layout of a profile with values from unsigned events, or with restated addresses.
+const VERSION_3: u8 = 3;
 
 /// The layout of a profile with authorities, former addresses or a guest.
-const VERSION_PERSONAL: u8 = 4;
+const VERSION_4: u8 = 4;
 
 /// Encodes the section in a layout that the data format `format` allows.
 pub(crate) fn write(profile: &Profile, format: DataFormat) -> Bytes {
-    let has_authorities =
-        profile.consents.values().any(has_authority) || profile.subscriptions.values().any(has_authority);
+    let has_explicit_authorities = profile.consents.values().any(has_explicit_authority)
+        || profile.subscriptions.values().any(has_explicit_authority);
     if format >= DataFormat::PERSONAL_OPT_OUTS
-        && (has_authorities || profile.guest.is_some() || !profile.former_addresses.is_empty())
+        && (has_explicit_authorities || profile.guest.is_some() || !profile.former_addresses.is_empty())
     {
-        return encode_row_with(VERSION_PERSONAL, |out| {
+        return encode_row_with(VERSION_4, |out| {
             put_version_3(profile, out);
             profile.consents.values().for_each(|stated| stated.authority.put(out));
             profile.subscriptions.values().for_each(|stated| stated.authority.put(out));
@@ -49,7 +52,7 @@ pub(crate) fn write(profile: &Profile, format: DataFormat) -> Bytes {
     }
     if format >= DataFormat::UNSIGNED_VALUES && !(profile.unsigned.is_empty() && profile.restated_addresses.is_empty())
     {
-        return encode_row_with(VERSION_UNSIGNED, |out| put_version_3(profile, out));
+        return encode_row_with(VERSION_3, |out| put_version_3(profile, out));
     }
     if format >= DataFormat::STATED_TIMES {
         return encode_row(VERSION, profile);
@@ -64,13 +67,13 @@ pub(crate) fn read(row: &[u8]) -> Result<Profile, MalformedDataError> {
     match row.first() {
         Some(1) => decode_row_with(1, row, take_version_1),
         Some(&VERSION) => decode_row(VERSION, row),
-        Some(&VERSION_UNSIGNED) => decode_row_with(VERSION_UNSIGNED, row, take_version_3),
-        _ => decode_row_with(VERSION_PERSONAL, row, take_version_4),
+        Some(&VERSION_3) => decode_row_with(VERSION_3, row, take_version_3),
+        _ => decode_row_with(VERSION_4, row, take_version_4),
     }
 }
 
 /// Returns whether the authority differs from the one that older layouts derive from the source.
-fn has_authority<T>(stated: &StatedFact<T>) -> bool {
+fn has_explicit_authority<T>(stated: &StatedFact<T>) -> bool {
     stated.authority != StatementBasis::from_source(&stated.source)
 }
 
@@ -153,6 +156,7 @@ layout_struct!(BlockedAddress { channel, address, stated });
 layout_struct!(Guest { visitor, traits, until });
 layout_struct!(FormerAddress { kind, address, country, until });
 layout_enum!(StatementBasis { 1 => Live, 2 => Dated, 3 => Step(enrolment), 4 => Undated, 5 => Visitor });
+// `most` is the timestamp that most traits share, and `others` has the exceptions.
 layout_struct!(TraitTimes { most, others });
 layout_struct!(LastSeen { timezone, locale });
 layout_struct!(Device { kind, seen_at });

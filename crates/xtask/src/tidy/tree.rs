@@ -115,8 +115,8 @@ impl SourceTree {
     /// Removes the members of nested workspaces, which choose their own dependencies. Their sources are still checked.
     fn leave_out_other_workspaces(&mut self, files: &BTreeMap<String, String>) {
         let manifests = files.iter().filter(|(_, text)| text.lines().any(|line| line == "[workspace]"));
-        for folder in manifests.filter_map(|(path, _)| path.strip_suffix("/Cargo.toml")) {
-            self.members.retain(|member| !Path::new(&member.directory).starts_with(folder));
+        for directory in manifests.filter_map(|(path, _)| path.strip_suffix("/Cargo.toml")) {
+            self.members.retain(|member| !Path::new(&member.directory).starts_with(directory));
         }
     }
 

@@ -127,7 +127,7 @@ impl Outbox {
     /// Puts a send into the lane of its route, unless it was withdrawn meanwhile.
     pub(crate) fn join_lane(&mut self, waiting: WaitingSend, plan: DeliveryPlan) {
         if let Some(queue) = self.queues.values_mut().find(|queue| queue.contains(waiting.send)) {
-            let route = DeliveryRoute { was_turned_away: waiting.not_attempted_streak > 0, ..plan.route };
+            let route = DeliveryRoute { was_rejected_temporarily: waiting.not_attempted_streak > 0, ..plan.route };
             queue.join_lane(waiting, route, plan.deadline);
         }
     }

@@ -127,9 +127,9 @@ impl ShardActor {
         let FinishedAttempt { attempt, outcome, provider_reply, waiting, updates_send_only, .. } = finished;
         let attempt = Some(attempt);
         let command = if updates_send_only {
-            CustomerCommand::NoteOutcome { send, attempt, outcome, asked: provider_reply }
+            CustomerCommand::NoteOutcome { send, attempt, outcome, provider_reply }
         } else {
-            CustomerCommand::Settle { send, attempt, outcome, asked: provider_reply }
+            CustomerCommand::Settle { send, attempt, outcome, provider_reply }
         };
         // The reply matters even after leadership is lost: it determines whether the outcome must be reported again.
         let reply: ReplyFn = Box::new(move |actor, ctx, result| actor.on_report_result(send, &result, ctx));

@@ -174,6 +174,8 @@ pub(super) async fn try_activate(group: &GroupHandle) -> bool {
     leading && group.activate(&activation()).await.is_ok()
 }
 
+/// Returns the entry with which node 1 starts a new epoch. `above`, the lower bound of that epoch, is 0 except in a
+/// restore.
 pub(super) fn activation() -> Activate {
     Activate { node: NodeId(1), at: Timestamp::UNIX_EPOCH, above: Epoch(0) }
 }

@@ -109,8 +109,8 @@ async fn groups_of_a_node_do_not_see_each_other() {
     two.put("a", "2").await;
     assert_eq!((rows(&one.group).await, rows(&two.group).await), ("a=1".to_owned(), "a=2".to_owned()));
     assert_eq!(node.groups.all().iter().map(|group| group.id().0).collect::<Vec<_>>(), [1, 2]);
-    let again = node.try_start_group(1).await.err().unwrap();
-    assert_eq!(again.to_string(), "group 1 is already running on this node");
+    let error = node.try_start_group(1).await.err().unwrap();
+    assert_eq!(error.to_string(), "group 1 is already running on this node");
     node.shutdown().await;
 }
 

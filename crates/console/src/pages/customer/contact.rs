@@ -126,12 +126,12 @@ pub(crate) async fn perform(
     });
     let request = pb::UpdateContactRequest { workspace: 0, customer_id, by, reason, request_id: id.clone(), change };
     visitor.api.customers().update_contact(request).await?;
-    if let Some(again) = FormAction::from_name(form.get("again")) {
-        let sent = send_again(visitor, &form.clone().with("request", &id), again).await;
+    if let Some(resend_action) = FormAction::from_name(form.get("again")) {
+        let sent = send_again(visitor, &form.clone().with("request", &id), resend_action).await;
         let sent = sent.map_err(|problem| {
             problem.with_progress("the address is corrected, but sending the message again failed")
         })?;
-        next = sent.map_or(next, |message| message.with("done", again.name()));
+        next = sent.map_or(next, |message| message.with("done", resend_action.name()));
     }
     Ok(PageResponse::Redirect(next))
 }

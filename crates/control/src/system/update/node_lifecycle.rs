@@ -48,7 +48,7 @@ impl TopologyUpdate {
     }
 
     pub(super) fn restriction(&self, node: NodeId) -> Option<NodeRestriction> {
-        self.topology.restrictions.get(&node).map(|record| record.duty)
+        self.topology.restrictions.get(&node).map(|record| record.restriction)
     }
 
     /// Sets a node's restriction, or clears it with `None`.
@@ -64,13 +64,8 @@ impl TopologyUpdate {
         }
         let by = by.to_owned();
         let reason = reason.to_owned();
-        let record = restriction.map(|restriction| NodeRestrictionRecord {
-            node,
-            duty: restriction,
-            by,
-            reason,
-            since: self.at,
-        });
+        let record =
+            restriction.map(|restriction| NodeRestrictionRecord { node, restriction, by, reason, since: self.at });
         self.writes.push(node_restriction_write(node, record.as_ref()));
         match record {
             Some(record) => self.topology.restrictions.insert(node, record),

@@ -59,7 +59,7 @@ impl TopologyUpdate {
         self.topology
             .restrictions
             .get(&node)
-            .is_some_and(|record| record.duty == NodeRestriction::Decommissioning && record.by == AUDIT_ACTOR)
+            .is_some_and(|record| record.restriction == NodeRestriction::Decommissioning && record.by == AUDIT_ACTOR)
     }
 
     /// Takes the next step in replacing `old` with `new`. Unlike `decommission`, this accepts the loss of a failure

@@ -34,9 +34,9 @@ fn rows(entry: &admin::AuditEntry) -> Vec<[String; 5]> {
     if changed.is_empty() {
         changed.push(if refused.is_empty() { "nothing".to_owned() } else { format!("refused: {refused}") });
     }
-    let asked = [number.to_string(), format_time(*at), by.clone(), action.clone()];
-    let asked = std::iter::once(asked).chain(std::iter::repeat_with(Default::default));
-    asked.zip(changed).map(|([number, at, by, action], changed)| [number, at, by, action, changed]).collect()
+    let columns = [number.to_string(), format_time(*at), by.clone(), action.clone()];
+    let columns = std::iter::once(columns).chain(std::iter::repeat_with(Default::default));
+    columns.zip(changed).map(|([number, at, by, action], changed)| [number, at, by, action, changed]).collect()
 }
 
 fn change(change: &admin::AuditChange) -> String {

@@ -41,15 +41,19 @@ pub(crate) fn other_recipient(turn: &mut Turn<'_>, message: &MessageStep, view: 
 
 /// Returns the addresses and trust that a message inherits from its event. If an event under a visitor's alias chooses
 /// its `to`, the recipient may be anyone, so they count as a guest.
-pub(super) fn provenance(turn: &Turn<'_>, send: &OutboundMessage, carried: Option<&EnrolmentData>) -> Provenance {
-    let provenance = carried.map(|carried| Provenance::from_event(&carried.event)).unwrap_or_default();
+pub(super) fn provenance(
+    turn: &Turn<'_>,
+    send: &OutboundMessage,
+    enrolment_data: Option<&EnrolmentData>,
+) -> Provenance {
+    let provenance = enrolment_data.map(|data| Provenance::from_event(&data.event)).unwrap_or_default();
     let is_chosen = || {
         let message = turn.environment.library.message_step(send.kind.version, &send.kind.journey, &send.kind.step);
         message.and_then(|message| message.to.as_ref()?.reads()).is_some_and(|reads| reads.context)
     };
     if provenance.trust == EventTrust::Browser
         && is_chosen()
-        && let Some(guest) = carried.and_then(|carried| merged_from(&carried.event.context)?.parse().ok())
+        && let Some(guest) = enrolment_data.and_then(|data| merged_from(&data.event.context)?.parse().ok())
     {
         return Provenance { trust: EventTrust::Guest(guest), ..provenance };
     }
@@ -76,14 +80,14 @@ pub(super) fn recipient(customer: &Profile, Provenance { mut traits, trust, .. }
 pub(super) fn with_trusted_addresses<'t, T>(
     turn: &mut Turn<'t>,
     step: Option<(&MessageStep, &Template)>,
-    carried: Option<&EnrolmentData>,
+    enrolment_data: Option<&EnrolmentData>,
     work: impl FnOnce(&mut Turn<'t>, Option<&EnrolmentData>) -> T,
 ) -> T {
-    let Some((message, template)) = step else { return work(turn, carried) };
+    let Some((message, template)) = step else { return work(turn, enrolment_data) };
     let email = &template.content.email;
     let addresses = sources(email.addresses(), message, message.to.as_ref());
     if addresses.is_empty() {
-        return work(turn, carried);
+        return work(turn, enrolment_data);
     }
     let copies = sources(email.cc.iter().chain(&email.bcc).map(String::as_str), message, None);
     let without = |fields: Fields, is_hidden: &dyn Fn(&String) -> bool| -> Fields {
@@ -99,7 +103,7 @@ pub(super) fn with_trusted_addresses<'t, T>(
         };
         fields.into_iter().filter_map(shown).collect()
     };
-    let carried = carried.map(|EnrolmentData { event, context }| {
+    let enrolment_data = enrolment_data.map(|EnrolmentData { event, context }| {
         let Provenance { trust, unsigned, .. } = Provenance::from_event(event);
         let is_hidden = |name: &String| {
             (unsigned.contains(name) && mentions(&addresses, name))
@@ -115,7 +119,7 @@ pub(super) fn with_trusted_addresses<'t, T>(
     trusted.traits =
         without(trusted.traits, &|name| trusted.unsigned.traits.contains(name) && mentions(&addresses, name));
     let full_profile = std::mem::replace(&mut turn.state.profile, Arc::new(trusted));
-    let result = work(turn, carried.as_ref());
+    let result = work(turn, enrolment_data.as_ref());
     turn.state.profile = full_profile;
     result
 }

@@ -125,7 +125,7 @@ fn charge(
 /// How many parts of a message its channel charges for.
 fn parts(decision: &Decision, send: &OutboundMessage) -> u32 {
     let extra = decision.history.iter().find_map(|row| match &row.input {
-        HistoryInput::Attempted { send: id, asked, .. } if *id == send.id => Some(asked.extra_parts),
+        HistoryInput::Attempted { send: id, provider_reply, .. } if *id == send.id => Some(provider_reply.extra_parts),
         _ => None,
     });
     1 + extra.unwrap_or(0)

@@ -142,7 +142,7 @@ impl ForecastSimulation {
         let send = attempt.send;
         self.decide(
             customer,
-            CustomerCommand::Settle { send, attempt: None, outcome, asked: ProviderReply::default() },
+            CustomerCommand::Settle { send, attempt: None, outcome, provider_reply: ProviderReply::default() },
             environment,
         );
     }

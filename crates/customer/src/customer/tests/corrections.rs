@@ -44,7 +44,12 @@ fn a_retry_uses_the_new_template_only_if_earlier_attempts_certainly_failed() {
     for (outcome, version) in [(AttemptOutcome::Failed(reason.clone()), 3), (AttemptOutcome::Unknown(reason), 2)] {
         let (mut fixture, send) = with_pending_send(&documents);
         assert_eq!(permit(&mut fixture, send), Some(2));
-        fixture.apply(CustomerCommand::Settle { send, attempt: None, outcome, asked: ProviderReply::default() });
+        fixture.apply(CustomerCommand::Settle {
+            send,
+            attempt: None,
+            outcome,
+            provider_reply: ProviderReply::default(),
+        });
         fixture.library.insert(Arc::new(publish(&documents.replace("News", "Corrected"), 3)));
         assert_eq!(permit(&mut fixture, send), Some(version));
     }

@@ -64,7 +64,9 @@ impl Fixture {
     fn entry_checks(&self, journey: &str) -> Vec<String> {
         let checks = self.customer.clone().explain_entry(&journey.parse().unwrap(), &self.environment()).unwrap();
         let line = |check: &CheckRecord| {
-            format!("{} {} {}{}", check.name, check.passed, check.detail, operand_problems(check.explain.as_ref()))
+            let problems = operand_problems(check.explain.as_ref());
+            let separator = if check.detail.is_empty() || problems.is_empty() { "" } else { ": " };
+            format!("{} {} {}{separator}{problems}", check.name, check.passed, check.detail)
         };
         checks.iter().map(line).collect()
     }
@@ -87,7 +89,7 @@ fn a_segment_is_explained_for_a_customer_who_never_entered_it() {
         (check.passed, operand_problems(check.explain.as_ref())),
         (false, "customer.traits.country is missing".to_owned())
     );
-    assert_eq!(explain(&fixture, "aboard"), None);
+    assert_eq!(explain(&fixture, "unknown"), None);
     let traits = Fields::from_iter([("country".to_owned(), Value::from("DE"))]);
     let identify = Event { traits, ..event("m-2", EventKind::Identify, "identify") };
     fixture.apply(CustomerCommand::Ingest(Box::new(identify)));
@@ -104,7 +106,7 @@ fn an_entry_explanation_names_the_failing_checks() {
     check(&fixture, "cart", &["entry false the stored history has no event `Cart Updated`", plan]);
     check(&fixture, "called", &["entry false `called` has not been started for the customer"]);
     check(&fixture, "news", &[plan, "entry false the next scheduled entry is at 2024-01-08T12:00:00Z"]);
-    let outside = "entry false the customer is not in segment `abroad`customer.traits.country is missing";
+    let outside = "entry false the customer is not in segment `abroad`: customer.traits.country is missing";
     check(&fixture, "travel", &[outside]);
     fixture.update_cart("m-2", &[("id", Value::Int(1)), ("total", Value::from("90"))]);
     let event_found = "entry true the latest `Cart Updated` occurred at 2024-01-08T09:00:00Z; the next one would be \
@@ -115,7 +117,7 @@ fn an_entry_explanation_names_the_failing_checks() {
         &[event_found, "entry.where false event.properties.total is the string \"90\", not a number"],
     );
     assert_eq!(
-        fixture.customer.clone().explain_entry(&"card".parse().unwrap(), &fixture.environment()).map(drop),
+        fixture.customer.clone().explain_entry(&"unknown".parse().unwrap(), &fixture.environment()).map(drop),
         None
     );
 }

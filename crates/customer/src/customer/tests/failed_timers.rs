@@ -118,7 +118,7 @@ fn a_call_response_recorded_after_a_failure_continues_the_journey_on_resume() {
     let [OutboxChange::Release(send)] = fixture.apply(sign_up("m1")).outbox[..] else { panic!("expected one call") };
     fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) });
     let outcome = AttemptOutcome::Responded(properties([("status", Value::from(404))]));
-    let noted = CustomerCommand::NoteOutcome { send, attempt: None, outcome, asked: ProviderReply::default() };
+    let noted = CustomerCommand::NoteOutcome { send, attempt: None, outcome, provider_reply: ProviderReply::default() };
     assert_eq!(fixture.apply(noted).response, CommandResponse::Done);
     let step = |fixture: &Fixture| {
         fixture.customer.sections().enrolments.live.values().next().unwrap().position.step.to_string()

@@ -103,7 +103,7 @@ impl RecordingFixture {
             send,
             attempt: None,
             outcome: AttemptOutcome::Accepted,
-            asked: ProviderReply::default(),
+            provider_reply: ProviderReply::default(),
         });
         *permitted
     }
@@ -121,9 +121,9 @@ impl RecordingFixture {
     fn resend(&mut self, send: SendId, request: &str) -> (SendId, CommandResponse) {
         let by = Owner::new("eve").unwrap();
         let reason = "it never came".to_owned();
-        let again = send.for_resend(request);
-        let carried = self.recover_enrolment_data(send);
-        (again, self.apply(CustomerCommand::Resend { send, again, carried, by, reason }).response)
+        let new_send = send.for_resend(request);
+        let enrolment_data = self.recover_enrolment_data(send);
+        (new_send, self.apply(CustomerCommand::Resend { send, new_send, enrolment_data, by, reason }).response)
     }
 }
 
@@ -140,17 +140,17 @@ fn a_resend_is_rendered_from_the_data_of_its_enrolment() {
         )
     };
     let second = (Some(Value::from(30)), Some(Value::from("parcel 30")), Some(Value::from("o30")));
-    let (again, response) = recording.resend(bills[1], "1");
+    let (new_send, response) = recording.resend(bills[1], "1");
     assert_eq!(response, CommandResponse::Done);
-    assert_eq!(render_inputs(&recording.deliver(again)), second);
+    assert_eq!(render_inputs(&recording.deliver(new_send)), second);
     // A resend can itself be resent, even after all earlier inputs have expired.
     let resent = recording.inputs.iter().position(|row| matches!(row.input, HistoryInput::Resent { .. })).unwrap();
     recording.inputs.drain(..resent);
-    let (third, response) = recording.resend(again, "1");
+    let (third, response) = recording.resend(new_send, "1");
     assert_eq!(response, CommandResponse::Done);
     assert_eq!(render_inputs(&recording.deliver(third)), second);
     let origin_of = |send: SendId| recording.inner.customer.sections().ledger.detached()[&send].origin;
-    assert_eq!([again, third].map(origin_of), [bills[1]; 2], "both repeat the message that the journey sent");
+    assert_eq!([new_send, third].map(origin_of), [bills[1]; 2], "both repeat the message that the journey sent");
 }
 
 #[test]
@@ -161,7 +161,8 @@ fn enrolment_data_is_recovered_from_a_truncated_history() {
     let has_id = |row: &HistoryRow, id: &str| matches!(&row.input, HistoryInput::Event { event, .. } if event.message_id.as_str() == id);
     let second = recording.inputs.iter().position(|row| has_id(row, "o30")).unwrap();
     recording.inputs.drain(..second);
-    let total = |carried: Option<EnrolmentData>| carried.and_then(|carried| carried.event.properties.get("total"));
+    let total =
+        |enrolment_data: Option<EnrolmentData>| enrolment_data.and_then(|data| data.event.properties.get("total"));
     assert_eq!(
         bills.map(|bill| total(recording.recover_enrolment_data(bill))),
         [None, Some(30.into()), Some(40.into())]
@@ -253,7 +254,12 @@ fn an_unknown_message_that_is_delivered_counts_once_whichever_format_counted_it_
         };
         let outcome = AttemptOutcome::Unknown(Reason::new(ReasonCode::Provider, "no answer"));
         assert_eq!(
-            sent_and_unknown(CustomerCommand::Settle { send, attempt: None, outcome, asked: ProviderReply::default() }),
+            sent_and_unknown(CustomerCommand::Settle {
+                send,
+                attempt: None,
+                outcome,
+                provider_reply: ProviderReply::default()
+            }),
             at_first
         );
         let report = |status| CustomerCommand::Report {

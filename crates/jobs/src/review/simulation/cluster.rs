@@ -77,7 +77,7 @@ impl InMemoryCluster {
                 send,
                 attempt: None,
                 outcome: AttemptOutcome::Accepted,
-                asked: ProviderReply::default(),
+                provider_reply: ProviderReply::default(),
             },
         );
         true

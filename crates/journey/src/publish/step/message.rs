@@ -271,8 +271,9 @@ fn check_channels(
 
 /// Returns an error message if the channel does not allow the role.
 fn role_error(channel: &Channel, role: Option<&str>) -> Option<String> {
-    let carried = channel.roles.is_empty() || role.is_some_and(|role| channel.roles.iter().any(|known| known == role));
-    (!carried).then(|| {
+    let is_role_allowed =
+        channel.roles.is_empty() || role.is_some_and(|role| channel.roles.iter().any(|known| known == role));
+    (!is_role_allowed).then(|| {
         if let Some(role @ SendAttributes::OTHER_RECIPIENT) = role {
             return format!(
                 "channel `{}` only carries certain roles: add `{role}` to its `roles` to allow `to`",

@@ -58,13 +58,19 @@ fn membership(context: &StartContext, api: &Arc<NodeApi>) -> Vec<Job> {
             api.system.clone().announce_address(api.routing.local_node().peer_address)
         }),
     ];
-    if let Some(founding) = context.identity.founding.clone() {
+    if let Some(init_settings) = context.identity.init_settings.clone() {
         jobs.push(Job::continuous(
             "bootstrap",
-            &(api.clone(), founding, context.first_node(), context.identity.shard_count),
-            |(api, founding, node, shard_count)| {
+            &(api.clone(), init_settings, context.first_node(), context.identity.shard_count),
+            |(api, init_settings, node, shard_count)| {
                 let settings = api.config.cluster.clone();
-                api.system.clone().initialise_when_leader(api.customers.cluster, shard_count, founding, node, settings)
+                api.system.clone().initialise_when_leader(
+                    api.customers.cluster,
+                    shard_count,
+                    init_settings,
+                    node,
+                    settings,
+                )
             },
         ));
     }

@@ -49,7 +49,7 @@ fn group_config(context: &StartContext) -> ConsensusConfig {
     let raft = &context.config.raft;
     let storage = &context.config.storage;
     // A node with peers fetches what it lost from them.
-    let alone = context.identity.founding.as_ref().is_some_and(|founding| founding.nodes == 1);
+    let alone = context.identity.init_settings.as_ref().is_some_and(|init_settings| init_settings.nodes == 1);
     let local_snapshots = alone.then(|| LocalSnapshots::new(storage.dir.join("snapshots"), SNAPSHOT_LOG_BYTES_MIN));
     ConsensusConfig {
         heartbeat_ms: raft.heartbeat_ms,

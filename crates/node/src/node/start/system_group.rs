@@ -25,7 +25,7 @@ pub(super) async fn open(
     raft: &RaftRuntime,
 ) -> Result<Arc<SystemGroup>, StartError> {
     let replica = context.identity.system_replica();
-    let beginning = match context.identity.founding {
+    let beginning = match context.identity.init_settings {
         Some(_) => ReplicaStartMode::Bootstrap {
             members: [(replica, raft_member(&context.first_node()))].into(),
             first_candidate: replica,

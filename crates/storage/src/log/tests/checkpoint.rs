@@ -9,6 +9,8 @@ use super::super::power_loss::PowerLossDisk;
 use super::super::{CheckpointOutcome, MetadataRow, PurgePoint};
 use super::{append, open, read_strings, segment_names};
 
+/// Returns the point for purging up to entry `through`. Its `mark` identifies that entry to Raft, and is opaque to the
+/// log.
 fn purged(through: u64) -> PurgePoint {
     PurgePoint { through, mark: Bytes::from(format!("mark {through}")) }
 }
@@ -71,6 +73,7 @@ async fn after_a_new_file_neither_a_spare_nor_a_reused_segment_keeps_purged_entr
     log.purge(1, purged(12)).await.unwrap();
     log.checkpoint().await.unwrap();
 
+    // Starts a segment in a newly created file, because a reused spare could still contain old bytes.
     let first = log.start_new_file().await.unwrap();
     append(&log, 1, 20, &["kept"]).await;
     assert!(log.oldest_segment() < first && has_text());

@@ -23,7 +23,7 @@ fn attempts_are_ordered_and_repeats_without_a_provider_call_are_collapsed() {
     let outcome = |send, outcome| HistoryInput::Outcome { send, outcome };
     let attempted = |send, outcome, response: &str| {
         let reply = ProviderReply { provider: "relay".to_owned(), response: response.to_owned(), extra_parts: 0 };
-        HistoryInput::Attempted { send, outcome, asked: reply, only_noted: false }
+        HistoryInput::Attempted { send, outcome, provider_reply: reply, only_noted: false }
     };
     let busy = || outcome(SEND, AttemptOutcome::NotAttempted(reason("busy")));
     let failed = || attempted(SEND, AttemptOutcome::Failed(reason("451 later")), "");

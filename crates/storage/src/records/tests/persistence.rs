@@ -56,7 +56,7 @@ fn example_library() -> DefinitionsLibrary {
 /// Returns the command that reports the outcome of a delivery attempt.
 fn outcome_command(send: SendId, outcome: AttemptOutcome) -> CustomerCommand {
     let reply = ProviderReply { provider: "relay".to_owned(), response: "250 OK".to_owned(), extra_parts: 0 };
-    CustomerCommand::Settle { send, attempt: None, outcome, asked: reply }
+    CustomerCommand::Settle { send, attempt: None, outcome, provider_reply: reply }
 }
 
 /// One customer, kept both in memory and in a temporary store.
@@ -279,6 +279,7 @@ proptest! {
         let mut choices = Choices::new(&bytes);
         for step in 0..80 {
             if step == bytes.len() % 50 {
+                // Upgrades to the data format that stores the state as a base row and a delta row.
                 fixture.settings.format = DataFormat::BASE_ROWS;
             }
             let command = fixture.random_command(&mut choices);
@@ -327,16 +328,16 @@ fn an_event_that_changes_nothing_else_is_one_row() {
     fixture.apply_and_check(order);
 }
 
-/// A page of the event index is usable only if all earlier pages exist. Otherwise duplicates of old events would be
-/// accepted.
+/// A page of the event index is usable only if earlier pages cover all older events that are still stored. Otherwise
+/// duplicates of those events would be accepted.
 #[test]
 fn index_page_after_a_missing_page_is_ignored() {
     let mut fixture = Fixture::with_format_8();
     let first = fixture.event(EventKind::Page, "Home", &[]);
     fixture.apply_and_check(first.clone());
     for _ in 0..70 {
-        let page = fixture.event(EventKind::Page, "Home", &[]);
-        fixture.apply_and_check(page);
+        let page_view = fixture.event(EventKind::Page, "Home", &[]);
+        fixture.apply_and_check(page_view);
     }
     let hole = RowWrite { key: crate::records::legacy::page_key(fixture.customer.id(), 0), value: None };
     fixture.rows.write(&[hole]).unwrap();
@@ -348,8 +349,8 @@ fn index_page_after_a_missing_page_is_ignored() {
 fn index_page_after_a_gap_is_used_once_earlier_events_are_removed() {
     let mut fixture = Fixture::with_format_8();
     for _ in 0..64 {
-        let page = fixture.event(EventKind::Page, "Home", &[]);
-        fixture.apply_and_check(page);
+        let page_view = fixture.event(EventKind::Page, "Home", &[]);
+        fixture.apply_and_check(page_view);
     }
     fixture
         .rows
@@ -363,6 +364,8 @@ fn index_page_after_a_gap_is_used_once_earlier_events_are_removed() {
         fixture.apply_and_check(large);
     }
     let first = fixture.customer.sections().head.first_input.0;
+    // An index page covers 32 inputs. The event size is chosen so that all events of the missing page are removed, but
+    // only some of the next page.
     assert!((33..64).contains(&first), "{first}");
     let order = fixture.event(EventKind::Track, "Order Completed", &[]);
     fixture.apply_and_check(order);
@@ -477,8 +480,8 @@ fn self_nesting_trait_stops_at_the_depth_limit() {
     let first = fixture.event(EventKind::Identify, "identify", &[("wrapped", 1i64.into())]);
     fixture.apply_and_check(first);
     for _ in 0..Value::NESTING_MAX + 70 {
-        let again = fixture.event(EventKind::Track, "Wrap", &[]);
-        fixture.apply_and_check(again);
+        let repeated = fixture.event(EventKind::Track, "Wrap", &[]);
+        fixture.apply_and_check(repeated);
     }
     let wrapped = &fixture.customer.sections().profile.traits.get("wrapped").unwrap();
     assert!(wrapped.is_deeper_than(Value::NESTING_MAX - 1), "the trait must reach the depth limit");

@@ -147,9 +147,9 @@ fn check_flips<T: Layout>(bytes: &Bytes, flip: u8) {
         let mut changed = bytes.to_vec();
         changed[at] ^= flip;
         if let Ok(other) = decode_row::<T>(VERSION, &changed) {
-            let again = encode_row(VERSION, &other);
-            let back = decode_row::<T>(VERSION, &again).map(|value| encode_row(VERSION, &value));
-            assert_eq!(back, Ok(again), "changed at {at}");
+            let reencoded = encode_row(VERSION, &other);
+            let back = decode_row::<T>(VERSION, &reencoded).map(|value| encode_row(VERSION, &value));
+            assert_eq!(back, Ok(reencoded), "changed at {at}");
         }
     }
 }

@@ -171,7 +171,7 @@ impl MergeNode {
             send,
             attempt: Some(permitted.attempt),
             outcome,
-            asked: ProviderReply::default(),
+            provider_reply: ProviderReply::default(),
         };
         self.command(&id, settle).await.map(drop)
     }

@@ -141,10 +141,10 @@ impl MergeOracle {
         if self.erased.contains(id) || self.tombstones.contains(id) {
             self.violations.push(format!("{id} was erased, and gets a permit"));
         }
-        let Some(carried) = &permitted.carried else {
+        let Some(enrolment_data) = &permitted.enrolment_data else {
             return self.violations.push(format!("send {send} has no enrolment"));
         };
-        let message = (carried.event.message_id.to_string(), permitted.step.clone());
+        let message = (enrolment_data.event.message_id.to_string(), permitted.step.clone());
         if let Some(first) = self.permits.get(&message) {
             // A provider recognises a repeated attempt by its send id. Another shard may make it only once the first
             // cannot.

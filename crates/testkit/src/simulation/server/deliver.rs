@@ -51,8 +51,12 @@ impl SimServer {
             let Some(SimAttemptResult { customer, attempt, outcome }) = self.attempts.begin_report(send) else {
                 continue;
             };
-            let command =
-                CustomerCommand::Settle { send, attempt: Some(attempt), outcome, asked: ProviderReply::default() };
+            let command = CustomerCommand::Settle {
+                send,
+                attempt: Some(attempt),
+                outcome,
+                provider_reply: ProviderReply::default(),
+            };
             self.send(&customer, CommandPurpose::Settle(send), command);
         }
     }

@@ -78,8 +78,8 @@ fn call_with_a_time_but_no_id_gets_a_stable_id() {
     let timeless = json!({"userId": "ada", "event": "Clicked"});
     let batch = |sent_at: &str| json!({"batch": [timed, timed, timeless, timeless], "sentAt": sent_at});
     let first = ids(&batch("2026-05-01T09:00:01Z"), 1);
-    let again = ids(&batch("2026-05-01T09:00:09Z"), 2);
-    assert_eq!(first[..2], again[..2]);
-    let distinct: std::collections::BTreeSet<_> = first.iter().chain(&again).collect();
+    let repeated = ids(&batch("2026-05-01T09:00:09Z"), 2);
+    assert_eq!(first[..2], repeated[..2]);
+    let distinct: std::collections::BTreeSet<_> = first.iter().chain(&repeated).collect();
     assert_eq!(distinct.len(), 6, "{distinct:?}");
 }

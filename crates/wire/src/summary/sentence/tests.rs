@@ -242,7 +242,7 @@ fn journey_sentence_gives_the_step_or_the_reason_for_absence() {
     let passed = CheckRecord { passed: true, ..refused("entry", "the newest came", None) };
     check(false, &[], &[refused("entry", "no event `A` came", None)], "Not in the journey: no event A came");
     check(false, &[], &[passed.clone(), value], "Not in the journey: event.value > 20 is false");
-    let again = refused("reentry_never", "", None);
-    check(false, &[], &[passed.clone(), again], "Not in the journey: a customer can enter it only once");
+    let repeated = refused("reentry_never", "", None);
+    check(false, &[], &[passed.clone(), repeated], "Not in the journey: a customer can enter it only once");
     check(false, &[], &[passed], "Not in the journey yet: the customer now meets its entry conditions");
 }

@@ -44,8 +44,8 @@ fn check_link(tree: &SourceTree, document: &MarkdownFile, link: &str) -> Result<
 /// Resolves a link in the document `from` to a path from the root of the checkout. Returns `None` if it leaves the
 /// checkout.
 fn resolve(from: &str, destination: &str) -> Option<String> {
-    let (folder, _) = from.rsplit_once('/').unwrap_or_default();
-    let start = if destination.starts_with('/') { "" } else { folder };
+    let (directory, _) = from.rsplit_once('/').unwrap_or_default();
+    let start = if destination.starts_with('/') { "" } else { directory };
     let mut parts: Vec<&str> = Vec::new();
     for part in start.split('/').chain(destination.split('/')) {
         match part {

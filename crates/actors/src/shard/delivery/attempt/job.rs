@@ -315,7 +315,7 @@ fn route(permit: &DeliveryPermit) -> DeliveryRoute {
         channel: channel.clone(),
         providers: providers.clone(),
         platform,
-        was_turned_away: true,
+        was_rejected_temporarily: true,
     }
 }
 

@@ -46,7 +46,7 @@ fn text(preview: &ImportPreview, problems: &[String]) -> String {
     let untold = preview.invalid - u64::try_from(problems.len()).unwrap_or(0);
     let untold = (untold > 0).then(|| format!("and {untold} more"));
     parts.push(problems.iter().cloned().chain(untold).collect::<Vec<_>>().join("\n"));
-    parts.push(preview.warnings.iter().map(|doubt| format!("warning: {doubt}")).collect::<Vec<_>>().join("\n"));
+    parts.push(preview.warnings.iter().map(|warning| format!("warning: {warning}")).collect::<Vec<_>>().join("\n"));
     parts.push(if preview.has_customers {
         let good = counted(preview.valid, "valid event");
         let bad = counted(preview.invalid, "invalid row");
