@@ -32,7 +32,7 @@ impl std::fmt::Display for KillSwitchScope {
 pub struct KillSwitch {
     /// What the switch pauses.
     pub scope: KillSwitchScope,
-    /// Who turned it on, why, and until when.
+    /// Who turned it on, why, and until when. Unlike the pause of a customer, it always has an end.
     pub hold: SendingPause,
 }
 
@@ -56,7 +56,8 @@ pub struct KillSwitches {
 }
 
 impl KillSwitches {
-    /// Replaces the switch for `scope`, or turns it off if `hold` is `None`. Returns whether anything changed.
+    /// Replaces the switch for `scope`, or turns it off if `hold` is `None`, and removes expired switches. Returns
+    /// whether anything changed.
     pub fn set(&mut self, scope: &KillSwitchScope, hold: Option<SendingPause>, at: Timestamp) -> bool {
         let before = self.clone();
         let ends = |switch: &KillSwitch| switch.hold.until.filter(|until| *until > at);
