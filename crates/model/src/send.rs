@@ -392,3 +392,7 @@ impl OutboundMessage {
         )
     }
 }
+
+/// The name under which programs written against `baton-wire` 0.2.0 know this type.
+#[deprecated(note = "use `OutboundMessage`")]
+pub type Send = OutboundMessage;

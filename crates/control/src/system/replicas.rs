@@ -32,7 +32,10 @@ impl Topology {
     /// Identifies a plan by its changes and the placement that they start from. It has 40 bits, so that JSON keeps it
     /// exact.
     pub fn plan_version(&self, plan: &PlacementPlan) -> u64 {
-        let changes = format!("{:?}{:?}", plan.moves, plan.leaders);
+        let moves: Vec<_> = plan.moves.iter().map(|it| (it.shard.0, it.from.map(|node| node.0), it.to.0)).collect();
+        let leaders: Vec<_> = plan.leaders.iter().map(|(shard, node)| (shard.0, node.0)).collect();
+        // Only numbers are hashed, so that the names of types have no effect.
+        let changes = format!("{moves:?}{leaders:?}");
         xxh3_64_with_seed(changes.as_bytes(), self.placement_version()) >> 24
     }
 

@@ -22,7 +22,7 @@ use crate::shard::context::ShardContext;
 use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 
 /// The first wait before a failed report is retried, long enough for a batch or two. It doubles each time, up to
-/// [`REPORT_RETRY_WAIT_MAX`].
+/// [`REPORT_RETRY_WAIT_MAX`], which is reached if the customer cannot be read.
 const REPORT_RETRY_WAIT: Duration = Duration::from_millis(20);
 const REPORT_RETRY_WAIT_MAX: Duration = Duration::from_secs(10);
 
