@@ -2,16 +2,14 @@
 //!
 //! * [`BatonCli`] is the command line. [`arguments`] parses it, and [`help`] groups its commands under headings.
 //! * [`commands`] has the commands that run or configure a node. Those that call the API are in `baton-ctl`.
-//! * [`demo`] and [`mod@bench`] run their workloads on a temporary cluster, which [`nodes`] starts.
+//! * [`demo`] replays purchases through the example journeys on a temporary cluster.
 //!
 //! This crate only wires the others together, and no other crate may depend on it.
 
 mod arguments;
-mod bench;
 mod commands;
 mod demo;
 mod help;
-mod nodes;
 mod program;
 
 use std::io::Write;

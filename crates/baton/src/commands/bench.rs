@@ -1,10 +1,9 @@
 //! `baton bench`
 
+use baton_bench::BenchWorkload;
 use baton_client::ClientConfig;
 use baton_config::TelemetryConfig;
 use baton_ctl::{CliError, CliExit, CommandOutput};
-
-use crate::bench::{self, BenchWorkload};
 
 /// The help text that explains which cluster the benchmark uses.
 const TARGET_HELP: &str = "\
@@ -31,9 +30,9 @@ pub(crate) struct BenchArgs {
 }
 
 impl BenchArgs {
-    pub(crate) async fn run(self, named: Option<ClientConfig>) -> Result<CommandOutput, CliError> {
+    pub(crate) async fn run(self, existing: Option<ClientConfig>) -> Result<CommandOutput, CliError> {
         super::start_logs(&TelemetryConfig { filter: "error".to_owned(), ..TelemetryConfig::default() })?;
-        bench::run(self.workload, named).await.map_err(|error| match error.downcast::<CliError>() {
+        baton_bench::run(self.workload, existing).await.map_err(|error| match error.downcast::<CliError>() {
             Ok(failure) => failure,
             Err(error) => CliError::new(CliExit::Failed, format!("{error:#}"), ""),
         })

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use baton_ctl::{CliError, CliExit, CommandOutput};
 
 use crate::demo;
-use crate::nodes::NODES_MAX;
+use baton_temporary_cluster::NODES_MAX;
 
 /// Replay real purchases through the example journeys and print a report.
 #[derive(Debug, clap::Args)]

@@ -16,7 +16,7 @@ use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::nodes::{TemporaryCluster, temporary_directory};
+use baton_temporary_cluster::{TemporaryCluster, temporary_directory};
 
 /// A free local port, such as for the peer listener, which a single node does not use.
 const ANY_PORT: ([u8; 4], u16) = ([127, 0, 0, 1], 0);

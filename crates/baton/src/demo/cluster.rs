@@ -24,7 +24,7 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
 use super::documents;
-use crate::nodes::{TemporaryCluster, temporary_directory};
+use baton_temporary_cluster::{TemporaryCluster, temporary_directory};
 
 /// Send ids derive from the cluster id, so it is the same on every run.
 const CLUSTER_ID: &str = "ba70de30ba70de30ba70de30ba70de30";

@@ -14,12 +14,12 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["fjall", "lsm-tree", "sled"],                            &["baton-storage"]),
     row(&["prost-reflect", "prost-types"],                         &["baton-wire"]),
     // The load generator of the binary encodes a request once and stamps copies of it.
-    row(&["prost"],                                                &["baton-wire", "baton", "benches-core"]),
+    row(&["prost"],                                                &["baton-wire", "baton-bench", "benches-core"]),
     // A node without a cluster serves one method of a service, so rpc decodes that request itself.
-    row(&["tonic-prost"],                                          &["baton-wire", "baton-rpc", "baton", "benches-core"]),
+    row(&["tonic-prost"],                                          &["baton-wire", "baton-rpc", "baton-bench", "benches-core"]),
     row(&["protox", "tonic-prost-build"],                          &["baton-wire"]),
     // The client calls the public API. ctl and the binary build the requests that it sends.
-    row(&["tonic"],                                                &["baton-wire", "baton-net", "baton-client", "baton-rpc", "baton-jobs", "baton-api", "baton-console", "baton-ctl", "baton", "tests"]),
+    row(&["tonic"],                                                &["baton-wire", "baton-net", "baton-client", "baton-rpc", "baton-jobs", "baton-api", "baton-console", "baton-ctl", "baton-bench", "baton", "tests"]),
     row(&["tonic-types"],                                          &["baton-wire", "baton-client", "baton-rpc", "baton-ctl", "tests"]),
     row(&["tonic-health", "tonic-reflection"],                     &["baton-rpc"]),
     row(&["axum"],                                                 &["baton-console", "baton-http"]),
@@ -31,7 +31,7 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["http-body-util"],                                       &["baton-providers", "baton-rpc", "tests"]),
     row(&["hyper-util"],                                           &["baton-providers", "baton-net", "tests"]),
     row(&["rcgen", "rustls-native-certs", "tokio-rustls"],         &["baton-net"]),
-    row(&["clap"],                                                 &["baton", "baton-ctl", "baton-local-cluster", "xtask", "baton-files"]),
+    row(&["clap"],                                                 &["baton", "baton-bench", "baton-ctl", "baton-local-cluster", "xtask", "baton-files"]),
     row(&["clap_complete"],                                        &["baton"]),
     row(&["lettre", "standardwebhooks"],                           &["baton-providers"]),
     row(&["async-nats"],                                           &["baton-brokers", "tests"]),
@@ -55,11 +55,11 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["rand"],                                                 &["baton-client", "baton-ctl", "baton", "baton-testkit"]),
     row(&["uuid"],                                                 &["baton-client", "baton-control", "baton-delivery", "baton-api", "baton-jobs", "baton-ingress", "baton-backup", "baton-ctl", "baton", "baton-testkit"]),
     // Library crates use typed errors.
-    row(&["anyhow"],                                               &["baton-node", "baton-ctl", "baton", "baton-scenario", "xtask"]),
+    row(&["anyhow"],                                               &["baton-node", "baton-ctl", "baton-temporary-cluster", "baton-bench", "baton", "baton-scenario", "xtask"]),
     row(&["proc-macro2", "syn"],                                   &["baton-macros", "xtask"]),
     row(&["pulldown-cmark"],                                       &["baton-journey", "xtask"]),
     row(&["proptest"],                                             &["baton-testkit"]),
-    row(&["hdrhistogram", "plotters"],                             &["baton"]),
+    row(&["hdrhistogram", "plotters"],                             &["baton-bench"]),
     // Benches only.
     row(&["criterion"],                                            &[]),
 ];

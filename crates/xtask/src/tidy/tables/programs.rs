@@ -7,7 +7,7 @@ pub struct QuotedProgram {
 }
 
 pub const BATON: QuotedProgram =
-    QuotedProgram { name: "baton", directories: &["crates/baton/", "crates/ctl/", "crates/files/"] };
+    QuotedProgram { name: "baton", directories: &["crates/baton/", "crates/bench/", "crates/ctl/", "crates/files/"] };
 pub const LOCAL_CLUSTER: QuotedProgram =
     QuotedProgram { name: "baton-local-cluster", directories: &["cluster/local/src/bin/"] };
 pub const XTASK: QuotedProgram = QuotedProgram { name: "cargo xtask", directories: &["crates/xtask/"] };

@@ -9,19 +9,19 @@ use baton_model::plural::counted;
 use baton_ports::clock::Clock;
 use tokio::time::{Instant, sleep};
 
-use super::clients::LoadClients;
-use super::harness::BenchHarness;
-use super::numbers::float;
-use super::options::TimerLoad;
-use super::phase::measure;
-use super::print_progress;
-use super::report::BenchReport;
-use super::stream::{LoadStream, TimerSchedule};
-use super::verification::{verify_run, wait_for_messages};
+use crate::clients::LoadClients;
+use crate::harness::BenchHarness;
+use crate::numbers::float;
+use crate::options::TimerLoad;
+use crate::phase::measure;
+use crate::print_progress;
+use crate::report::BenchReport;
+use crate::stream::{LoadStream, TimerSchedule};
+use crate::verification::{verify_run, wait_for_messages};
 
 /// Whether a node is killed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum CrashMode {
+pub(crate) enum CrashMode {
     Never,
     /// Once a third of the timers fired.
     WhileFiring,
@@ -40,7 +40,7 @@ const PROBE_CUSTOMERS: u64 = 500;
 /// Arming ends with the stream, not by the clock.
 const NO_END: Duration = Duration::from_hours(1);
 
-pub(super) async fn run(harness: &BenchHarness, load: &TimerLoad, crash: CrashMode) -> anyhow::Result<BenchReport> {
+pub(crate) async fn run(harness: &BenchHarness, load: &TimerLoad, crash: CrashMode) -> anyhow::Result<BenchReport> {
     let sink = harness.sink.as_ref().context("timers are measured by their messages: pass `--sink` to receive them")?;
     let clock = WallClock::default();
     let clients = LoadClients::connect(harness, load.calls, LoadStream::waits(clock.now())).await?;

@@ -6,17 +6,17 @@ use baton_control::clock::WallClock;
 use baton_ports::clock::Clock;
 use tokio::time::sleep;
 
-use super::clients::LoadClients;
-use super::harness::BenchHarness;
-use super::options::AgedLoad;
-use super::phase::measure;
-use super::print_progress;
-use super::report::BenchReport;
-use super::stream::LoadStream;
-use super::verification::verify_run;
+use crate::clients::LoadClients;
+use crate::harness::BenchHarness;
+use crate::options::AgedLoad;
+use crate::phase::measure;
+use crate::print_progress;
+use crate::report::BenchReport;
+use crate::stream::LoadStream;
+use crate::verification::verify_run;
 
 /// `actors.idle_seconds` of the cluster.
-pub(super) const IDLE_SECONDS: u64 = 2;
+pub(crate) const IDLE_SECONDS: u64 = 2;
 
 /// Long enough for the nodes to evict all customers.
 const EVICTION_WAIT: Duration = Duration::from_secs(4 * IDLE_SECONDS);
@@ -24,7 +24,7 @@ const EVICTION_WAIT: Duration = Duration::from_secs(4 * IDLE_SECONDS);
 /// The phases end with the stream, not by the clock.
 const NO_END: Duration = Duration::from_hours(24);
 
-pub(super) async fn run(harness: &BenchHarness, load: &AgedLoad) -> anyhow::Result<BenchReport> {
+pub(crate) async fn run(harness: &BenchHarness, load: &AgedLoad) -> anyhow::Result<BenchReport> {
     let clients =
         LoadClients::connect(harness, load.calls, LoadStream::views(WallClock::default().now(), load.customers))
             .await?;

@@ -17,7 +17,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use super::arrivals::MessageArrivals;
+use crate::arrivals::MessageArrivals;
 
 /// The response to every request.
 const RESPONSE: &[u8] = b"HTTP/1.1 204 No Content\r\n\r\n";
@@ -30,14 +30,14 @@ const REQUEST_BYTES_MAX: usize = 64 * 1024;
 
 /// A running receiver, which stops when it is dropped.
 #[derive(Debug)]
-pub(super) struct BenchSink {
+pub(crate) struct BenchSink {
     pub address: SocketAddr,
     pub arrivals: Rc<RefCell<MessageArrivals>>,
     _server: JoinSet<()>,
 }
 
 impl BenchSink {
-    pub(super) async fn start(address: SocketAddr, arrivals: MessageArrivals) -> io::Result<Self> {
+    pub(crate) async fn start(address: SocketAddr, arrivals: MessageArrivals) -> io::Result<Self> {
         let listener = TcpListener::bind(address).await?;
         let address = listener.local_addr()?;
         let arrivals = Rc::new(RefCell::new(arrivals));

@@ -6,10 +6,10 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
-use super::clients::LoadClients;
-use super::harness::BenchHarness;
-use super::print_progress;
-use super::sink::BenchSink;
+use crate::clients::LoadClients;
+use crate::harness::BenchHarness;
+use crate::print_progress;
+use crate::sink::BenchSink;
 
 /// How long to wait for a further message before the rest count as lost. After a crash, attempts are delayed by a
 /// second or more.
@@ -20,7 +20,7 @@ const RESEND_SAMPLE_SIZE: u64 = 20_000;
 
 /// The results of the verification. Each pair is `(expected, actual)`.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct RunVerification {
+pub(crate) struct RunVerification {
     /// Distinct events sent, and results `accepted`.
     pub accepted: (u64, u64),
     /// Repeats sent, and results `duplicate`. Each retry after an unknown outcome may add a duplicate.
@@ -47,7 +47,7 @@ pub(super) struct RunVerification {
 
 impl RunVerification {
     /// Whether nothing was lost and nothing happened twice.
-    pub(super) fn passed(&self) -> bool {
+    pub(crate) fn passed(&self) -> bool {
         let exact = [Some(self.known_again), self.messages, self.customers];
         let doubtful = self.accepted.0.saturating_sub(self.accepted.1);
         exact.into_iter().flatten().all(|(sent, found)| sent == found)
@@ -59,7 +59,7 @@ impl RunVerification {
 }
 
 /// Runs all checks after the load has ended.
-pub(super) async fn verify_run(harness: &BenchHarness, clients: &LoadClients) -> anyhow::Result<RunVerification> {
+pub(crate) async fn verify_run(harness: &BenchHarness, clients: &LoadClients) -> anyhow::Result<RunVerification> {
     clients.flush().await?;
     print_progress("verifying that nothing was lost or duplicated");
     let expected = clients.stream().expected();
@@ -90,7 +90,7 @@ pub(super) async fn verify_run(harness: &BenchHarness, clients: &LoadClients) ->
 }
 
 /// Waits until `count` distinct messages have arrived, or none has arrived for `SILENCE_MAX`.
-pub(super) async fn wait_for_messages(sink: &BenchSink, count: u64) {
+pub(crate) async fn wait_for_messages(sink: &BenchSink, count: u64) {
     let mut seen = 0;
     let mut seen_at = Instant::now();
     loop {

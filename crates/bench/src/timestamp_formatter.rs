@@ -3,14 +3,14 @@
 use jiff::Timestamp;
 
 /// The length of an RFC 3339 timestamp in UTC with microseconds.
-pub(super) const LENGTH: usize = 27;
+pub(crate) const LENGTH: usize = 27;
 
 /// The length of the date and time before the fraction.
 const WHOLE_SECONDS: usize = 19;
 
 /// Formats timestamps, and caches the text of the last second.
 #[derive(Debug)]
-pub(super) struct TimestampFormatter {
+pub(crate) struct TimestampFormatter {
     second: i64,
     text: [u8; LENGTH],
 }
@@ -23,7 +23,7 @@ impl Default for TimestampFormatter {
 
 impl TimestampFormatter {
     /// Formats a timestamp in the years 0 to 9999.
-    pub(super) fn format(&mut self, instant: Timestamp) -> [u8; LENGTH] {
+    pub(crate) fn format(&mut self, instant: Timestamp) -> [u8; LENGTH] {
         let microseconds = instant.as_microsecond();
         let second = microseconds.div_euclid(1_000_000);
         let fraction = microseconds.rem_euclid(1_000_000);
@@ -38,7 +38,7 @@ impl TimestampFormatter {
 }
 
 /// Fills `buffer` with the last decimal digits of `number`.
-pub(super) fn write_digits(buffer: &mut [u8], mut number: u64) {
+pub(crate) fn write_digits(buffer: &mut [u8], mut number: u64) {
     for digit in buffer.iter_mut().rev() {
         *digit = b'0' + u8::try_from(number % 10).unwrap_or_default();
         number /= 10;

@@ -17,11 +17,11 @@ use jiff::Timestamp;
 use serde_json::json;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::event_template::{CUSTOMER, DUE, EventTemplate, HAPPENED, NUMBER, TemplateValues};
-use super::timestamp_formatter::TimestampFormatter;
+use crate::event_template::{CUSTOMER, DUE, EventTemplate, HAPPENED, NUMBER, TemplateValues};
+use crate::timestamp_formatter::TimestampFormatter;
 
 /// Customer numbers have eight digits.
-pub(super) const CUSTOMERS_MAX: u64 = 100_000_000;
+pub(crate) const CUSTOMERS_MAX: u64 = 100_000_000;
 
 /// A prime above [`CUSTOMERS_MAX`], so that steps of this size visit every customer once.
 const STRIDE: u64 = 2_654_435_761;
@@ -40,7 +40,7 @@ const REPEAT_DISTANCE_EARLY: u64 = 49;
 
 /// Evenly spaced due times for timers.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct TimerSchedule {
+pub(crate) struct TimerSchedule {
     /// The number of the first timer on this schedule.
     pub from: u64,
     /// When that one is due.
@@ -51,7 +51,7 @@ pub(super) struct TimerSchedule {
 
 impl TimerSchedule {
     /// Returns when a timer is due. Timers before `from` are due at `first`.
-    pub(super) fn due_time(&self, number: u64) -> Timestamp {
+    pub(crate) fn due_time(&self, number: u64) -> Timestamp {
         let after = u32::try_from(number.saturating_sub(self.from)).unwrap_or(u32::MAX);
         self.first + self.interval * after
     }
@@ -77,7 +77,7 @@ enum StreamKind {
 
 /// The events of one run.
 #[derive(Debug)]
-pub(super) struct LoadStream {
+pub(crate) struct LoadStream {
     kind: StreamKind,
     /// The time of the first event.
     began: Timestamp,
@@ -90,7 +90,7 @@ pub(super) struct LoadStream {
 
 /// The counts that the events so far must produce.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct ExpectedCounts {
+pub(crate) struct ExpectedCounts {
     /// Events that are not repeats.
     pub distinct: u64,
     pub repeats: u64,
@@ -102,7 +102,7 @@ pub(super) struct ExpectedCounts {
 impl LoadStream {
     /// Creates an endless stream of shop events, with `customers` active at a time. With `events_each`, a customer is
     /// replaced after about that many events.
-    pub(super) fn purchases(began: Timestamp, customers: u64, events_each: Option<u64>) -> Self {
+    pub(crate) fn purchases(began: Timestamp, customers: u64, events_each: Option<u64>) -> Self {
         let order = json!({"number": NUMBER, "order_id": format!("o-{NUMBER}"), "quantity": 2, "total": 19.9});
 
         let traits = json!({"plan": "pro", "last_product": format!("p-{NUMBER}")});
@@ -113,14 +113,14 @@ impl LoadStream {
     }
 
     /// Creates a stream of timers, one per customer. It is empty until [`Self::extend`] is called.
-    pub(super) fn waits(began: Timestamp) -> Self {
+    pub(crate) fn waits(began: Timestamp) -> Self {
         let wait = track(began, "Bench Wait Begun", json!({"number": NUMBER, "due": DUE, "category": "garden"}));
         let schedule = TimerSchedule { from: 0, first: began, interval: Duration::ZERO };
         Self::new(StreamKind::Waits { wait: EventTemplate::new(wait), schedule: Cell::new(schedule) }, began, 0)
     }
 
     /// Creates a stream of product views. It is empty until [`Self::end_at`] is called.
-    pub(super) fn views(began: Timestamp, customers: u64) -> Self {
+    pub(crate) fn views(began: Timestamp, customers: u64) -> Self {
         Self::new(StreamKind::Views { view: EventTemplate::new(view(began)), customers }, began, 0)
     }
 
@@ -129,7 +129,7 @@ impl LoadStream {
     }
 
     /// Hands out the position of the next event, if there is one.
-    pub(super) fn next(&self) -> Option<u64> {
+    pub(crate) fn next(&self) -> Option<u64> {
         let position = self.next.get();
         (position < self.end.get()).then(|| {
             self.next.set(position + 1);
@@ -138,12 +138,12 @@ impl LoadStream {
     }
 
     /// Returns the number of events handed out.
-    pub(super) fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         self.next.get()
     }
 
     /// Extends the stream to `end`, and sets the schedule of the remaining timers.
-    pub(super) fn extend(&self, end: u64, until: TimerSchedule) {
+    pub(crate) fn extend(&self, end: u64, until: TimerSchedule) {
         if let StreamKind::Waits { schedule, .. } = &self.kind {
             schedule.set(until);
         }
@@ -151,12 +151,12 @@ impl LoadStream {
     }
 
     /// Extends the stream to `end`.
-    pub(super) fn end_at(&self, end: u64) {
+    pub(crate) fn end_at(&self, end: u64) {
         self.end.set(end);
     }
 
     /// Returns the number of messages that the events so far cause. A repeat never replaces an order.
-    pub(super) fn messages(&self) -> u64 {
+    pub(crate) fn messages(&self) -> u64 {
         match self.kind {
             StreamKind::Purchases { .. } => self.count().div_ceil(ORDER_EVERY),
             StreamKind::Views { .. } => 0,
@@ -165,7 +165,7 @@ impl LoadStream {
     }
 
     /// Returns the number of the customer of the event at `position`.
-    pub(super) fn customer(&self, position: u64) -> u64 {
+    pub(crate) fn customer(&self, position: u64) -> u64 {
         match self.kind {
             StreamKind::Purchases { customers, events_each, .. } => {
                 let number = number(position);
@@ -178,7 +178,7 @@ impl LoadStream {
     }
 
     /// Appends the event at `position` to a request.
-    pub(super) fn write(&self, position: u64, request: &mut BytesMut) {
+    pub(crate) fn write(&self, position: u64, request: &mut BytesMut) {
         let mut text = self.formatters.borrow_mut();
         let (template, number, due) = match &self.kind {
             StreamKind::Purchases { templates, .. } => {
@@ -195,7 +195,7 @@ impl LoadStream {
     }
 
     /// Returns the counts that the events handed out so far must produce.
-    pub(super) fn expected(&self) -> ExpectedCounts {
+    pub(crate) fn expected(&self) -> ExpectedCounts {
         let count = self.count();
         let mut expected = ExpectedCounts { messages: self.messages(), ..ExpectedCounts::default() };
         match self.kind {
@@ -221,7 +221,7 @@ impl LoadStream {
 }
 
 /// Returns the id of the customer with this number.
-pub(super) fn customer_name(customer: u64) -> String {
+pub(crate) fn customer_name(customer: u64) -> String {
     format!("baton_bench-{customer:08}")
 }
 

@@ -4,15 +4,15 @@ use baton_ctl::{CliExit, CommandOutput, table};
 use baton_model::plural::counted;
 use serde::Serialize;
 
-use super::harness::BenchHarness;
-use super::numbers::format_number;
-use super::phase::PhaseStats;
-use super::recorder::{ChartMark, SecondStats};
-use super::verification::RunVerification;
+use crate::harness::BenchHarness;
+use crate::numbers::format_number;
+use crate::phase::PhaseStats;
+use crate::recorder::{ChartMark, SecondStats};
+use crate::verification::RunVerification;
 
 /// The results of a run. The field names are those of the JSON output.
 #[derive(Debug, Serialize)]
-pub(super) struct BenchReport {
+pub(crate) struct BenchReport {
     pub workload: &'static str,
     /// The version of this program, which also started the nodes unless the cluster is the user's own.
     pub version: &'static str,
@@ -33,14 +33,14 @@ pub(super) struct BenchReport {
 
 /// A measurement that is specific to a workload.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct ExtraMetric {
+pub(crate) struct ExtraMetric {
     pub name: &'static str,
     pub value: f64,
     pub unit: &'static str,
 }
 
 impl BenchReport {
-    pub(super) fn new(
+    pub(crate) fn new(
         workload: &'static str,
         harness: &BenchHarness,
         events_per_call: u32,
@@ -65,13 +65,13 @@ impl BenchReport {
         }
     }
 
-    pub(super) fn with_metric(mut self, name: &'static str, value: f64, unit: &'static str) -> Self {
+    pub(crate) fn with_metric(mut self, name: &'static str, value: f64, unit: &'static str) -> Self {
         self.figures.push(ExtraMetric { name, value, unit });
         self
     }
 
     /// Describes the run in one line.
-    pub(super) fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         let Self { workload, version, nodes, processors, events_per_call, customers, .. } = self;
         let nodes = counted(nodes, "node");
         let processors = counted(processors, "processor");
@@ -80,7 +80,7 @@ impl BenchReport {
         format!("{workload}: Baton {version}, {nodes}, {processors}, {customers}, {events} per call")
     }
 
-    pub(super) fn into_output(self) -> anyhow::Result<CommandOutput> {
+    pub(crate) fn into_output(self) -> anyhow::Result<CommandOutput> {
         let exit = if self.proof_holds { CliExit::Success } else { CliExit::Violations };
         Ok(CommandOutput { exit, ..CommandOutput::new(serde_json::to_value(&self)?, self.text()) })
     }

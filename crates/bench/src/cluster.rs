@@ -16,12 +16,12 @@ use tempfile::TempDir;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use super::options::BenchWorkload;
-use super::{machine, print_progress};
-use crate::nodes::{TemporaryCluster, temporary_directory};
+use crate::options::BenchWorkload;
+use crate::{machine, print_progress};
+use baton_temporary_cluster::{TemporaryCluster, temporary_directory};
 
 /// The channel of the bench, and the provider that carries it.
-pub(super) const CHANNEL: &str = "baton_bench";
+pub(crate) const CHANNEL: &str = "baton_bench";
 
 /// The secret with which nodes sign webhooks. The sink does not verify them.
 const WEBHOOK_SECRET: &str = "whsec_YmF0b24gYmVuY2gsIG5vdCBhIHNlY3JldCBhdCBhbGw=";
@@ -33,7 +33,7 @@ const SENDS_PER_SECOND: f64 = 1_000_000.0;
 const METRICS_WAIT_MAX: Duration = Duration::from_millis(200);
 
 /// The cluster under test.
-pub(super) enum BenchCluster {
+pub(crate) enum BenchCluster {
     /// Local processes that the benchmark started, and the directory with their data.
     Temporary(Box<TemporaryCluster>, NodesDirectory),
     /// A cluster that the user runs.
@@ -48,7 +48,7 @@ pub(super) enum BenchCluster {
 
 impl BenchCluster {
     /// Starts a cluster whose messages go to that sink.
-    pub(super) async fn start(workload: &BenchWorkload, sink: SocketAddr) -> anyhow::Result<Self> {
+    pub(crate) async fn start(workload: &BenchWorkload, sink: SocketAddr) -> anyhow::Result<Self> {
         let target = workload.target();
         let mut config = config(sink);
         if let BenchWorkload::Aged(_) = workload {
@@ -62,12 +62,12 @@ impl BenchCluster {
     }
 
     /// Whether the benchmark started the cluster, and so is its only user.
-    pub(super) fn is_temporary(&self) -> bool {
+    pub(crate) fn is_temporary(&self) -> bool {
         matches!(self, Self::Temporary(..))
     }
 
     /// Returns the configuration for connecting to the cluster.
-    pub(super) async fn client_config(&self) -> ClientConfig {
+    pub(crate) async fn client_config(&self) -> ClientConfig {
         match self {
             Self::Temporary(nodes, _) => nodes.client_config().await,
             Self::External { client, .. } => client.clone(),
@@ -75,7 +75,7 @@ impl BenchCluster {
     }
 
     /// The processes that are measured.
-    pub(super) async fn processes(&self) -> Vec<u32> {
+    pub(crate) async fn processes(&self) -> Vec<u32> {
         match self {
             Self::Temporary(nodes, _) => nodes.process_ids().await,
             Self::External { processes, .. } => processes.clone(),
@@ -83,12 +83,12 @@ impl BenchCluster {
     }
 
     /// Returns the memory of each measured process.
-    pub(super) async fn memory_mib(&self) -> Vec<u64> {
+    pub(crate) async fn memory_mib(&self) -> Vec<u64> {
         self.processes().await.into_iter().map(machine::memory_mib).collect()
     }
 
     /// Returns the memory that each node's customers use, from the node's metrics.
-    pub(super) async fn customers_mib(&self) -> Vec<Option<u64>> {
+    pub(crate) async fn customers_mib(&self) -> Vec<Option<u64>> {
         let Self::Temporary(nodes, _) = self else { return Vec::new() };
         let addresses = nodes.http().await;
         // A node that has exited has no process, so the values could not be matched to the processes.
@@ -105,7 +105,7 @@ impl BenchCluster {
     }
 
     /// Kills a node and restarts it at once. Returns a description for the user.
-    pub(super) async fn crash(&self, client: &Client) -> anyhow::Result<String> {
+    pub(crate) async fn crash(&self, client: &Client) -> anyhow::Result<String> {
         let crash_with = match self {
             Self::Temporary(nodes, _) => return Ok(format!("kill -9 of node {}", nodes.kill_leader(client).await?)),
             Self::External { crash_with, .. } => crash_with,
@@ -117,7 +117,7 @@ impl BenchCluster {
     }
 
     /// Stops a temporary cluster and deletes its data, and its logs unless `keep_logs`.
-    pub(super) async fn stop(self, keep_logs: bool) -> anyhow::Result<()> {
+    pub(crate) async fn stop(self, keep_logs: bool) -> anyhow::Result<()> {
         let Self::Temporary(nodes, directory) = self else { return Ok(()) };
         nodes.stop().await?;
         if keep_logs { Ok(()) } else { directory.remove().context("cannot delete the nodes' data") }
@@ -125,7 +125,7 @@ impl BenchCluster {
 }
 
 /// Where the nodes have their data and their logs.
-pub(super) struct NodesDirectory(TempDir);
+pub(crate) struct NodesDirectory(TempDir);
 
 impl NodesDirectory {
     fn create_in(dir: Option<&PathBuf>) -> anyhow::Result<Self> {

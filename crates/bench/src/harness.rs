@@ -12,12 +12,12 @@ use baton_wire::pb::v1 as pb;
 use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
-use super::arrivals::MessageArrivals;
-use super::cluster::BenchCluster;
-use super::options::BenchWorkload;
-use super::print_progress;
-use super::recorder::LatencyRecorder;
-use super::sink::BenchSink;
+use crate::arrivals::MessageArrivals;
+use crate::cluster::BenchCluster;
+use crate::options::BenchWorkload;
+use crate::print_progress;
+use crate::recorder::LatencyRecorder;
+use crate::sink::BenchSink;
 
 /// The benchmark's documents. An order causes a message at once, and a wait causes one when it ends. Each has its own
 /// enrolment. A message contains only the number of the event that caused it.
@@ -57,7 +57,7 @@ vars: {number: {}}
 const ANY_PORT: ([u8; 4], u16) = ([127, 0, 0, 1], 0);
 
 /// The cluster under test, with the tools that measure it.
-pub(super) struct BenchHarness {
+pub(crate) struct BenchHarness {
     pub connection: ClusterConnection,
     pub endpoints: Vec<String>,
     pub recorder: Rc<RefCell<LatencyRecorder>>,
@@ -70,12 +70,12 @@ pub(super) struct BenchHarness {
 
 impl BenchHarness {
     /// Starts a cluster or connects to the given one, and publishes the benchmark's documents.
-    pub(super) async fn open(workload: &BenchWorkload, named: Option<ClientConfig>) -> anyhow::Result<Self> {
+    pub(crate) async fn open(workload: &BenchWorkload, existing: Option<ClientConfig>) -> anyhow::Result<Self> {
         let target = workload.target();
         let recorder = Rc::new(RefCell::new(LatencyRecorder::new()));
         let arrivals = MessageArrivals::new(Rc::clone(&recorder));
-        let (sink, subject) = if let Some(named) = named.filter(|_| target.nodes.is_none()) {
-            print_progress(&format!("running against the cluster at {}", named.endpoints.join(", ")));
+        let (sink, subject) = if let Some(existing) = existing.filter(|_| target.nodes.is_none()) {
+            print_progress(&format!("running against the cluster at {}", existing.endpoints.join(", ")));
             let sink = match target.sink {
                 Some(address) => {
                     Some(BenchSink::start(address, arrivals).await.context("cannot start the message sink")?)
@@ -84,7 +84,7 @@ impl BenchHarness {
             };
             let processes = target.processes.clone();
             let crash_with = target.crash_with.clone();
-            (sink, BenchCluster::External { client: named, processes, crash_with })
+            (sink, BenchCluster::External { client: existing, processes, crash_with })
         } else {
             print_progress("starting a cluster");
             let sink = BenchSink::start(ANY_PORT.into(), arrivals).await.context("cannot start the message sink")?;
@@ -103,14 +103,14 @@ impl BenchHarness {
     }
 
     /// Kills a node and restarts it at once.
-    pub(super) async fn crash(&self) -> anyhow::Result<()> {
+    pub(crate) async fn crash(&self) -> anyhow::Result<()> {
         self.recorder.borrow_mut().mark("kill");
         print_progress(&self.cluster.crash(self.connection.client()).await?);
         Ok(())
     }
 
     /// Runs the cluster's consistency check over all customers.
-    pub(super) async fn check(&self) -> anyhow::Result<admin::CheckResponse> {
+    pub(crate) async fn check(&self) -> anyhow::Result<admin::CheckResponse> {
         let client = self.connection.client();
         let call =
             client.ask_for_long(admin::CheckRequest {}, async |node, request| node.cluster().check(request).await);
@@ -118,7 +118,7 @@ impl BenchHarness {
     }
 
     /// Stops any nodes that the benchmark started and deletes their data, and their logs unless `keep_logs`.
-    pub(super) async fn stop(mut self, keep_logs: bool) -> anyhow::Result<()> {
+    pub(crate) async fn stop(mut self, keep_logs: bool) -> anyhow::Result<()> {
         self.ticker.shutdown().await;
         match Rc::into_inner(self.cluster) {
             Some(subject) => subject.stop(keep_logs).await,

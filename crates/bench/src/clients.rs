@@ -17,11 +17,11 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until};
 use tonic::Code;
 
-use super::harness::BenchHarness;
-use super::options::CallArgs;
-use super::recorder::LatencyRecorder;
-use super::routes::NodeRoutes;
-use super::stream::LoadStream;
+use crate::harness::BenchHarness;
+use crate::options::CallArgs;
+use crate::recorder::LatencyRecorder;
+use crate::routes::NodeRoutes;
+use crate::stream::LoadStream;
 
 /// How long an event is retried before the run fails.
 const GIVE_UP_AFTER: Duration = Duration::from_mins(1);
@@ -37,7 +37,7 @@ const EVENT_BYTES: usize = 400;
 
 /// Counts of the event results since the start.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
-pub(super) struct IngestTally {
+pub(crate) struct IngestTally {
     pub accepted: u64,
     pub duplicates: u64,
     /// Events with the result `retry`, which were sent again.
@@ -48,7 +48,7 @@ pub(super) struct IngestTally {
 
 /// All clients of one stream. Clones share their state.
 #[derive(Debug, Clone)]
-pub(super) struct LoadClients(Rc<ClientState>);
+pub(crate) struct LoadClients(Rc<ClientState>);
 
 #[derive(Debug)]
 struct ClientState {
@@ -69,7 +69,7 @@ impl Drop for ClientState {
 }
 
 impl LoadClients {
-    pub(super) async fn connect(harness: &BenchHarness, calls: CallArgs, stream: LoadStream) -> anyhow::Result<Self> {
+    pub(crate) async fn connect(harness: &BenchHarness, calls: CallArgs, stream: LoadStream) -> anyhow::Result<Self> {
         let routes = NodeRoutes::open(&harness.connection, &harness.endpoints, calls.connections).await?;
         let routes = Rc::new(routes);
         let kept = Rc::clone(&routes);
@@ -87,16 +87,16 @@ impl LoadClients {
         })))
     }
 
-    pub(super) fn stream(&self) -> &LoadStream {
+    pub(crate) fn stream(&self) -> &LoadStream {
         &self.0.stream
     }
 
-    pub(super) fn tally(&self) -> IngestTally {
+    pub(crate) fn tally(&self) -> IngestTally {
         self.0.tally.get()
     }
 
     /// Sends as fast as responses arrive, for `duration` or until the stream ends.
-    pub(super) async fn saturate(&self, duration: Duration) -> anyhow::Result<()> {
+    pub(crate) async fn saturate(&self, duration: Duration) -> anyhow::Result<()> {
         let until = Instant::now() + duration;
         let clients = (0..self.0.calls.at_once()).map(async |_| {
             while Instant::now() < until
@@ -110,7 +110,7 @@ impl LoadClients {
     }
 
     /// Sends at a fixed rate regardless of responses, and then waits for the outstanding calls.
-    pub(super) async fn pace(&self, events_per_second: f64, duration: Duration) -> anyhow::Result<()> {
+    pub(crate) async fn pace(&self, events_per_second: f64, duration: Duration) -> anyhow::Result<()> {
         let began = Instant::now();
         let between = Duration::from_secs_f64(f64::from(self.0.calls.batch) / events_per_second);
         let mut calls = JoinSet::new();
@@ -138,7 +138,7 @@ impl LoadClients {
     }
 
     /// Sends the remaining partial batches, so that the stream has no gaps.
-    pub(super) async fn flush(&self) -> anyhow::Result<()> {
+    pub(crate) async fn flush(&self) -> anyhow::Result<()> {
         let gathered = std::mem::take(&mut *self.0.pending.borrow_mut());
         self.0.pending.borrow_mut().resize(gathered.len(), Vec::new());
         for (route, positions) in gathered.into_iter().enumerate().filter(|(_, positions)| !positions.is_empty()) {
@@ -148,7 +148,7 @@ impl LoadClients {
     }
 
     /// Resends events, and returns how many the cluster recognises as duplicates. Leaves the tally unchanged.
-    pub(super) async fn count_known(&self, positions: impl IntoIterator<Item = u64>) -> anyhow::Result<u64> {
+    pub(crate) async fn count_known(&self, positions: impl IntoIterator<Item = u64>) -> anyhow::Result<u64> {
         let before = self.tally();
         let positions: Vec<u64> = positions.into_iter().collect();
         for batch in positions.chunks(RESEND_BATCH) {

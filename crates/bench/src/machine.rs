@@ -3,14 +3,14 @@
 use std::fs;
 use std::time::Duration;
 
-use super::numbers::float;
+use crate::numbers::float;
 
 /// The unit of CPU times in `/proc`: `USER_HZ` is 100 on every Linux that Rust runs on.
 const TICK: Duration = Duration::from_millis(10);
 
 /// The resources that some processes have used since they started.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct ProcessUsage {
+pub(crate) struct ProcessUsage {
     /// All threads, in user and kernel mode.
     pub cpu: Duration,
     /// Bytes that went to a disk.
@@ -20,7 +20,7 @@ pub(super) struct ProcessUsage {
 }
 
 /// Returns the total usage of the processes and their children.
-pub(super) fn usage(processes: &[u32]) -> ProcessUsage {
+pub(crate) fn usage(processes: &[u32]) -> ProcessUsage {
     let of = |process: u32| ProcessUsage {
         cpu: cpu(&process.to_string()),
         written: io(process, "write_bytes:"),
@@ -33,14 +33,14 @@ pub(super) fn usage(processes: &[u32]) -> ProcessUsage {
 
 /// The machine's total CPU time and steal time since boot.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct CpuTicks {
+pub(crate) struct CpuTicks {
     ticks: u64,
     stolen: u64,
 }
 
 impl CpuTicks {
     /// Reads the current counters.
-    pub(super) fn now() -> Self {
+    pub(crate) fn now() -> Self {
         let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
         // The first line has user, nice, system, idle, iowait, irq, softirq and steal; see proc(5). Later fields are
         // included in user and nice.
@@ -51,19 +51,19 @@ impl CpuTicks {
 
     /// Returns the steal time since `earlier` in per cent: time in which the hypervisor ran other guests. It makes
     /// measurements less reliable.
-    pub(super) fn stolen_percent_since(self, earlier: Self) -> f64 {
+    pub(crate) fn stolen_percent_since(self, earlier: Self) -> f64 {
         let stolen = self.stolen.saturating_sub(earlier.stolen);
         float(stolen) * 100.0 / float(self.ticks.saturating_sub(earlier.ticks).max(1))
     }
 }
 
 /// CPU time of this process: the whole load generator.
-pub(super) fn own_cpu() -> Duration {
+pub(crate) fn own_cpu() -> Duration {
     cpu("self")
 }
 
 /// Returns the memory of a process and its children in MiB. Shared pages count once.
-pub(super) fn memory_mib(process: u32) -> u64 {
+pub(crate) fn memory_mib(process: u32) -> u64 {
     let family = process_tree(process);
     // PSS makes the kernel scan all pages, which is not worthwhile for a single process.
     let (file, name) = if family.len() > 1 { ("smaps_rollup", "Pss:") } else { ("status", "VmRSS:") };

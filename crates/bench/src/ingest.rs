@@ -6,16 +6,16 @@ use std::time::Duration;
 use baton_control::clock::WallClock;
 use baton_ports::clock::Clock;
 
-use super::clients::LoadClients;
-use super::harness::BenchHarness;
-use super::options::IngestLoad;
-use super::phase::measure;
-use super::print_progress;
-use super::report::BenchReport;
-use super::stream::LoadStream;
-use super::verification::{verify_run, wait_for_messages};
+use crate::clients::LoadClients;
+use crate::harness::BenchHarness;
+use crate::options::IngestLoad;
+use crate::phase::measure;
+use crate::print_progress;
+use crate::report::BenchReport;
+use crate::stream::LoadStream;
+use crate::verification::{verify_run, wait_for_messages};
 
-pub(super) async fn run(harness: &BenchHarness, load: &IngestLoad) -> anyhow::Result<BenchReport> {
+pub(crate) async fn run(harness: &BenchHarness, load: &IngestLoad) -> anyhow::Result<BenchReport> {
     let stream = LoadStream::purchases(WallClock::default().now(), load.customers, None);
     let clients = LoadClients::connect(harness, load.calls, stream).await?;
     let took = Duration::from_secs(load.seconds);

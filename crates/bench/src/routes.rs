@@ -22,7 +22,7 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::{Request, Status};
 use tonic_prost::ProstDecoder;
 
-use super::stream::customer_name;
+use crate::stream::customer_name;
 
 const INGEST_PATH: &str = "/baton.v1.EventService/Ingest";
 
@@ -34,7 +34,7 @@ const REFRESH_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 /// Connections to every node, and the leader of each shard.
 #[derive(Debug)]
-pub(super) struct NodeRoutes {
+pub(crate) struct NodeRoutes {
     client: Client,
     /// Each node's id (0 if unknown) and connections.
     nodes: Vec<(u64, Vec<Grpc<Channel>>)>,
@@ -49,7 +49,7 @@ pub(super) struct NodeRoutes {
 impl NodeRoutes {
     /// Connects to every node of the cluster. If one is unreachable, uses the `given` endpoints in turn, as a single
     /// route.
-    pub(super) async fn open(
+    pub(crate) async fn open(
         connection: &ClusterConnection,
         given: &[String],
         connections: u32,
@@ -82,12 +82,12 @@ impl NodeRoutes {
     }
 
     /// Returns the number of routes.
-    pub(super) fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.nodes.len()
     }
 
     /// Returns the route to the leader of a customer's shard.
-    pub(super) fn route_for(&self, customer: u64) -> usize {
+    pub(crate) fn route_for(&self, customer: u64) -> usize {
         if self.nodes.len() == 1 {
             return 0;
         }
@@ -97,7 +97,7 @@ impl NodeRoutes {
     }
 
     /// Makes one call.
-    pub(super) async fn ingest(&self, route: usize, events: Bytes) -> Result<pb::IngestResponse, Status> {
+    pub(crate) async fn ingest(&self, route: usize, events: Bytes) -> Result<pb::IngestResponse, Status> {
         let call = self.calls.get();
         self.calls.set(call.wrapping_add(1));
         let connections = &self.nodes[route].1;
@@ -110,12 +110,12 @@ impl NodeRoutes {
     }
 
     /// Requests a refresh after a node was unreachable or not the leader. Does nothing with a single route.
-    pub(super) fn mark_stale(&self) {
+    pub(crate) fn mark_stale(&self) {
         self.is_stale.set(self.nodes.len() > 1);
     }
 
     /// Fetches the leaders whenever they are marked stale. Never returns.
-    pub(super) async fn refresh_loop(&self) {
+    pub(crate) async fn refresh_loop(&self) {
         loop {
             tokio::time::sleep(REFRESH_INTERVAL_MIN).await;
             if self.is_stale.take() {

@@ -3,13 +3,13 @@
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::harness::BenchHarness;
-use super::machine::{self, CpuTicks, ProcessUsage};
-use super::numbers::float;
+use crate::harness::BenchHarness;
+use crate::machine::{self, CpuTicks, ProcessUsage};
+use crate::numbers::float;
 
 /// The measurements of one phase. The nodes' usage is `None` if their processes are unknown or have changed.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct PhaseStats {
+pub(crate) struct PhaseStats {
     pub name: &'static str,
     pub seconds: f64,
     /// Events with a final result, or timers that fired.
@@ -34,7 +34,7 @@ pub(super) struct PhaseStats {
 }
 
 /// Does the work and measures it.
-pub(super) async fn measure(
+pub(crate) async fn measure(
     harness: &BenchHarness,
     name: &'static str,
     work: impl Future<Output = anyhow::Result<()>>,

@@ -7,8 +7,8 @@ use anyhow::anyhow;
 use plotters::coord::Shift;
 use plotters::prelude::*;
 
-use super::numbers::{float, format_number};
-use super::recorder::{ChartMark, LatencyRecorder, SecondStats};
+use crate::numbers::{float, format_number};
+use crate::recorder::{ChartMark, LatencyRecorder, SecondStats};
 
 /// The width and height in pixels.
 const SIZE: (u32, u32) = (1_100, 1_350);
@@ -35,7 +35,7 @@ type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 type DrawResult = Result<(), DrawingAreaErrorKind<std::io::Error>>;
 
 /// Writes the chart of a run.
-pub(super) fn draw(file: &Path, title: &str, recorder: &LatencyRecorder) -> anyhow::Result<()> {
+pub(crate) fn draw(file: &Path, title: &str, recorder: &LatencyRecorder) -> anyhow::Result<()> {
     let root = SVGBackend::new(file, SIZE).into_drawing_area();
     draw_panels(&root, title, recorder).map_err(|error| anyhow!("cannot write {}: {error}", file.display()))
 }

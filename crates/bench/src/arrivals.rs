@@ -8,15 +8,15 @@ use std::time::Duration;
 use baton_model::ids::SendId;
 use jiff::Timestamp;
 
-use super::recorder::LatencyRecorder;
-use super::stream::TimerSchedule;
+use crate::recorder::LatencyRecorder;
+use crate::stream::TimerSchedule;
 
 /// The tolerance for clock differences on one machine. A message that is earlier by more counts as early.
 const EARLY_MIN: Duration = Duration::from_millis(2);
 
 /// The messages that the sink has received.
 #[derive(Debug)]
-pub(super) struct MessageArrivals {
+pub(crate) struct MessageArrivals {
     /// The send id with which each message first arrived, by the number of the event that caused it.
     first_ids: BTreeMap<u64, SendId>,
     /// Attempts under an id that had arrived before.
@@ -31,22 +31,22 @@ pub(super) struct MessageArrivals {
 }
 
 impl MessageArrivals {
-    pub(super) fn new(recorder: Rc<RefCell<LatencyRecorder>>) -> Self {
+    pub(crate) fn new(recorder: Rc<RefCell<LatencyRecorder>>) -> Self {
         Self { first_ids: BTreeMap::new(), redeliveries: 0, under_second_id: 0, early: 0, schedule: None, recorder }
     }
 
     /// Returns the number of distinct messages.
-    pub(super) fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         self.first_ids.len() as u64
     }
 
     /// Sets the due times against which further messages are measured.
-    pub(super) fn set_schedule(&mut self, schedule: TimerSchedule) {
+    pub(crate) fn set_schedule(&mut self, schedule: TimerSchedule) {
         self.schedule = Some(schedule);
     }
 
     /// Records the arrival of the message that event `number` caused.
-    pub(super) fn record(&mut self, number: u64, send: SendId, now: Timestamp) {
+    pub(crate) fn record(&mut self, number: u64, send: SendId, now: Timestamp) {
         if let Some(first) = self.first_ids.get(&number) {
             if *first == send {
                 self.redeliveries += 1;

@@ -7,20 +7,20 @@ use baton_wire::pb::v1 as pb;
 use bytes::BytesMut;
 use prost::Message;
 
-use super::timestamp_formatter::{LENGTH, write_digits};
+use crate::timestamp_formatter::{LENGTH, write_digits};
 
 /// The placeholder for the event's number.
-pub(super) const NUMBER: &str = "111111111111";
+pub(crate) const NUMBER: &str = "111111111111";
 /// The placeholder for the customer's number.
-pub(super) const CUSTOMER: &str = "22222222";
+pub(crate) const CUSTOMER: &str = "22222222";
 /// The placeholder for the event's timestamp.
-pub(super) const HAPPENED: &str = "3333-33-33T33:33:33.333333Z";
+pub(crate) const HAPPENED: &str = "3333-33-33T33:33:33.333333Z";
 /// The placeholder for a timer's due time.
-pub(super) const DUE: &str = "4444-44-44T44:44:44.444444Z";
+pub(crate) const DUE: &str = "4444-44-44T44:44:44.444444Z";
 
 /// The values that replace the placeholders.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct TemplateValues {
+pub(crate) struct TemplateValues {
     pub number: u64,
     pub customer: u64,
     pub happened: [u8; LENGTH],
@@ -29,7 +29,7 @@ pub(super) struct TemplateValues {
 
 /// One kind of event in encoded form, with the offsets of each placeholder.
 #[derive(Debug)]
-pub(super) struct EventTemplate {
+pub(crate) struct EventTemplate {
     /// A request with this one event.
     bytes: Vec<u8>,
     numbers: Vec<usize>,
@@ -40,7 +40,7 @@ pub(super) struct EventTemplate {
 
 impl EventTemplate {
     /// Encodes an event that contains the placeholders above.
-    pub(super) fn new(event: pb::Event) -> Self {
+    pub(crate) fn new(event: pb::Event) -> Self {
         let request = pb::IngestRequest { events: vec![event], ..pb::IngestRequest::default() };
         let bytes = request.encode_to_vec();
         let places = |mark: &str| {
@@ -55,7 +55,7 @@ impl EventTemplate {
     }
 
     /// Adds one event to a request.
-    pub(super) fn append_event(&self, values: &TemplateValues, request: &mut BytesMut) {
+    pub(crate) fn append_event(&self, values: &TemplateValues, request: &mut BytesMut) {
         let begin = request.len();
         request.extend_from_slice(&self.bytes);
         let event = &mut request[begin..];

@@ -39,21 +39,21 @@ use baton_ctl::CommandOutput;
 use tokio::task::LocalSet;
 
 use harness::BenchHarness;
-pub(crate) use options::BenchWorkload;
+pub use options::BenchWorkload;
 
-/// Runs one workload.
-pub(crate) async fn run(workload: BenchWorkload, named: Option<ClientConfig>) -> anyhow::Result<CommandOutput> {
+/// Runs one workload, against the `existing` cluster unless there is none or the workload asks for its own nodes.
+pub async fn run(workload: BenchWorkload, existing: Option<ClientConfig>) -> anyhow::Result<CommandOutput> {
     // One dedicated thread runs everything, so there are no locks and a response wakes no other thread.
     let ended = tokio::task::spawn_blocking(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        LocalSet::new().block_on(&runtime, load(&workload, named))
+        LocalSet::new().block_on(&runtime, load(&workload, existing))
     });
     ended.await.context("the load generator panicked")?
 }
 
-async fn load(workload: &BenchWorkload, named: Option<ClientConfig>) -> anyhow::Result<CommandOutput> {
+async fn load(workload: &BenchWorkload, existing: Option<ClientConfig>) -> anyhow::Result<CommandOutput> {
     let target = workload.target();
-    let harness = BenchHarness::open(workload, named).await?;
+    let harness = BenchHarness::open(workload, existing).await?;
     let measured = match workload {
         BenchWorkload::Ingest(load) => ingest::run(&harness, load).await,
         BenchWorkload::Aged(load) => aged::run(&harness, load).await,

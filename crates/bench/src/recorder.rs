@@ -6,8 +6,8 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::machine::CpuTicks;
-use super::numbers::{float, microseconds, milliseconds};
+use crate::machine::CpuTicks;
+use crate::numbers::{float, microseconds, milliseconds};
 
 /// Longer latencies are clamped to this value.
 const LATENCY_MAX: Duration = Duration::from_mins(10);
@@ -17,7 +17,7 @@ const SIGNIFICANT_DIGITS: u8 = 3;
 
 /// The measurements of one second, or a little more if the machine was busy.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct SecondStats {
+pub(crate) struct SecondStats {
     /// The time from the start of the run to the end of this second.
     pub seconds: f64,
     /// The rate of events with a final result, or of timers that fired.
@@ -36,14 +36,14 @@ pub(super) struct SecondStats {
 
 /// A labelled point in time on the chart, such as a kill.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct ChartMark {
+pub(crate) struct ChartMark {
     pub seconds: f64,
     pub what: String,
 }
 
 /// Collects the measurements of a run.
 #[derive(Debug)]
-pub(super) struct LatencyRecorder {
+pub(crate) struct LatencyRecorder {
     began: Instant,
     phase: Latencies,
     second: Latencies,
@@ -55,7 +55,7 @@ pub(super) struct LatencyRecorder {
 
 /// A latency histogram, and the number of events that it covers.
 #[derive(Debug)]
-pub(super) struct Latencies {
+pub(crate) struct Latencies {
     microseconds: Histogram<u64>,
     pub events: u64,
 }
@@ -72,17 +72,17 @@ impl Latencies {
     }
 
     /// Returns the latency at the quantile `share`, in milliseconds.
-    pub(super) fn quantile_ms(&self, share: f64) -> f64 {
+    pub(crate) fn quantile_ms(&self, share: f64) -> f64 {
         milliseconds(self.microseconds.value_at_quantile(share))
     }
 
-    pub(super) fn max_ms(&self) -> f64 {
+    pub(crate) fn max_ms(&self) -> f64 {
         milliseconds(self.microseconds.max())
     }
 }
 
 impl LatencyRecorder {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let now = Instant::now();
         let phase = Latencies::new();
         let second = Latencies::new();
@@ -93,28 +93,28 @@ impl LatencyRecorder {
     }
 
     /// Records the latency of a call with this many events, or the lateness of one timer.
-    pub(super) fn record(&mut self, took: Duration, events: u64) {
+    pub(crate) fn record(&mut self, took: Duration, events: u64) {
         self.phase.add(took, events);
         self.second.add(took, events);
     }
 
     /// Returns the latencies of the current phase, and starts a new phase.
-    pub(super) fn take_phase(&mut self) -> Latencies {
+    pub(crate) fn take_phase(&mut self) -> Latencies {
         std::mem::replace(&mut self.phase, Latencies::new())
     }
 
     /// Seconds since the start.
-    pub(super) fn elapsed_seconds(&self) -> f64 {
+    pub(crate) fn elapsed_seconds(&self) -> f64 {
         self.began.elapsed().as_secs_f64()
     }
 
     /// Adds a mark at the current time.
-    pub(super) fn mark(&mut self, what: impl Into<String>) {
+    pub(crate) fn mark(&mut self, what: impl Into<String>) {
         self.marks.push(ChartMark { seconds: self.elapsed_seconds(), what: what.into() });
     }
 
     /// Stores the measurements of the current second, and starts the next.
-    pub(super) fn end_second(&mut self, memory_mib: Vec<u64>, customers_mib: Vec<Option<u64>>) {
+    pub(crate) fn end_second(&mut self, memory_mib: Vec<u64>, customers_mib: Vec<Option<u64>>) {
         let Latencies { microseconds, events } = &self.second;
         let took = self.second_began.elapsed().as_secs_f64();
         let quantile = |share| (!microseconds.is_empty()).then(|| milliseconds(microseconds.value_at_quantile(share)));

@@ -10,16 +10,16 @@ use baton_model::plural::counted;
 use baton_ports::clock::Clock;
 use tokio::time::sleep;
 
-use super::clients::LoadClients;
-use super::harness::BenchHarness;
-use super::numbers::{float, format_number};
-use super::options::SoakLoad;
-use super::phase::measure;
-use super::print_progress;
-use super::recorder::SecondStats;
-use super::report::BenchReport;
-use super::stream::LoadStream;
-use super::verification::verify_run;
+use crate::clients::LoadClients;
+use crate::harness::BenchHarness;
+use crate::numbers::{float, format_number};
+use crate::options::SoakLoad;
+use crate::phase::measure;
+use crate::print_progress;
+use crate::recorder::SecondStats;
+use crate::report::BenchReport;
+use crate::stream::LoadStream;
+use crate::verification::verify_run;
 
 /// How long the cluster is saturated before its throughput is measured. Throughput is 50 % higher in the first half
 /// minute, and falls as compaction starts to take its share.
@@ -38,7 +38,7 @@ const WARM_UP_STEP: Duration = Duration::from_secs(5);
 /// How often progress is printed.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
-pub(super) async fn run(harness: &BenchHarness, load: &SoakLoad) -> anyhow::Result<BenchReport> {
+pub(crate) async fn run(harness: &BenchHarness, load: &SoakLoad) -> anyhow::Result<BenchReport> {
     let stream = LoadStream::purchases(WallClock::default().now(), load.customers, Some(load.events_each));
     let clients = LoadClients::connect(harness, load.calls, stream).await?;
     let mut phases = Vec::new();

@@ -15,10 +15,10 @@ use tokio::sync::Mutex;
 use toml::{Table, Value};
 
 /// The most nodes: each is a process with all its threads, on one machine.
-pub(crate) const NODES_MAX: usize = 9;
+pub const NODES_MAX: usize = 9;
 
 /// A running cluster.
-pub(crate) enum TemporaryCluster {
+pub enum TemporaryCluster {
     /// One node in this process.
     InProcess(Box<RunningNode>),
     /// Child processes, which exit with this process.
@@ -27,14 +27,14 @@ pub(crate) enum TemporaryCluster {
 
 impl TemporaryCluster {
     /// The subdirectory for the data and logs of child processes.
-    pub(crate) const PROCESSES_DIR: &str = "nodes";
+    pub const PROCESSES_DIR: &str = "nodes";
 
     /// The subdirectory for the data of an in-process node.
     const IN_PROCESS_DIR: &str = "node";
 
     /// Starts `count` nodes below the given directory, and waits until they are ready. `secrets` has the key path and
     /// value of each secret, because a serialised configuration masks them.
-    pub(crate) async fn start(
+    pub async fn start(
         mut config: Config,
         count: usize,
         directory: &Path,
@@ -49,20 +49,20 @@ impl TemporaryCluster {
         Ok(Self::InProcess(Box::new(node)))
     }
 
-    /// Like [`Self::start`], but even a single node is a child process, so that it can be killed and measured. `closed`
+    /// Like [`Self::start`], but even a single node is a child process, so that it can be killed and measured. `secured`
     /// secures the cluster with TLS and API keys.
-    pub(crate) async fn spawn(
+    pub async fn spawn(
         config: &Config,
         count: usize,
         directory: &Path,
         secrets: &[(&[&str], &str)],
-        closed: bool,
+        secured: bool,
     ) -> anyhow::Result<Self> {
         let binary = std::env::current_exe().context("cannot find the path of this executable")?;
         let mut local = baton_local_cluster::LocalClusterConfig::new(binary, count);
         local.directory = Some(directory.join(Self::PROCESSES_DIR));
         local.cluster_id = (!config.cluster.id.is_empty()).then(|| config.cluster.id.clone());
-        local.secured = closed;
+        local.secured = secured;
         local.shard_count = config.cluster.shard_count;
         local.every_node.settings = settings(config, secrets)?;
         if let Some(address) = config.public.listen {
@@ -76,7 +76,7 @@ impl TemporaryCluster {
     }
 
     /// Returns the gRPC endpoint of each node.
-    pub(crate) async fn endpoints(&self) -> Vec<String> {
+    pub async fn endpoints(&self) -> Vec<String> {
         match self {
             Self::InProcess(node) => vec![format!("http://{}", node.grpc())],
             Self::Processes(cluster) => cluster.lock().await.endpoints(),
@@ -85,7 +85,7 @@ impl TemporaryCluster {
 
     /// Returns the first node's Unix socket, through which API keys are created. Takes the directory with which the
     /// cluster was started.
-    pub(crate) async fn socket(&self, directory: &Path) -> String {
+    pub async fn socket(&self, directory: &Path) -> String {
         match self {
             Self::InProcess(_) => format!("unix:{}", directory.join(Self::IN_PROCESS_DIR).join(SOCKET_FILE).display()),
             Self::Processes(cluster) => cluster.lock().await.node(1).socket(),
@@ -93,7 +93,7 @@ impl TemporaryCluster {
     }
 
     /// Returns the client configuration, with an admin key if the cluster is secured.
-    pub(crate) async fn client_config(&self) -> ClientConfig {
+    pub async fn client_config(&self) -> ClientConfig {
         let open = ClientConfig::to(self.endpoints().await);
         let Self::Processes(cluster) = self else { return open };
         let cluster = cluster.lock().await;
@@ -105,7 +105,7 @@ impl TemporaryCluster {
     }
 
     /// Returns each node's address for health checks and metrics.
-    pub(crate) async fn http(&self) -> Vec<SocketAddr> {
+    pub async fn http(&self) -> Vec<SocketAddr> {
         match self {
             Self::InProcess(node) => vec![node.http()],
             Self::Processes(cluster) => {
@@ -115,13 +115,13 @@ impl TemporaryCluster {
     }
 
     /// Returns the ids of the running child processes.
-    pub(crate) async fn process_ids(&self) -> Vec<u32> {
+    pub async fn process_ids(&self) -> Vec<u32> {
         let Self::Processes(cluster) = self else { return Vec::new() };
         cluster.lock().await.nodes_mut().iter_mut().filter_map(baton_local_cluster::LocalNode::process_id).collect()
     }
 
     /// Kills the node that leads the most shards, as a crash would, and starts it again. Returns which it was.
-    pub(crate) async fn kill_leader(&self, client: &Client) -> anyhow::Result<usize> {
+    pub async fn kill_leader(&self, client: &Client) -> anyhow::Result<usize> {
         let Self::Processes(cluster) = self else { bail!("cannot kill a node that runs in this process") };
         let view =
             client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await);
@@ -139,7 +139,7 @@ impl TemporaryCluster {
     }
 
     /// Stops every node.
-    pub(crate) async fn stop(self) -> anyhow::Result<()> {
+    pub async fn stop(self) -> anyhow::Result<()> {
         match self {
             Self::InProcess(node) => node.stop().await,
             Self::Processes(cluster) => cluster.into_inner().stop().await?,
@@ -163,9 +163,10 @@ fn settings(config: &Config, secrets: &[(&[&str], &str)]) -> anyhow::Result<Tabl
         let kept = select(cluster, &shared);
         settings.insert("cluster".to_owned(), Value::Table(kept));
     }
-    let of_sources = config.sources.secrets();
-    let of_sources = of_sources.iter().map(|(path, secret)| ([&["sources"], &path[..]].concat(), secret.expose()));
-    for (path, secret) in secrets.iter().map(|(path, secret)| (path.to_vec(), *secret)).chain(of_sources) {
+    let source_secrets = config.sources.secrets();
+    let source_secrets =
+        source_secrets.iter().map(|(path, secret)| ([&["sources"], &path[..]].concat(), secret.expose()));
+    for (path, secret) in secrets.iter().map(|(path, secret)| (path.to_vec(), *secret)).chain(source_secrets) {
         let Some((key, tables)) = path.split_last() else { continue };
         let table = tables.iter().try_fold(&mut settings, |table, name| table.get_mut(*name)?.as_table_mut());
         let table = table.with_context(|| format!("{} is not a configuration key", path.join(".")))?;
@@ -180,7 +181,7 @@ fn select(table: &Table, names: &[&str]) -> Table {
 }
 
 /// Creates a directory that is deleted when it is dropped.
-pub(crate) fn temporary_directory(name: &str) -> Result<tempfile::TempDir, CliError> {
+pub fn temporary_directory(name: &str) -> Result<tempfile::TempDir, CliError> {
     let directory = tempfile::Builder::new().prefix(&format!("baton-{name}-")).tempdir();
     directory.map_err(|error| CliError::file(&std::env::temp_dir(), &error))
 }

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use baton_config::listen_address;
 
-use super::stream::CUSTOMERS_MAX;
-use crate::nodes::NODES_MAX;
+use crate::stream::CUSTOMERS_MAX;
+use baton_temporary_cluster::NODES_MAX;
 
 /// A kind of load.
 #[derive(Debug, Clone, clap::Subcommand)]
-pub(crate) enum BenchWorkload {
+pub enum BenchWorkload {
     /// Measure event throughput at saturation, then latency at half that rate
     Ingest(IngestLoad),
     /// Measure events of customers who have a history and are not in memory
@@ -29,7 +29,7 @@ pub(crate) enum BenchWorkload {
 
 impl BenchWorkload {
     /// Returns the options that select the cluster under test.
-    pub(super) fn target(&self) -> &BenchTarget {
+    pub(crate) fn target(&self) -> &BenchTarget {
         match self {
             Self::Ingest(load) => &load.target,
             Self::Aged(load) => &load.target,
@@ -41,7 +41,7 @@ impl BenchWorkload {
 
 /// The cluster to benchmark, and where to write the chart.
 #[derive(Debug, Clone, clap::Args)]
-pub(crate) struct BenchTarget {
+pub struct BenchTarget {
     /// Number of nodes in a temporary cluster, which is used even if `--endpoint` is set
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=NODES_MAX as u64))]
     pub nodes: Option<u64>,
@@ -74,7 +74,7 @@ fn parse_output_path(file: &str) -> Result<PathBuf, String> {
 
 /// How events are sent.
 #[derive(Debug, Clone, Copy, clap::Args)]
-pub(crate) struct CallArgs {
+pub struct CallArgs {
     /// Number of events per call
     #[arg(long, value_name = "COUNT", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub batch: u32,
@@ -94,14 +94,14 @@ const CALLS_MAX: u32 = 256;
 
 impl CallArgs {
     /// Calls in flight at once at saturation.
-    pub(super) fn at_once(self) -> u32 {
+    pub(crate) fn at_once(self) -> u32 {
         self.at_once.unwrap_or((EVENTS_IN_FLIGHT / self.batch).clamp(1, CALLS_MAX))
     }
 }
 
 /// `baton bench ingest`
 #[derive(Debug, Clone, clap::Args)]
-pub(crate) struct IngestLoad {
+pub struct IngestLoad {
     #[command(flatten)]
     pub target: BenchTarget,
     #[command(flatten)]
@@ -122,7 +122,7 @@ pub(crate) struct IngestLoad {
 
 /// `baton bench aged`
 #[derive(Debug, Clone, clap::Args)]
-pub(crate) struct AgedLoad {
+pub struct AgedLoad {
     #[command(flatten)]
     pub target: BenchTarget,
     #[command(flatten)]
@@ -137,7 +137,7 @@ pub(crate) struct AgedLoad {
 
 /// `baton bench timers` and `baton bench recovery`
 #[derive(Debug, Clone, clap::Args)]
-pub(crate) struct TimerLoad {
+pub struct TimerLoad {
     #[command(flatten)]
     pub target: BenchTarget,
     #[command(flatten)]
@@ -157,7 +157,7 @@ pub(crate) struct TimerLoad {
 
 /// `baton bench soak`
 #[derive(Debug, Clone, clap::Args)]
-pub(crate) struct SoakLoad {
+pub struct SoakLoad {
     #[command(flatten)]
     pub target: BenchTarget,
     #[command(flatten)]
