@@ -28,7 +28,7 @@ use jiff::Timestamp;
 use super::cluster::{VERSION, read_all, write};
 use super::key::{self, RowKind};
 use super::layout::{MalformedDataError, decode_row, encode_row, layout_enum, layout_struct};
-use super::{ReadRowError, history, identity, render_inputs};
+use super::{ReadRowError, history, identity, identity_of, render_inputs};
 
 /// Marks the key of a [`CrossCustomerTask::Forget`].
 const FORGET_TAG: u8 = 4;
@@ -54,8 +54,8 @@ pub enum MergeCall {
     Forget {
         /// The record of the primary's erasure.
         tombstone: Arc<Tombstone>,
-        /// If set, the expected primary. An id that was merged into any other customer is not erased.
-        unless_not_of: Option<CustomerId>,
+        /// If set, an id that was merged into any other customer is not erased.
+        expected_primary: Option<CustomerId>,
     },
     /// Reads the opt-outs of an id, which need not exist.
     OptOuts,
@@ -87,7 +87,7 @@ pub struct MergeCursor {
 
 layout_struct!(CrossCustomerRequest { customer, other, task });
 layout_enum!(CrossCustomerTask { 1 => Merge(claim), 2 => Resume(claim), 3 => Seal(claim), 4 => Forget { tombstone, is_open } });
-layout_enum!(MergeCall { 1 => Seal { into, claim, from }, 2 => Confirm, 3 => Forget { tombstone, unless_not_of }, 4 => OptOuts, 5 => Repair(step) });
+layout_enum!(MergeCall { 1 => Seal { into, claim, from }, 2 => Confirm, 3 => Forget { tombstone, expected_primary }, 4 => OptOuts, 5 => Repair(step) });
 layout_enum!(MergeReply { 1 => Done, 2 => Refused(reason), 3 => Piece(piece, next), 4 => OptOuts(kept) });
 layout_struct!(MergeCursor { before, send });
 
@@ -184,8 +184,8 @@ where
             }
         }
         CrossCustomerTask::Forget { tombstone, is_open } => {
-            let unless_not_of = is_open.then(|| customer.clone());
-            return call(MergeCall::Forget { tombstone: Arc::clone(tombstone), unless_not_of }).await.map(drop);
+            let expected_primary = is_open.then(|| customer.clone());
+            return call(MergeCall::Forget { tombstone: Arc::clone(tombstone), expected_primary }).await.map(drop);
         }
         CrossCustomerTask::Seal(_) => return Err(QueryError::internal("a shard seals its own customers").into()),
     };
@@ -209,6 +209,24 @@ where
             return call(MergeCall::Confirm).await.map(drop);
         }
     }
+}
+
+/// Returns whether a [`MergeCall::Forget`] erases an id that is merged into `primary`, if any. An id that another
+/// customer than the `expected` one has absorbed belongs to a different person.
+pub fn should_forget(primary: Option<&CustomerId>, expected: Option<&CustomerId>) -> bool {
+    primary.zip(expected).is_none_or(|(primary, expected)| primary == expected)
+}
+
+/// Reads the next piece of a customer who is sealed for `primary`. Returns `None` if they are not, because they have
+/// been erased since.
+pub fn read_sealed_piece(
+    records: &dyn Records,
+    secondary: &CustomerId,
+    primary: &CustomerId,
+    from: Option<MergeCursor>,
+) -> Result<Option<MergeReply>, ReadRowError> {
+    let seal = identity_of(records, secondary)?.seal.filter(|seal| seal.into == *primary);
+    seal.map(|seal| read_piece(records, secondary, seal.state.unwrap_or_default(), from)).transpose()
 }
 
 /// Reads the next piece of `secondary`, starting at `from`. The last piece carries `state`.

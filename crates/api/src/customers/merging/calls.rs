@@ -14,7 +14,7 @@ use baton_rpc::method;
 use baton_rpc::request::{invalid_field, parse_customer_id};
 use baton_rpc::status::RpcError;
 use baton_storage::records::merges::{self, MergeCall, MergeCursor, MergeReply};
-use baton_storage::records::{identity_of, load_customer_lazily, merged_into};
+use baton_storage::records::{load_customer_lazily, merged_into};
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_worker::customers::no_customer;
@@ -47,9 +47,9 @@ impl CustomerService {
                 self.customers.execute(id, CustomerCommand::Merge(Box::new(MergeStep::Confirm))).await?;
                 MergeReply::Done
             }
-            MergeCall::Forget { tombstone, unless_not_of } => {
+            MergeCall::Forget { tombstone, expected_primary } => {
                 let primary = self.primary_of(&id).await?;
-                if unless_not_of.is_none() || primary.is_none() || primary == unless_not_of {
+                if merges::should_forget(primary.as_ref(), expected_primary.as_ref()) {
                     self.erase_alias(id, primary, &tombstone).await?;
                 }
                 MergeReply::Done
@@ -84,15 +84,11 @@ impl CustomerService {
                     let reason = "the other customer has a message in flight or events waiting, or is parked";
                     return Err(QueryError::FailedPrecondition { reason: reason.to_owned() });
                 }
-                answer => drop(answer?),
+                response => drop(response?),
             }
         }
         let served = self.customers.served_for(&id)?;
-        let read = move |records: &dyn Records| {
-            // It may have been erased since.
-            let seal = identity_of(records, &id)?.seal.filter(|seal| seal.into == into);
-            seal.map(|seal| merges::read_piece(records, &id, seal.state.unwrap_or_default(), from)).transpose()
-        };
+        let read = move |records: &dyn Records| merges::read_sealed_piece(records, &id, &into, from);
         served.read(read).await?.ok_or(QueryError::Unknown)
     }
 

@@ -12,7 +12,7 @@ use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::errors::QueryError;
 use baton_storage::records::merges::{self, MergeCall, MergeCursor, MergeReply};
-use baton_storage::records::{erasures, identity_of, load_customer_lazily, merged_into};
+use baton_storage::records::{erasures, load_customer_lazily, merged_into};
 
 use super::fault::MergeBug;
 use super::jobs::RETRY_WAIT_MS;
@@ -81,9 +81,9 @@ impl MergeNode {
             MergeCall::Seal { into, claim, from } => self.seal(&id, into, claim.unwrap(), from).await,
             MergeCall::OptOuts => unreachable!("merging has always been on here"),
             MergeCall::Confirm => self.decide(&id, MergeStep::Confirm).await.map(|_| MergeReply::Done),
-            MergeCall::Forget { tombstone, unless_not_of } => {
+            MergeCall::Forget { tombstone, expected_primary } => {
                 let primary = self.primary_of(&id).await;
-                let is_theirs = unless_not_of.is_none() || primary.is_none() || primary == unless_not_of;
+                let is_theirs = merges::should_forget(primary.as_ref(), expected_primary.as_ref());
                 if is_theirs || self.has_bug(MergeBug::ErasesOthersAliases) {
                     self.erase_id(&id, primary.as_ref(), &tombstone.kept).await?;
                 } else {
@@ -107,11 +107,7 @@ impl MergeNode {
                 return Ok(MergeReply::Refused(reason));
             }
         }
-        let piece = self.read(id, |rows| {
-            let seal = identity_of(rows, id)?.seal.filter(|seal| seal.into == into);
-            seal.map(|seal| merges::read_piece(rows, id, seal.state.unwrap_or_default(), from)).transpose()
-        });
-        piece.await.ok_or(SimCallError)
+        self.read(id, |rows| merges::read_sealed_piece(rows, id, &into, from)).await.ok_or(SimCallError)
     }
 
     async fn read_unsealed(&self, id: &CustomerId, from: Option<MergeCursor>) -> MergeReply {
