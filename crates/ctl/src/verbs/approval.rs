@@ -69,13 +69,13 @@ impl ListApprovalsArgs {
     async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { assignee: who, journey, limit } = self;
         let request = pb::ListApprovalsRequest { who, journey, page_size: PAGE_SIZE, ..Default::default() };
-        let (approvals, is_cut) =
+        let (approvals, is_truncated) =
             Pages::new(connection, request.clone()).collect(&limit, |page| page.approvals).await?;
         let heading = ["ID", "CUSTOMER", "JOURNEY", "STEP", "ASSIGNEE", "REQUESTED", "EXPIRES", "DETAILS"];
         let unknown = if approvals.is_empty() { unknown_journey(connection, &request.journey).await } else { None };
-        let text =
-            unknown.unwrap_or_else(|| table(heading, approvals.iter().map(row)) + &limit.note(is_cut, "requests"));
-        Ok(CommandOutput::new(list("approvals", approvals.iter().map(json::from_pb), is_cut), text))
+        let text = unknown
+            .unwrap_or_else(|| table(heading, approvals.iter().map(row)) + &limit.note(is_truncated, "requests"));
+        Ok(CommandOutput::new(list("approvals", approvals.iter().map(json::from_pb), is_truncated), text))
     }
 }
 

@@ -58,12 +58,12 @@ impl ListItemsArgs {
             page.items
         });
         let (items, _) = listed.await?;
-        let is_cut = usize::try_from(count).is_ok_and(|count| count > items.len());
+        let is_truncated = usize::try_from(count).is_ok_and(|count| count > items.len());
         let values: Vec<_> = items.iter().map(json::from_pb).collect();
         let rows = items.iter().zip(&values).map(|(item, value)| [item.id.clone(), value["fields"].to_string()]);
         let text = if items.is_empty() { "no uploaded items".to_owned() } else { table(["ID", "FIELDS"], rows) };
-        let text = text + &self.limit.note(is_cut, "items");
-        Ok(CommandOutput::new(list("items", values, is_cut), text))
+        let text = text + &self.limit.note(is_truncated, "items");
+        Ok(CommandOutput::new(list("items", values, is_truncated), text))
     }
 }
 

@@ -50,10 +50,10 @@ impl ErasureVerb {
                     fetch_all(connection, pb::ListErasuresRequest { in_progress, ..Default::default() }).await?;
                 erasures.sort_by_key(|erasure| std::cmp::Reverse(erasure.erase_time.map(|at| (at.seconds, at.nanos))));
                 let count = erasures.len();
-                let is_cut = limit.truncate_if_reached(&mut erasures) && erasures.len() < count;
+                let is_truncated = limit.truncate_if_reached(&mut erasures) && erasures.len() < count;
                 let text = if erasures.is_empty() { "no erasures".to_owned() } else { format_list(&erasures) };
-                let value = paging::list("erasures", erasures.iter().map(json::from_pb), is_cut);
-                Ok(CommandOutput::new(value, text + &limit.note(is_cut, "erasures")))
+                let value = paging::list("erasures", erasures.iter().map(json::from_pb), is_truncated);
+                Ok(CommandOutput::new(value, text + &limit.note(is_truncated, "erasures")))
             }
             Self::Show { customer_id } => {
                 let missing = CliError::new(

@@ -23,7 +23,7 @@ impl ListArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = pb::ListDefinitionsRequest { kind: self.kind, page_size: PAGE_SIZE, ..Default::default() };
         let listed = Pages::new(connection, request.clone()).collect(&self.limit, |page| page.definitions).await;
-        let (definitions, is_cut) = listed.map_err(|error| advise(&request.kind, error))?;
+        let (definitions, is_truncated) = listed.map_err(|error| advise(&request.kind, error))?;
         let states = if request.kind == "Journey" { states(connection).await } else { BTreeMap::new() };
         let row = |document: &pb::Definition| {
             let published = display::format_time(document.publish_time);
@@ -38,8 +38,8 @@ impl ListArgs {
             };
             table(["KIND", "ID", "VERSION", "PUBLISHED", "STATE"], definitions.iter().map(row).map(with_state))
         };
-        let text = text + &self.limit.note(is_cut, "documents");
-        Ok(CommandOutput::new(list("definitions", definitions.iter().map(json::from_pb), is_cut), text))
+        let text = text + &self.limit.note(is_truncated, "documents");
+        Ok(CommandOutput::new(list("definitions", definitions.iter().map(json::from_pb), is_truncated), text))
     }
 }
 

@@ -48,18 +48,20 @@ paged_calls! {
     customers.list_members(pb::ListMembersRequest) -> pb::ListMembersResponse;
     customers.timeline(pb::TimelineRequest) -> pb::TimelineResponse;
     definitions.list(pb::ListDefinitionsRequest) -> pb::ListDefinitionsResponse;
+    journeys.get_audience(pb::GetAudienceRequest) -> pb::Audience;
     journeys.simulate(pb::SimulateRequest) -> pb::SimulateResponse;
     messages.list(pb::ListMessagesRequest) -> pb::ListMessagesResponse;
     suppressions.export(pb::ExportSuppressionsRequest) -> pb::ListSuppressionsResponse, token in filter;
     suppressions.list(pb::ListSuppressionsRequest) -> pb::ListSuppressionsResponse;
     suppressions.undo_import(pb::UndoSuppressionImportRequest) -> pb::UndoSuppressionImportResponse;
+    syncs.list_refused(pb::ListRefusedRequest) -> pb::ListRefusedResponse;
 }
 
 /// The pages of one call, fetched on demand from the first page on.
 pub(super) struct Pages<'a, Q> {
     connection: &'a ClusterConnection,
     customer: Option<&'a str>,
-    /// The request of the latest page.
+    /// The request of the latest page. Changes to it apply from the next page on.
     pub(super) request: Q,
     /// `None` after the last page.
     next_token: Option<String>,

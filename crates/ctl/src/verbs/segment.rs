@@ -75,10 +75,10 @@ impl SegmentMembersArgs {
     async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { segment, limit } = self;
         let request = pb::ListMembersRequest { segment, page_size: PAGE_SIZE, ..pb::ListMembersRequest::default() };
-        let (members, is_cut) = Pages::new(connection, request).collect(&limit, |page| page.members).await?;
+        let (members, is_truncated) = Pages::new(connection, request).collect(&limit, |page| page.members).await?;
         let text = table(["CUSTOMER"], members.iter().map(|member| [member.customer_id.clone()]));
-        let text = text + &limit.note(is_cut, "members");
-        Ok(CommandOutput::new(list("members", members.iter().map(json::from_pb), is_cut), text))
+        let text = text + &limit.note(is_truncated, "members");
+        Ok(CommandOutput::new(list("members", members.iter().map(json::from_pb), is_truncated), text))
     }
 }
 

@@ -146,7 +146,7 @@ impl SuppressionListArgs {
             page.suppressions
         });
         let (entries, has_more_pages) = listed.await?;
-        let is_cut = has_more_pages || found > entries.len();
+        let is_truncated = has_more_pages || found > entries.len();
         let row = |entry: &pb::Suppression| {
             let pb::Suppression { address, channel_type, cause, scope, time, by, detail, lifted, .. } = entry.clone();
             [
@@ -161,8 +161,8 @@ impl SuppressionListArgs {
         };
         let heading = ["ADDRESS", "TYPE", "CAUSE", "SCOPE", "SINCE", "BY", "DETAIL"];
         let text = if entries.is_empty() { "no entries".to_owned() } else { table(heading, entries.iter().map(row)) };
-        let value = paging::list("suppressions", entries.iter().map(json::from_pb), is_cut);
-        Ok(CommandOutput::new(value, text + &self.limit.note(is_cut, "entries")))
+        let value = paging::list("suppressions", entries.iter().map(json::from_pb), is_truncated);
+        Ok(CommandOutput::new(value, text + &self.limit.note(is_truncated, "entries")))
     }
 }
 

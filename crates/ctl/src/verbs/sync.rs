@@ -3,10 +3,12 @@
 use std::num::NonZeroUsize;
 
 use baton_wire::json;
+use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 use jiff::SignedDuration;
 
 use super::by::by;
+use super::paging::Pages;
 use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Inspect and repair the syncs that keep external lists equal to segments.
@@ -129,18 +131,13 @@ async fn preview(connection: &ClusterConnection, sync: String) -> Result<Command
 
 async fn refused(connection: &ClusterConnection, sync: String, limit: usize) -> Result<CommandOutput, CliError> {
     let mut all = pb::ListRefusedResponse::default();
-    loop {
-        let page_size =
-            (limit - all.members.len()).min(baton_wire::limits::PAGE_SIZE_MAX).try_into().unwrap_or_default();
-        let request =
-            pb::ListRefusedRequest { workspace: 0, sync: sync.clone(), page_size, page_token: all.next_page_token };
-        let page =
-            connection.client().ask(request, async |node, request| node.syncs().list_refused(request).await).await?;
+    let mut pages = Pages::new(connection, pb::ListRefusedRequest { sync, ..Default::default() });
+    while all.members.len() < limit {
+        // Ask for no more than is missing, so that the printed token continues after the last printed member.
+        pages.request.page_size = (limit - all.members.len()).min(PAGE_SIZE_MAX).try_into().unwrap_or_default();
+        let Some(page) = pages.try_next().await? else { break };
         all.members.extend(page.members);
         all.next_page_token = page.next_page_token;
-        if all.next_page_token.is_empty() || all.members.len() >= limit {
-            break;
-        }
     }
     let rows = all
         .members

@@ -17,9 +17,9 @@ pub struct ClusterAuditArgs {
 impl ClusterAuditArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = admin::GetAuditLogRequest { page_size: PAGE_SIZE, page_token: String::new() };
-        let (entries, is_cut) = Pages::new(connection, request).collect(&self.limit, |page| page.entries).await?;
-        let text = text(&entries) + &self.limit.note(is_cut, "entries");
-        Ok(CommandOutput::new(list("entries", entries.iter().map(json::from_pb), is_cut), text))
+        let (entries, is_truncated) = Pages::new(connection, request).collect(&self.limit, |page| page.entries).await?;
+        let text = text(&entries) + &self.limit.note(is_truncated, "entries");
+        Ok(CommandOutput::new(list("entries", entries.iter().map(json::from_pb), is_truncated), text))
     }
 }
 

@@ -35,9 +35,9 @@ impl CustomerTimelineArgs {
             age = staleness::older(age.take(), page.staleness);
             page.entries
         });
-        let (entries, is_cut) = listed.await?;
-        let text = display::timeline(&entries) + &self.limit.note(is_cut, "entries (newest first)");
-        let mut value = list("entries", entries.iter().map(json::from_pb), is_cut);
+        let (entries, is_truncated) = listed.await?;
+        let text = display::timeline(&entries) + &self.limit.note(is_truncated, "entries (newest first)");
+        let mut value = list("entries", entries.iter().map(json::from_pb), is_truncated);
         if let Some(age) = &age {
             value["staleness"] = json::from_pb(age);
         }

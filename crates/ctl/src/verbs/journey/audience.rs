@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
-use tonic::Status;
 
 use crate::verbs::documents::DocumentSources;
+use crate::verbs::paging::Pages;
 use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Enough to find a value that one in a few hundred customers lacks.
@@ -47,21 +47,22 @@ impl JourneyAudienceArgs {
 /// Counts an audience page by page, to the end or until the sample is large enough.
 pub(in crate::verbs) async fn count(
     connection: &ClusterConnection,
-    mut request: pb::GetAudienceRequest,
+    request: pb::GetAudienceRequest,
     is_sample: bool,
-) -> Result<pb::Audience, Status> {
+) -> Result<pb::Audience, CliError> {
+    let mut pages = Pages::new(connection, request);
+    let mut audience = pb::Audience::default();
     let mut warnings = Vec::new();
-    loop {
-        let call = async |node: baton_client::Node, request| node.journeys().get_audience(request).await;
-        let mut audience = connection.client().ask(request.clone(), call).await?;
+    while let Some(page) = pages.try_next().await? {
+        // Each page includes the counts of the earlier ones.
+        audience = page;
         warnings.append(&mut audience.warnings);
-        let has_enough = is_sample && audience.sample.is_some_and(|sample| sample.customers >= SAMPLE_SIZE);
-        if has_enough || audience.next_page_token.is_empty() {
-            return Ok(pb::Audience { warnings, ..audience });
+        pages.request.include_warnings = false;
+        if is_sample && audience.sample.is_some_and(|sample| sample.customers >= SAMPLE_SIZE) {
+            break;
         }
-        request.page_token = audience.next_page_token;
-        request.include_warnings = false;
     }
+    Ok(pb::Audience { warnings, ..audience })
 }
 
 pub(in crate::verbs) fn text(audience: &pb::Audience) -> String {

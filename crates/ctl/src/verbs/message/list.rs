@@ -117,12 +117,13 @@ impl ListMessagesArgs {
         let found = messages.len();
         self.limit.truncate_if_reached(&mut messages);
         newest_first(&mut messages);
-        let is_cut = !is_complete || messages.len() < found;
+        let is_truncated = !is_complete || messages.len() < found;
         let heading =
             ["ID", "CUSTOMER", "JOURNEY", "STEP", "CHANNEL", "STATE", "SINCE", "DECIDED", "REPORTED", "REASON"];
         let what = if is_of_all && !is_complete { "messages (by shard and customer)" } else { "messages" };
-        let text = unknown.unwrap_or_else(|| table(heading, messages.iter().map(row)) + &self.limit.note(is_cut, what));
-        Ok(CommandOutput::new(list("messages", messages.iter().map(json::from_pb), is_cut), text))
+        let text =
+            unknown.unwrap_or_else(|| table(heading, messages.iter().map(row)) + &self.limit.note(is_truncated, what));
+        Ok(CommandOutput::new(list("messages", messages.iter().map(json::from_pb), is_truncated), text))
     }
 }
 
