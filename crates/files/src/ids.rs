@@ -1,13 +1,11 @@
 //! Ids that were damaged on their way into a file. pandas stores a column of integers as floats once a cell is empty,
 //! and writes `7001.0`.
 
+use baton_model::number::fits_double;
 use serde_json::Value;
 
 use super::cell::trimmed;
 use super::{ColumnMapping, RowData};
-
-/// Above this value, a float cannot represent every integer.
-const EXACT_END: u64 = 1 << 53;
 
 /// Whether a field of that name holds ids or phone numbers: `id`, `order_id`, `userId`, `phone`.
 pub(super) fn is_id_field(name: &str) -> bool {
@@ -21,7 +19,7 @@ pub(super) fn is_id_field(name: &str) -> bool {
 pub(super) fn integer(cell: &Value) -> Option<Value> {
     let number = cell.is_f64().then(|| cell.to_string());
     let (whole, fraction) = trimmed(number.as_deref().or(cell.as_str())?).split_once(['.', ','])?;
-    let value = whole.parse::<i64>().ok().filter(|value| value.unsigned_abs() < EXACT_END)?;
+    let value = whole.parse::<i64>().ok().filter(|value| fits_double(*value))?;
     // `7.000` may be seven thousand.
     let is_grouped = fraction.len() == 3 && value.unsigned_abs() < 1_000;
     let is_zero = !fraction.is_empty() && fraction.bytes().all(|digit| digit == b'0');

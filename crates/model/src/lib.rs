@@ -39,6 +39,7 @@ pub mod inbox;
 pub mod kill_switch;
 pub mod language;
 pub mod money;
+pub mod number;
 pub mod opt_out;
 pub mod permission;
 pub mod plural;

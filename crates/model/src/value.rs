@@ -24,7 +24,7 @@ pub type Fields = SmallMap<String, Value>;
 #[derive(Clone, PartialEq, Default, schemars::JsonSchema)]
 #[schemars(inline, with = "serde_json::Value", description = "")]
 pub enum Value {
-    /// Nothing was said.
+    /// JSON's `null`.
     #[default]
     Null,
     /// True or false.

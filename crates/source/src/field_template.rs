@@ -3,13 +3,11 @@
 use std::borrow::Cow;
 
 use baton_model::event::Event;
+use baton_model::number::is_in_exact_range;
 use baton_model::value::{Fields, Value};
 use baton_rules::{Formula, FormulaError};
 
 use crate::event_mapping::{DraftEvaluator, InvalidField, OmittedField};
-
-/// 2⁵³, from which a double no longer represents every integer.
-const EXACT_END: f64 = 9_007_199_254_740_992.0;
 
 /// Describes how a field's value is computed.
 #[derive(Debug, Clone)]
@@ -91,7 +89,7 @@ fn normalise(value: &mut Value, depth_left: usize) -> Result<(), String> {
     let too_deep = || format!("the value is nested more than {} levels deep", Event::NESTING_MAX);
     let deeper = || depth_left.checked_sub(1).ok_or_else(too_deep);
     match value {
-        Value::Double(number) if number.is_nan() || number.abs() >= EXACT_END => {
+        Value::Double(number) if !is_in_exact_range(*number) => {
             return Err("the value contains a number that cannot be represented exactly: omit this field".to_owned());
         }
         #[expect(clippy::cast_possible_truncation, reason = "it is whole and below 2^53")]

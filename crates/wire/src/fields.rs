@@ -4,13 +4,11 @@
 //! All numbers in a `Struct` are doubles. A whole number below 2⁵³ is exact and becomes [`Value::Int`]. A larger one is
 //! ambiguous, so it is rejected on input and written as a string on output. JSON text keeps 64-bit integers exact.
 
+use baton_model::number::{fits_double, is_in_exact_range};
 use baton_model::value::{EncodedFields, Fields, FieldsEncoder, Value};
 use prost_types::value::Kind;
 
 use crate::limits::{FIELDS_DEPTH_MAX, has_too_many_values, too_many_values};
-
-/// 2⁵³, below which a double represents every integer exactly.
-const EXACT_END: i64 = 1 << 53;
 
 /// An object contains an invalid value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -78,7 +76,7 @@ pub fn exact_text(fields: &Fields) -> String {
 /// Whether the value contains a number that would be ambiguous as a double.
 fn has_inexact_number(value: &Value) -> bool {
     match value {
-        Value::Int(number) => number.unsigned_abs() >= EXACT_END.unsigned_abs(),
+        Value::Int(number) => !fits_double(*number),
         Value::List(items) => items.iter().any(has_inexact_number),
         Value::Map(fields) => fields.values().any(has_inexact_number),
         _ => false,
@@ -184,8 +182,7 @@ fn number_from_pb(number: f64) -> Result<Value, NestedFault> {
     if !number.is_finite() {
         return Err(NestedFault::new(FieldsFault::NotFinite));
     }
-    #[expect(clippy::cast_precision_loss, reason = "a power of two is a double")]
-    if number.abs() >= EXACT_END as f64 {
+    if !is_in_exact_range(number) {
         return Err(NestedFault::new(FieldsFault::NotExact));
     }
     if number.fract() != 0.0 {

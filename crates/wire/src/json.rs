@@ -11,6 +11,7 @@ mod request;
 
 use std::sync::LazyLock;
 
+use baton_model::number::is_in_exact_range;
 use prost::{Message, Name};
 use prost_reflect::{
     DescriptorPool, DynamicMessage, FieldDescriptor, Kind as FieldKind, MessageDescriptor, ReflectMessage,
@@ -141,7 +142,7 @@ const JSON_TEXT_FIELDS: [(&str, &str); 5] = [
 fn integer_if_whole(number: Number) -> Value {
     match number.as_f64() {
         #[expect(clippy::cast_possible_truncation, reason = "it is whole and below 2^53")]
-        Some(double) if number.is_f64() && double.fract() == 0.0 && double.abs() < EXACT_END => (double as i64).into(),
+        Some(double) if number.is_f64() && double.fract() == 0.0 && is_in_exact_range(double) => (double as i64).into(),
         _ => number.into(),
     }
 }
@@ -182,11 +183,8 @@ fn into_value(value: Value) -> prost_types::Value {
 
 /// Whether the number is unambiguous as a double.
 fn is_exact(number: &Number) -> bool {
-    number.as_f64().is_some_and(|double| double.abs() < EXACT_END)
+    number.as_f64().is_some_and(is_in_exact_range)
 }
-
-/// 2⁵³, below which a double represents every integer exactly.
-const EXACT_END: f64 = 9_007_199_254_740_992.0;
 
 /// Converts a JSON object to a `Struct` and the text for its `*_json` field. The text is empty unless a number needs it
 /// to stay exact, or to be rejected.

@@ -69,7 +69,8 @@ impl UnaryHandler {
 /// Serves one unary call as a generated server would, with a handler that decodes the request itself.
 pub async fn serve_encoded<A: Message + Name + 'static>(
     request: tonic::codegen::http::Request<Body>,
-    (request_max, response_max): (usize, usize),
+    request_max: usize,
+    response_max: usize,
     handle: impl Fn(Request<Bytes>) -> BoxFuture<Response<A>, Status> + Send + 'static,
 ) -> tonic::codegen::http::Response<Body> {
     let handler = move |request| -> Result<ResponseFuture, Status> {

@@ -1,6 +1,7 @@
 //! Formats strings and values. User-supplied text is isolated, so that a right-to-left name does not reorder the line
 //! around it.
 
+use baton_model::number::group_thousands;
 use baton_wire::json::from_value;
 use baton_wire::pb::google;
 use maud::{Markup, html};
@@ -11,7 +12,7 @@ pub(crate) fn prose(text: &str) -> Markup {
     if text.matches('`').count() % 2 == 1 {
         return html! { bdi { (text) } };
     }
-    html! { @for (place, piece) in text.split('`').enumerate() { @if place % 2 == 1 { code { bdi { (piece) } } } @else { (piece) } } }
+    html! { @for (index, piece) in text.split('`').enumerate() { @if index % 2 == 1 { code { bdi { (piece) } } } @else { (piece) } } }
 }
 
 /// Removes bidirectional control characters from the text of a page. `<bdi>` is not enough, because a name can end its
@@ -38,12 +39,8 @@ pub(crate) fn spaced(word: &str) -> String {
 }
 
 /// `12,345`
-pub(crate) fn number(number: u64) -> String {
-    let digits = number.to_string();
-    let with_comma = |(place, digit): (usize, char)| {
-        (place > 0 && (digits.len() - place).is_multiple_of(3)).then_some(',').into_iter().chain([digit])
-    };
-    digits.chars().enumerate().flat_map(with_comma).collect()
+pub(crate) fn number(count: u64) -> String {
+    group_thousands(count)
 }
 
 /// `1 shard`, `12 shards`
@@ -60,7 +57,7 @@ pub(crate) fn percent(part: u64, whole: u64) -> String {
 pub(crate) fn decimal(value: f64, digits: usize) -> String {
     let text = format!("{:.digits$}", value.abs());
     let (whole, fraction) = text.split_at(text.find('.').unwrap_or(text.len()));
-    let whole = whole.parse().map_or_else(|_| whole.to_owned(), number);
+    let whole = group_thousands(whole);
     format!("{}{whole}{fraction}", if value < 0.0 { "−" } else { "" })
 }
 
@@ -122,8 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn thousands_are_grouped() {
-        assert_eq!([0, 999, 1_000, 12_345_678].map(number), ["0", "999", "1,000", "12,345,678"]);
+    fn decimals_are_rounded_and_grouped() {
         assert_eq!([decimal(-1_234.5, 2), decimal(999.96, 1), decimal(12.0, 0)], ["−1,234.50", "1,000.0", "12"]);
     }
 }

@@ -41,10 +41,11 @@ impl Service<http::Request<Body>> for EventServer {
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let Self { service, request_bytes_max, response_bytes_max } = self.clone();
         if request.uri().path() == "/baton.v1.EventService/Ingest" {
-            let bytes_max = (request_bytes_max, response_bytes_max);
-            return serve_encoded(request, bytes_max, move |request| ingest(Arc::clone(&service), request).boxed())
-                .map(Ok)
-                .boxed();
+            return serve_encoded(request, request_bytes_max, response_bytes_max, move |request| {
+                ingest(Arc::clone(&service), request).boxed()
+            })
+            .map(Ok)
+            .boxed();
         }
         let generated = EventServiceServer::from_arc(service).max_decoding_message_size(request_bytes_max);
         generated.max_encoding_message_size(response_bytes_max).call(request)

@@ -1,5 +1,7 @@
 //! `| money`, or `| money: "EUR"`: a price as people read it, `€1,234.50`.
 
+use baton_model::number::group_thousands;
+
 use super::{FilterInput, FilterResult};
 use crate::number::LiquidNumber;
 use crate::value::LiquidValue;
@@ -27,17 +29,5 @@ pub(super) fn money(input: &FilterInput<'_>) -> FilterResult {
     };
     let minus = if is_negative { "-" } else { "" };
     let point = if places > 0 { "." } else { "" };
-    Ok(LiquidValue::text(format!("{minus}{sign}{}{point}{fraction}", grouped(&whole))))
-}
-
-/// `1234567` as `1,234,567`.
-fn grouped(digits: &str) -> String {
-    let mut grouped = String::new();
-    for (at, digit) in digits.char_indices() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            grouped.push(',');
-        }
-        grouped.push(digit);
-    }
-    grouped
+    Ok(LiquidValue::text(format!("{minus}{sign}{}{point}{fraction}", group_thousands(whole))))
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use baton_ctl::table;
+use baton_model::number::group_thousands;
 use baton_model::plural::counted;
 
 use super::{DemoReport, ElapsedSeconds, Lateness};
@@ -31,9 +32,9 @@ impl DemoReport {
     fn headline(&self) -> String {
         format!(
             "Baton sent {} in response to {} from {}.",
-            counted(number(self.messages.values().sum::<usize>()), "message"),
-            counted(number(self.results.orders), "order"),
-            counted(number(self.results.customers), "customer"),
+            counted(group_thousands(self.messages.values().sum::<usize>()), "message"),
+            counted(group_thousands(self.results.orders), "order"),
+            counted(group_thousands(self.results.customers), "customer"),
         )
     }
 
@@ -70,8 +71,8 @@ impl DemoReport {
         let mut lines = vec![
             format!(
                 "Visitors  {} signed in, and {} continued under the user id",
-                number(self.visitors_signed_in),
-                counted(number(self.enrolments_continued), "cart enrolment"),
+                group_thousands(self.visitors_signed_in),
+                counted(group_thousands(self.enrolments_continued), "cart enrolment"),
             ),
             format!("Sent      {}", most_frequent(&self.messages)),
             format!("Deferred  {}", most_frequent(&self.held)),
@@ -98,18 +99,18 @@ impl DemoReport {
             [check.to_owned(), result.to_owned()]
         });
         let measurements = [
-            ("events sent", number(self.events_sent)),
-            ("events accepted", number(self.events_accepted)),
-            ("repeated orders recognised as duplicates", number(self.duplicates_refused)),
-            ("messages sent without consent", number(self.messages_without_consent)),
-            ("violations found by the cluster check", number(self.wake_source_violations)),
+            ("events sent", group_thousands(self.events_sent)),
+            ("events accepted", group_thousands(self.events_accepted)),
+            ("repeated orders recognised as duplicates", group_thousands(self.duplicates_refused)),
+            ("messages sent without consent", group_thousands(self.messages_without_consent)),
+            ("violations found by the cluster check", group_thousands(self.wake_source_violations)),
             ("timer lateness (p50, p99, max)", format!("{p50} ms, {p99} ms, {max} ms in customer time")),
-            ("events stored durably per second", number(format!("{:.0}", self.events_per_second))),
+            ("events stored durably per second", group_thousands(format!("{:.0}", self.events_per_second))),
             ("digest of all decisions", self.decisions_digest.clone()),
             ("elapsed time", format!("{replay:.1} s for the replay, {total:.1} s in total")),
         ];
         let outcomes = self.journeys.iter().flat_map(|(journey, outcomes)| {
-            outcomes.iter().map(move |(outcome, count)| [journey.clone(), outcome.clone(), number(count)])
+            outcomes.iter().map(move |(outcome, count)| [journey.clone(), outcome.clone(), group_thousands(count)])
         });
         let mut parts = vec![
             table(["CHECK", "RESULT"], checks),
@@ -129,10 +130,10 @@ fn row(result: &JourneyResult) -> [String; 6] {
     let percent = (result.conversions * 100 + result.enrolments / 2) / result.enrolments.max(1);
     [
         result.journey.clone(),
-        number(result.enrolments),
-        number(result.messages),
-        format!("{} ({percent}%)", number(result.conversions)),
-        format!("${}", number(format!("{:.0}", result.revenue))),
+        group_thousands(result.enrolments),
+        group_thousands(result.messages),
+        format!("{} ({percent}%)", group_thousands(result.conversions)),
+        format!("${}", group_thousands(format!("{:.0}", result.revenue))),
         result.holdout.as_ref().map_or_else(|| "no hold-out".to_owned(), lift),
     ]
 }
@@ -167,7 +168,7 @@ fn most_frequent<Count: Copy + Display + Ord>(counts: &BTreeMap<String, Count>) 
     sorted.sort_by_key(|(_, count)| Reverse(**count));
     let listed = sorted.into_iter().take(LISTED_MAX);
     let mut items: Vec<String> =
-        listed.map(|(name, count)| format!("{} ({})", name.replace('_', " "), number(count))).collect();
+        listed.map(|(name, count)| format!("{} ({})", name.replace('_', " "), group_thousands(count))).collect();
     if counts.len() > LISTED_MAX {
         items.push(format!("and {} more", counts.len() - LISTED_MAX));
     }
@@ -175,16 +176,7 @@ fn most_frequent<Count: Copy + Display + Ord>(counts: &BTreeMap<String, Count>) 
 }
 
 fn counts_table<Count: Display>(heading: [&str; 2], counts: &BTreeMap<String, Count>) -> String {
-    table(heading, counts.iter().map(|(name, count)| [name.clone(), number(count)]))
-}
-
-/// A whole number with thousands separators: `12,345`.
-fn number(value: impl Display) -> String {
-    let mut text = value.to_string();
-    for place in (1..text.len()).rev().skip(2).step_by(3) {
-        text.insert(place, ',');
-    }
-    text
+    table(heading, counts.iter().map(|(name, count)| [name.clone(), group_thousands(count)]))
 }
 
 #[cfg(test)]

@@ -111,9 +111,3 @@ fn the_summary_names_a_failed_check() {
     assert!(failed.contains("FAILED    no message may be sent without consent\n"), "{failed}");
     assert!(!failed.contains("passed"), "{failed}");
 }
-
-#[test]
-fn thousands_are_separated() {
-    let values = [0, 12, 999, 1_000, 123_456, 1_234_567];
-    assert_eq!(values.map(number), ["0", "12", "999", "1,000", "123,456", "1,234,567"]);
-}
