@@ -25,7 +25,7 @@ rule:
     - segment: regulars
     - score: {id: lapsing, at_least: 60}
 ---
-# A win-back that starts when the score says so. That depends on how often the customer used to order.
+# A win-back that the score triggers, so its timing depends on how often the customer used to order.
 kind: Journey
 id: win-back-regulars
 owner: retention-team

@@ -21,7 +21,7 @@ function event(fields: EventFields): Event {
   return fromFields({ ...fields, messageId: fields.messageId ?? randomUUID() });
 }
 
-/** A `Struct` cannot hold `undefined`, so the context gets the treatment of JSON. */
+/** A `Struct` cannot hold `undefined`, so the context is converted to JSON and back. */
 export function fromFields(fields: EventFields): Event {
   const context = fields.context && JSON.parse(wellFormed(JSON.stringify(fields.context)));
   return create(EventSchema, context ? { ...fields, context } : fields);

@@ -1,4 +1,4 @@
-// Chromium, and what all stories about the console do in it.
+// Launches Chromium, and provides the helpers that all browser tests of the console share.
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -60,7 +60,7 @@ export async function find(page, query) {
   await Promise.all([page.waitForEvent("load"), page.keyboard.press("Enter")]);
 }
 
-// The page in light and wide, and in dark on a phone: axe finds nothing serious, and nothing sticks out.
+// Checks for serious axe violations and horizontal overflow, in dark mode on a phone and in light mode on a desktop.
 export async function look(page, picture) {
   await page.waitForLoadState();
   const isAudited = looks % auditEvery === 0;

@@ -1,4 +1,5 @@
-// A shop for work.mjs: a node with a test clock, its customers, and an identity provider. Time stands at Thursday 5 March 2026.
+// The fixture for work.mjs: a node with a test clock, a shop's customers, and an identity provider. The clock is
+// stopped on Thursday 5 March 2026.
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";

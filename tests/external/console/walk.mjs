@@ -1,4 +1,4 @@
-// Uses the console as people do. `STAGE` says where: see console.rs.
+// Walks through the console as a user would. console.rs describes the test setup in `STAGE`.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { Client } from "@modelcontextprotocol/sdk/client/index.js";
@@ -17,7 +17,8 @@ async function logIn(role, path, options) {
   return page;
 }
 
-// A search pauses once it has 50 rows, unless the response that brings them is its last. The page ignores a click while it is searching.
+// A search pauses once it has 50 rows, unless that response was its last. The page ignores clicks while it is
+// searching.
 async function searchToTheEnd(page) {
   const continues = () => {
     const next = document.querySelector("[rel=next]");
@@ -67,7 +68,7 @@ async function aSupportAgentAsksWhy() {
   await sees(page.locator(".lead"), "In the segment");
   await look(page);
 
-  // Reading needs no script, and an address is all that a colleague needs.
+  // A colleague can read the same page from its URL alone, even without JavaScript.
   const plain = await open({ javaScriptEnabled: false });
   await plain.goto(page.url());
   await plain.locator("header p a").click();
@@ -158,7 +159,7 @@ async function twoAuthorsEditOneJourney() {
   await sees(page.locator("ins"), "40d");
   await look(page);
 
-  // As Windows saves: with a byte-order mark, in UTF-16, and with its ends of lines.
+  // Files as Windows saves them: with a byte-order mark, in UTF-16, and with CRLF line endings.
   await follow(page, "Documents");
   const template = (id) => `\ufeffkind: Template\r\nid: ${id}\r\ntext: Grüße\r\n`;
   const files = [["a.yaml", template("a"), "utf8"], ["b.yaml", template("b"), "utf16le"], ["c.yaml", "text: Grüße", "latin1"]];
@@ -212,7 +213,7 @@ async function aRoleSeesEveryPage(role) {
   const message = await page.locator("#life details", { hasText: "email receipt" }).locator("a", { hasText: "Open the message" }).getAttribute("href");
   for (const path of [...PAGES, message.slice("/console/".length)]) {
     assert.equal((await page.goto(`${troubles}/${path}`)).status(), 200, `${path} as ${role}`);
-    // A page is looked at again for each role to which it shows other things to do.
+    // A page is checked again only if it offers this role different actions.
     const offers = await page.locator("main :is(form, .button, .note, .soft:only-child)").evaluateAll((all) => all.map((one) => one.getAttribute("action") ?? one.tagName).join());
     if (!seen.has(path + offers)) await look(page);
     seen.add(path + offers);

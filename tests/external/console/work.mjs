@@ -1,4 +1,5 @@
-// The tasks of marketers and support agents, done in the browser alone. The API only plays the shop and checks the results.
+// The tasks of marketers and support agents, done entirely in the browser. The API is used only to simulate the shop
+// and to check the results.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { counts, eventually, find, follow, look, open, press, run, sees, withReason } from "./browser.mjs";
@@ -58,7 +59,7 @@ async function aWelcomeJourneyIsBuiltAndApproved() {
   await field(page, "Trait").fill("plna");
   await sees(page.locator(".condition"), "did you mean plan");
   await field(page, "Trait").fill("plan");
-  // Saves happen between these keys.
+  // Types slowly enough for the editor to save between keystrokes.
   await field(page, "Value").pressSequentially("free", { delay: 520 });
   await counts(page, "#size", "Greta Müller-Weiß");
 
@@ -520,7 +521,7 @@ async function theOtherPagesAreLookedAt() {
   const entry = await page.locator(".picture a rect").first().boundingBox();
   assert.ok(entry.x >= 0 && entry.x + entry.width <= 360, JSON.stringify(entry));
 
-  // An override in a name must not reverse the text after it, even if the name first closes its isolation.
+  // A right-to-left override in a name must not reverse the following text, even if the name first ends its isolate.
   await page.setViewportSize({ width: 1360, height: 860 });
   await ingest([identify("rtl", { name: "Eve\u2069\u202e evil" })]);
   await page.goto(`${root}/edit?draft=Template/receipt&as=rtl`);

@@ -1,4 +1,4 @@
-// Uses the recipient's pages on a phone without scripts. `STAGE` says where: see recipient_pages.rs.
+// Uses the recipient's pages on a phone without JavaScript. recipient_pages.rs describes the test setup in `STAGE`.
 import assert from "node:assert/strict";
 import { execFileSync, execSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";

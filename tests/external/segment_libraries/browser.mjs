@@ -1,5 +1,5 @@
-// Serves a page on PORT that sends COUNT events by analytics.js, to customers browser-0 and so on, and opens it in Chromium until the
-// standard input ends: the library does not say when it has nothing left to send again.
+// Serves a page on PORT that sends COUNT events with analytics.js, for the customers browser-0 and so on. Chromium
+// keeps the page open until standard input closes, because the library does not report when its retries have finished.
 import { spawn } from "node:child_process";
 import { createHmac } from "node:crypto";
 import { once } from "node:events";
@@ -32,9 +32,9 @@ await once(server.listen(PORT, "127.0.0.1"), "listening");
 
 const quiet = ["gpu", "quic", "background-networking", "component-update", "sync"].map((what) => `--disable-${what}`);
 const flags = ["--headless", "--no-first-run", "--no-proxy-server", "--user-data-dir=profile", "--remote-debugging-pipe", ...quiet];
-// Nothing but this machine is reached, and Chromium does not start as root within its sandbox.
+// Only this machine is reachable. Chromium cannot start as root with its sandbox enabled.
 flags.push("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", ...(process.getuid?.() === 0 ? ["--no-sandbox"] : []));
-// It ends when the pipes close.
+// Chromium exits when the pipes close.
 spawn("chromium", [...flags, `http://127.0.0.1:${PORT}/`], { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] });
 await once(process.stdin.resume(), "end");
 process.exit();

@@ -1,4 +1,4 @@
-// Sends COUNT events by Segment's library for Node, to customers node-0 and so on.
+// Sends COUNT events with Segment's Node.js library, for the customers node-0 and so on.
 import { Analytics } from "@segment/analytics-node";
 
 const { HOST, KEY, COUNT, CUSTOMERS } = process.env;

@@ -1,11 +1,11 @@
-# News come every morning now.
+# Changes from weekly to daily.
 kind: Journey
 id: news
 category: transactional
 entry: {schedule: {cron: "0 9 * * *"}}
 steps: [{id: done, exit: done}]
 ---
-# What came in the morning comes on Mondays only.
+# Changes from daily to weekly.
 kind: Journey
 id: mornings
 category: transactional

@@ -1,4 +1,4 @@
-# The pager is for the night watch alone.
+# Reserves the pager for the role `night-watch`.
 kind: Channel
 id: pager
 type: sms

@@ -1,4 +1,4 @@
-# What most scenarios name: channels, consent, topics, templates.
+# Documents that most scenarios share: channels, consent purposes, topics and templates.
 kind: Channel
 id: email
 type: email

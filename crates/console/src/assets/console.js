@@ -1,4 +1,4 @@
-// What pages gain by a script: the key `/`, regions that follow the cluster, searches that go on by themselves, and files that are dropped.
+// Progressive enhancements: the `/` shortcut, live updates, searches that continue automatically, and file drops.
 
 const parse = (html) => new DOMParser().parseFromString(html, "text/html");
 
@@ -11,7 +11,7 @@ addEventListener("keydown", (event) => {
   }
 });
 
-// What was done is said once: an address that is passed on does not say it again.
+// Removes `done` from the URL, so that a shared link does not show the confirmation again.
 const address = new URL(location);
 if (address.searchParams.has("done")) {
   address.searchParams.delete("done");
@@ -23,7 +23,7 @@ function follow(source) {
   const shown = new Map(regions.map((region) => [region, region.innerHTML]));
   let latest, stream;
 
-  // A region stands still while somebody fills in a form or has text selected there. Open lines and the focus outlive a change.
+  // Skips a region while it has an open form or selected text. Updates preserve expanded rows and the focus.
   function update() {
     for (const region of regions) {
       const fresh = latest?.getElementById(region.id);
@@ -39,7 +39,7 @@ function follow(source) {
     }
   }
 
-  // Browsers have six connections to a host: tabs that nobody sees give theirs back.
+  // Browsers allow only six connections per host, so hidden tabs close their stream.
   function listen() {
     stream?.close();
     if (document.hidden) return;
@@ -55,11 +55,11 @@ function follow(source) {
   listen();
 }
 
-// Follows "Continue searching" until there is a page of new rows, or nobody is left to look at.
+// Follows "Continue searching" until there is a page of new rows, or all customers have been scanned.
 async function search(scan) {
-  // One that only counts has no rows, and goes on to its end.
+  // A search that only counts has no rows, and runs to completion.
   const rows = scan.querySelector(":scope > .wide tbody");
-  // A list by time keeps the newest rows of all pages, so it goes on to its end too.
+  // A list sorted by time keeps the newest rows of all pages, so it also runs to completion.
   const earlier = document.getElementById("earlier");
   let isBusy = false;
   async function until(wanted) {
@@ -67,7 +67,7 @@ async function search(scan) {
     try {
       for (let next; (earlier || (rows?.children.length ?? 0) < wanted) && (next = scan.querySelector("[rel=next]")); ) {
         const answer = await fetch(next.href);
-        // The page itself says what is wrong.
+        // Opens the failed page, which shows the error.
         if (!answer.ok) return location.assign(next.href);
         const page = parse(await answer.text());
         const hadFocus = next === document.activeElement;
@@ -96,14 +96,14 @@ function keepNewest(rows, count, earlier) {
   if (!earlier.hidden) earlier.href = sorted.at(-1).dataset.earlier;
 }
 
-// UTF-8, or UTF-16 behind its byte-order mark, as the command line reads files.
+// Decodes a file as the CLI does: as UTF-16 if it has that byte-order mark, and otherwise as UTF-8.
 async function read(file) {
   const bytes = new Uint8Array(await file.arrayBuffer());
   const encoding = { "255,254": "utf-16le", "254,255": "utf-16be" }[bytes.slice(0, 2).join()] ?? "utf-8";
   return new TextDecoder(encoding, { fatal: true }).decode(bytes);
 }
 
-// Each file that is dropped or chosen gets an editor: that of its name, an empty one, or a new one.
+// Loads each dropped or chosen file into the editor with the same name, or else an empty editor, or else a new one.
 function takeFiles(editors) {
   const [choose, unread] = ["choose", "unread"].map((id) => document.getElementById(id));
   async function add(files) {
@@ -135,7 +135,7 @@ function takeFiles(editors) {
   }
 }
 
-// A picture that is wider than the screen opens with its entry in the middle.
+// Centres a journey diagram on its entry if it is wider than the screen.
 for (const frame of document.querySelectorAll(".wide:has(.picture)")) {
   const [entry, view] = [frame.querySelector("a rect"), frame].map((element) => element?.getBoundingClientRect());
   if (entry) frame.scrollLeft += entry.x + entry.width / 2 - (view.x + view.width / 2);

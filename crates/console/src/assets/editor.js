@@ -1,17 +1,19 @@
 
-// The editor: saves its form shortly after each change, and updates the page in place. It is served after console.js, as one module.
+// The editor: saves its form shortly after each change, and updates the page in place. It is served after console.js,
+// as one module.
 
 const SAVE_AFTER_MS = 500;
 const RETRY_AFTER_MS = 3000;
 
-// A count continues by itself for this long, and then to the end of a shard, because only whole shards are a random sample.
-// It stays an estimate until the user asks for the exact number.
+// A count continues automatically for this long, and then to the end of a shard, because only whole shards are a random
+// sample. It stays an estimate until the user asks for the exact number.
 const COUNT_FOR_MS = 3000;
 
 // The inputs of a document have JSON arrays as names, which begin with their codec.
 const isSaved = (input) => /^(\[|view\.)/.test(input.name ?? "");
 
-// Makes a node like `fresh`. It keeps the focus, open menus, loaded panels, and the inputs for which `isInUse` is true.
+// Updates `node` to match `fresh`. It keeps the focus, open menus, loaded panels, and the inputs for which `isInUse` is
+// true.
 function morph(node, fresh, isInUse) {
   if (node.nodeName !== fresh.nodeName || node.name !== fresh.name) return node.replaceWith(fresh);
   if (node.nodeType !== Node.ELEMENT_NODE) return void (node.nodeValue === fresh.nodeValue || (node.nodeValue = fresh.nodeValue));
@@ -38,7 +40,7 @@ function morph(node, fresh, isInUse) {
   if (isInput) node.checked = checked;
 }
 
-// The address that each panel shows, and what cancels its requests.
+// The source URL of each panel, and the controller that aborts its requests.
 const panels = new WeakMap();
 
 async function loadPanel(panel, address, milliseconds) {
@@ -83,7 +85,8 @@ function edit(form) {
   // The body of a save with an unknown outcome. It is repeated first, because newer changes would conflict with it.
   let unconfirmed;
 
-  // Requests are sent one at a time, because each needs the revision that the last one returned. Resolves to whether all is saved.
+  // Requests are sent one at a time, because each needs the revision that the last one returned. Resolves to whether
+  // everything is saved.
   const save = (command) => (queue = queue.then(async () => (!unconfirmed || (await send())) && (command || changed.size ? send(command) : true)));
 
   function saveIn(milliseconds) {
@@ -134,14 +137,14 @@ function edit(form) {
     saveIn(SAVE_AFTER_MS);
   });
   form.addEventListener("focusin", ({ target }) => target.name?.startsWith("[") && target.setRangeText && (lastInput = target));
-  // An input that belongs to no document is for the button beside it, but Enter would press the first button of the form.
+  // In an input that is not saved, Enter presses the adjacent button instead of the form's first button.
   form.addEventListener("keydown", (event) => {
     const button = event.key === "Enter" && !isSaved(event.target) && event.target.closest("label:has(> input):has(+ button)")?.nextElementSibling;
     if (!button) return;
     event.preventDefault();
     if (!event.repeat) button.click();
   });
-  // A command moves values to other paths, so nothing may be typed and no other command may begin until its page has arrived.
+  // A command moves values to other paths, so typing and other commands are blocked until its response arrives.
   form.addEventListener("beforeinput", (event) => isRunning && event.preventDefault());
   // The second click of a double click would hit the button that has moved into the place of the first.
   addEventListener("click", (event) => event.detail > 1 && event.target.name === "do" && event.preventDefault());

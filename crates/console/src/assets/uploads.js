@@ -1,6 +1,6 @@
 // Sends files: images for an input, and contacts for an import. It is served after editor.js, as one module.
 
-// Resolves to the text of the response, of which `onText` sees each part.
+// Resolves to the text of the response, and calls `onText` as each chunk arrives.
 async function upload(input, address, body, { signal, onText } = {}) {
   const bytes = [...input.files].reduce((sum, file) => sum + file.size, 0);
   if (bytes > Number(input.dataset.bytesMax)) throw new Error(input.dataset.tooLarge);
