@@ -15,7 +15,7 @@ pub fn apply(exceptions: &[TidyException], findings: Vec<TidyFinding>) -> Vec<Ti
         }
     }
     for (exception, _) in exceptions.iter().zip(used).filter(|(_, used)| !used) {
-        let what = format!("the exception from {} for `{}` excuses nothing", exception.check, exception.path);
+        let what = format!("the exception from {} for `{}` is unused", exception.check, exception.path);
         kept.push(TidyFinding::new(TABLE_PATH, 1, what, "delete its row"));
     }
     kept

@@ -32,7 +32,7 @@ impl CliGrammar {
     pub fn validate(&self, words: &[String]) -> Result<(), String> {
         match self.declarations.iter().find(|found| found.is_root) {
             Some(root) => self.validate_words(self.program, root, &[], words),
-            None => Err(format!("the sources of `{}` declare no command line", self.program)),
+            None => Err(format!("the sources of `{}` do not define a command-line parser", self.program)),
         }
     }
 
@@ -74,7 +74,7 @@ impl CliGrammar {
         let globals: Vec<&ClapFlag> = choice.flags.iter().copied().filter(|flag| flag.is_global).collect();
         for verb in word.split('|') {
             let found = choice.subcommands.iter().find(|(name, _)| name == verb);
-            let (_, next) = found.ok_or_else(|| format!("`{prefix}` has no verb `{verb}`"))?;
+            let (_, next) = found.ok_or_else(|| format!("`{prefix}` has no subcommand `{verb}`"))?;
             if let Some(next) = self.find(next) {
                 self.validate_words(&format!("{prefix} {verb}"), next, &globals, rest)?;
             }
@@ -90,8 +90,9 @@ impl CliGrammar {
             takes_argument: here.takes_argument,
         };
         for name in here.parts.iter().filter(|name| **name != here.name) {
-            let part =
-                self.find(name).ok_or_else(|| format!("`{}` is declared where tidy does not look", name.identifier))?;
+            let part = self
+                .find(name)
+                .ok_or_else(|| format!("`{}` is not declared in the files that tidy reads", name.identifier))?;
             let part = self.allowed_words(part)?;
             choice.subcommands.extend(part.subcommands);
             choice.flags.extend(part.flags);

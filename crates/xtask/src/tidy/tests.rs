@@ -90,8 +90,8 @@ fn the_table_of_crates_has_no_cycle() {
 fn a_file_that_does_not_parse_is_a_finding() {
     let tree =
         SourceTree::new([("a.rs".to_owned(), "fn (".to_owned()), ("b/Cargo.toml".to_owned(), "[".to_owned())].into());
-    let places: Vec<(&str, usize)> = tree.unreadable.iter().map(|found| (found.path.as_str(), found.line)).collect();
-    assert_eq!(places, [("a.rs", 1), ("b/Cargo.toml", 1)]);
+    let locations: Vec<(&str, usize)> = tree.unreadable.iter().map(|found| (found.path.as_str(), found.line)).collect();
+    assert_eq!(locations, [("a.rs", 1), ("b/Cargo.toml", 1)]);
 }
 
 #[test]
@@ -103,6 +103,6 @@ fn exceptions_hide_findings_and_unused_ones_are_reported() {
 
     let kept = exceptions::apply(&[row("src/other.rs")], vec![found.clone()]);
     assert_eq!(kept[0], found);
-    assert_eq!(kept[1].problem, "the exception from unfinished for `src/other.rs` excuses nothing");
+    assert_eq!(kept[1].problem, "the exception from unfinished for `src/other.rs` is unused");
     assert_eq!(kept.len(), 2);
 }

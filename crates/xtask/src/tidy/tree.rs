@@ -32,7 +32,7 @@ impl SourceTree {
     pub fn read(root: &Path) -> anyhow::Result<Self> {
         let listing = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
         let output = Command::new("git").args(listing).current_dir(root).output();
-        let output = output.context("git cannot be started; tidy asks it which files belong to the project")?;
+        let output = output.context("cannot run git, which tidy needs to list the project's files")?;
         ensure!(output.status.success(), "git ls-files failed: {}", String::from_utf8_lossy(&output.stderr));
         let mut files = BTreeMap::new();
         let mut binaries = BTreeSet::new();
@@ -89,7 +89,7 @@ impl SourceTree {
                     path,
                     line,
                     format!("not Rust: {error}"),
-                    "make it compile first",
+                    "fix the syntax error first",
                 ));
             }
         }
@@ -100,7 +100,7 @@ impl SourceTree {
             Ok(table) => table,
             Err(error) => {
                 let what = format!("not TOML: {error}").lines().next().unwrap_or_default().to_owned();
-                self.unreadable.push(TidyFinding::new(path, 1, what, "make it parse first"));
+                self.unreadable.push(TidyFinding::new(path, 1, what, "fix the syntax error first"));
                 return;
             }
         };

@@ -38,9 +38,9 @@ fn check_dependency(
         ),
         DependencySection::Normal | DependencySection::Build => (
             row.dependencies.contains(&dependency.name),
-            format!("pass what is needed as an argument or through a port, or decide for the arrow in {TABLE}"),
+            format!("pass what is needed as an argument or through a port, or allow the dependency in {TABLE}"),
         ),
     };
-    let what = format!("`{}` may not know `{}`", member.name, dependency.name);
+    let what = format!("`{}` may not depend on `{}`", member.name, dependency.name);
     (!allowed).then(|| TidyFinding::new(&member.manifest.path, dependency.line, what, instead))
 }

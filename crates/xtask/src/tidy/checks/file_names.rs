@@ -10,8 +10,13 @@ pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
     for source in &tree.sources {
         let mut parts = source.path.split('/').map(|part| part.trim_end_matches(".rs"));
         if let Some(name) = parts.find(|part| VAGUE_NAMES.contains(part)) {
-            let what = format!("`{name}` names no concept");
-            findings.push(TidyFinding::new(&source.path, 1, what, "one concept per file, and the file named after it"));
+            let what = format!("`{name}` is too generic a name");
+            findings.push(TidyFinding::new(
+                &source.path,
+                1,
+                what,
+                "keep one concept in each file, and name the file after it",
+            ));
         }
     }
     findings

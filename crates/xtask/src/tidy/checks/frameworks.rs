@@ -23,6 +23,6 @@ pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
 fn home(owners: &[&str]) -> String {
     match owners {
         [] => "put it under [dev-dependencies]".to_owned(),
-        owners => format!("use what {} offers", owners.join(" or ")),
+        owners => format!("use the API of {}", owners.join(" or ")),
     }
 }

@@ -17,7 +17,7 @@ fn package(member: &WorkspaceMember) -> Vec<TidyFinding> {
         let value = manifest.table.get("package").and_then(|package| package.get(key));
         if !value.is_some_and(is_inherited) {
             let line = manifest.line_of("package", key);
-            let what = format!("`{key}` is not the workspace's");
+            let what = format!("`{key}` is not inherited from the workspace");
             findings.push(TidyFinding::new(&manifest.path, line, what, format!("write `{key}.workspace = true`")));
         }
     }
@@ -30,7 +30,7 @@ fn lints(member: &WorkspaceMember) -> Vec<TidyFinding> {
     }
     let line = lints_line(member);
     let instead = "write `[lints]` with `workspace = true`";
-    vec![TidyFinding::new(&member.manifest.path, line, "the lints are not the workspace's", instead)]
+    vec![TidyFinding::new(&member.manifest.path, line, "the lints are not inherited from the workspace", instead)]
 }
 
 /// Returns the line of the first `[lints` heading, or 1.
@@ -45,7 +45,7 @@ fn dependencies(member: &WorkspaceMember) -> Vec<TidyFinding> {
         if !dependency.is_inherited {
             let what = format!("`{}` has its own version or source", dependency.name);
             let instead =
-                format!("put it into [workspace.dependencies] and write `{}.workspace = true`", dependency.name);
+                format!("add it to [workspace.dependencies] and write `{}.workspace = true`", dependency.name);
             findings.push(TidyFinding::new(&member.manifest.path, dependency.line, what, instead));
         }
     }

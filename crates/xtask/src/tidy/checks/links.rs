@@ -9,7 +9,7 @@ pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
     for document in &tree.documents {
         for link in document.links.iter().filter(|link| !is_external(&link.text)) {
             if let Err(what) = check_link(tree, document, &link.text) {
-                findings.push(TidyFinding::new(&document.path, link.line, what, "link to what is there"));
+                findings.push(TidyFinding::new(&document.path, link.line, what, "link to an existing file or heading"));
             }
         }
     }
@@ -28,7 +28,9 @@ fn check_link(tree: &SourceTree, document: &MarkdownFile, link: &str) -> Result<
         "" => Some(document.path.clone()),
         _ => resolve(&document.path, destination),
     };
-    let path = path.filter(|path| exists(tree, path)).ok_or_else(|| format!("git knows no `{destination}` here"))?;
+    let path = path
+        .filter(|path| exists(tree, path))
+        .ok_or_else(|| format!("the link target `{destination}` is not in the repository"))?;
     if anchor.is_empty() {
         return Ok(());
     }

@@ -20,12 +20,12 @@ pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
                     path,
                     index + 1,
                     what,
-                    "take the folder as a setting or from `tempfile`",
+                    "get the directory from a setting or from `tempfile`",
                 ));
             }
             if names_registry(line) || (is_configuration && opens_registry_table(line)) {
-                let instead = "use crates.io; a mirror belongs into the configuration of the machine";
-                findings.push(TidyFinding::new(path, index + 1, "names a registry of its own", instead));
+                let instead = "use crates.io; configure a mirror outside the repository";
+                findings.push(TidyFinding::new(path, index + 1, "this line refers to a custom registry", instead));
             }
         }
     }

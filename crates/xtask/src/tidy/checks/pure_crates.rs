@@ -25,7 +25,7 @@ fn foreign_crates(member: &WorkspaceMember) -> Vec<TidyFinding> {
         let is_ours = crates::find(dependency.name).is_some();
         if dependency.section != DependencySection::Dev && !is_ours && !PURE_MAY_USE.contains(&dependency.name) {
             let what = format!("the pure crate `{}` may not use `{}`", member.name, dependency.name);
-            let instead = "do it in a shell crate, or decide for it in crates/xtask/src/tidy/tables/crates.rs";
+            let instead = "use it in a shell crate, or allow the dependency in crates/xtask/src/tidy/tables/crates.rs";
             findings.push(TidyFinding::new(&member.manifest.path, dependency.line, what, instead));
         }
     }

@@ -85,7 +85,7 @@ impl CommandChecker<'_> {
         }
         let is_known = |verb: &str| verb.starts_with(['-', '<', '…']) || CARGO_SUBCOMMANDS.contains(&verb);
         if let Some(unknown) = verb.split('|').find(|verb| !is_known(verb)) {
-            return Err(format!("cargo has no verb `{unknown}`"));
+            return Err(format!("cargo has no subcommand `{unknown}`"));
         }
         let (for_cargo, for_program) = split_at_dashes(rest);
         match self.package(for_cargo)? {
@@ -100,7 +100,7 @@ impl CommandChecker<'_> {
     /// The package that `-p` names.
     fn package<'w>(&self, words: &'w [String]) -> Result<Option<&'w str>, String> {
         let Some(position) = words.iter().position(|word| word == "-p" || word == "--package") else { return Ok(None) };
-        let Some(package) = words.get(position + 1) else { return Err("`-p` names no package".to_owned()) };
+        let Some(package) = words.get(position + 1) else { return Err("`-p` needs a package name".to_owned()) };
         let is_placeholder = package.starts_with('<');
         if !is_placeholder && !self.tree.members.iter().any(|member| member.name == *package) {
             return Err(format!("the workspace has no package `{package}`"));

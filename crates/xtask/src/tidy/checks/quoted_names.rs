@@ -18,8 +18,8 @@ pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
     for document in &tree.documents {
         for code in document.code.iter().filter(|code| is_name(&code.text)) {
             if !occurs(&words, &code.text) {
-                let what = format!("`{}` occurs nowhere in the sources", code.text);
-                findings.push(TidyFinding::new(&document.path, code.line, what, "name what is there"));
+                let what = format!("`{}` does not appear in the source code", code.text);
+                findings.push(TidyFinding::new(&document.path, code.line, what, "use an existing name"));
             }
         }
     }

@@ -13,8 +13,13 @@ pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
     for document in &tree.documents {
         for code in document.code.iter().filter(|code| is_path(&code.text)) {
             if !tree.paths().any(|path| ends_with(path, &code.text)) {
-                let what = format!("no file is called `{}`", code.text);
-                findings.push(TidyFinding::new(&document.path, code.line, what, "name the end of its path"));
+                let what = format!("no file matches `{}`", code.text);
+                findings.push(TidyFinding::new(
+                    &document.path,
+                    code.line,
+                    what,
+                    "write the path of an existing file, or its last components",
+                ));
             }
         }
     }

@@ -17,7 +17,12 @@ pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
         for (index, token) in source.tokens.iter().enumerate() {
             let Some((word, instead)) = SILENCERS.iter().find(|(word, _)| token.text == *word) else { continue };
             if opens_attribute(&source.tokens[..index]) {
-                findings.push(TidyFinding::new(&source.path, token.line, format!("`#[{word}]` silences"), *instead));
+                findings.push(TidyFinding::new(
+                    &source.path,
+                    token.line,
+                    format!("`#[{word}]` suppresses a check"),
+                    *instead,
+                ));
             }
         }
     }

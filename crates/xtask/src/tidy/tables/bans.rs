@@ -31,7 +31,7 @@ pub const BANS: &[BannedCall] = &[
     BannedCall { path: &["thread_rng"],            unless: &["openraft"], home: &[WIRING], instead: RANDOM },
     BannedCall { path: &["rand", "rng"],           unless: &[], home: &[WIRING], instead: RANDOM },
     BannedCall { path: &["rand", "random"],        unless: &[], home: &[WIRING], instead: RANDOM },
-    BannedCall { path: &["do_send"],               unless: &[], home: &[], instead: "use `try_send` and answer when the mailbox is full" },
+    BannedCall { path: &["do_send"],               unless: &[], home: &[], instead: "use `try_send` and return an error when the mailbox is full" },
     BannedCall { path: &["unbounded_channel"],     unless: &[], home: &[], instead: BOUNDED },
     BannedCall { path: &["unbounded"],             unless: &[], home: &[], instead: BOUNDED },
     BannedCall { path: &["std", "sync", "mpsc", "channel"], unless: &[], home: &[], instead: "use `sync_channel` with a named capacity" },
