@@ -72,7 +72,11 @@ async fn main() -> anyhow::Result<()> {
 async fn send(client: &Client, phase: &str, turn: u32, customers: u32) -> anyhow::Result<()> {
     let event = |number: u32| {
         let id = format!("{:032x}", xxh3_128(format!("{phase} {number}").as_bytes()));
-        let properties = json!({"url": format!("https://shop.example/products/{number}"), "category": "garden", "price": number % 997});
+        let properties = json!({
+            "url": format!("https://shop.example/products/{number}"),
+            "category": "garden",
+            "price": number % 997,
+        });
         track(&format!("c{}", number % customers), &id, "Product Viewed", &properties)
     };
     let events: Vec<_> = (turn * EVENTS_PER_TURN..(turn + 1) * EVENTS_PER_TURN).map(event).collect();

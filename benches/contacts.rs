@@ -21,8 +21,9 @@ const DOCUMENTS: &str = "
 ";
 
 /// One event for each row, with its traits.
-const AS_EVENTS: &str = "--historical --set type=identify --map customer_id=Email --map timestamp=Opt-in --map traits.email=Email \
-    --map traits.name=Name --map traits.city=City --map traits.tags=Tags --map traits.status=Status";
+const AS_EVENTS: &str = "--historical --set type=identify --map customer_id=Email --map timestamp=Opt-in \
+    --map traits.email=Email --map traits.name=Name --map traits.city=City --map traits.tags=Tags \
+    --map traits.status=Status";
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {

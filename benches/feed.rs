@@ -88,7 +88,15 @@ impl Node {
         .await;
         let mut config =
             LocalClusterConfig { directory: Some(directory.path().to_owned()), ..LocalClusterConfig::new(&binary, 1) };
-        config.every_node.settings = format!("[delivery.providers]\nads = {{type = 'file', path = '{}/ads.jsonl'}}\nhook = {{type = 'webhook', url = '{}', secret = 'whsec_{}'}}", directory.path().display(), server.origin(), "c2Vj".repeat(8)).parse()?;
+        config.every_node.settings = format!(
+            "[delivery.providers]\n\
+             ads = {{type = 'file', path = '{}/ads.jsonl'}}\n\
+             hook = {{type = 'webhook', url = '{}', secret = 'whsec_{}'}}",
+            directory.path().display(),
+            server.origin(),
+            "c2Vj".repeat(8)
+        )
+        .parse()?;
         let cluster = LocalCluster::start(config).await?;
         let caller = TestCaller::new(cluster.node(1).endpoint());
         caller.apply(DOCUMENTS).await;

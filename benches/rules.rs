@@ -22,7 +22,13 @@ fn without_history(criterion: &mut Criterion) {
         ("comparison", json!("event.properties.total * 2.0 > 30.0 && customer.traits.age in [40, 41, 42]")),
         (
             "any_of_three",
-            json!({"any": ["customer.traits.plan == 'free'", "customer.traits.plan == 'team'", "customer.traits.age >= 40"]}),
+            json!({
+                "any": [
+                    "customer.traits.plan == 'free'",
+                    "customer.traits.plan == 'team'",
+                    "customer.traits.age >= 40",
+                ],
+            }),
         ),
     ];
     let mut group = criterion.benchmark_group("rule");

@@ -124,5 +124,7 @@ pub fn sum() -> serde_json::Value {
 /// Returns a rule with several conditions, the last of which reads the history.
 pub fn tree() -> serde_json::Value {
     let known = json!({"any": ["customer.traits.plan == 'free'", "customer.traits.age >= 40"]});
-    json!({"all": ["event.properties.total > 10.0", known, {"not": "customer.traits.address.city == 'Praha'"}, did("30d")]})
+    json!({
+        "all": ["event.properties.total > 10.0", known, {"not": "customer.traits.address.city == 'Praha'"}, did("30d")],
+    })
 }

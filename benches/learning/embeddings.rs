@@ -25,7 +25,18 @@ pub async fn run(binary: &Path, data: &Path, url: &str) -> anyhow::Result<()> {
         ("words", true, named(|name| json!({"words": [name]}))),
         ("emotion", false, json!({"frustrated": {"description": description}})),
     ];
-    let documents = documents.map(|(id, exclusive, labels)| json!({"kind": "Classifier", "id": id, "events": ["Wrote"], "text": "event.properties.text", "exclusive": exclusive, "approve": "automatic", "labels": labels}).to_string());
+    let documents = documents.map(|(id, exclusive, labels)| {
+        json!({
+            "kind": "Classifier",
+            "id": id,
+            "events": ["Wrote"],
+            "text": "event.properties.text",
+            "exclusive": exclusive,
+            "approve": "automatic",
+            "labels": labels,
+        })
+        .to_string()
+    });
     let documents =
         format!("{}\n---\n{}", documents.join("\n---\n"), TONE.replace("\nlabels:", "\nembeddings: false\nlabels:"));
     let shop =

@@ -11,7 +11,11 @@ async fn lifts_and_exports_are_audited_under_the_real_key() {
     let (_cluster, admin) = start_secured("").await;
     let shop = admin.with_key("create shop --role ingest").await;
     for stopped in [true, false] {
-        let request = json!({"channel_type": "sms", "phone": "+12025550143", "opt_out": {"stopped": stopped, "by": "sam (key helpdesk)"}});
+        let request = json!({
+            "channel_type": "sms",
+            "phone": "+12025550143",
+            "opt_out": {"stopped": stopped, "by": "sam (key helpdesk)"},
+        });
         assert_eq!(shop.post("/baton.v1.MessageService/SetOptOut", &request.to_string()).await.status, 200);
     }
     shop.run("event send ada Seen").await;

@@ -17,7 +17,8 @@ async fn invalid_documents_are_rejected_atomically_with_a_position() {
     refused(&node, malformed, (4, 5), "", "").await;
     let unknown_field = "kind: Topic\nid: news\ndefault: subscribed\ncolour: red\n";
     refused(&node, unknown_field, (4, 1), "colour", "`colour`").await;
-    let unreachable = "kind: Journey\nid: a\ncategory: transactional\nentry: {event: E}\nsteps:\n  - {id: first, exit: done}\n  - {id: second, exit: done}\n";
+    let unreachable = "kind: Journey\nid: a\ncategory: transactional\nentry: {event: E}\n\
+        steps:\n  - {id: first, exit: done}\n  - {id: second, exit: done}\n";
     refused(&node, unreachable, (7, 5), "steps[1]", "second").await;
     let nowhere =
         "kind: Journey\nid: a\ncategory: transactional\nentry: {event: E}\nsteps:\n  - {id: first, goto: {to: moon}}\n";

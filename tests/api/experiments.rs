@@ -161,9 +161,11 @@ fn generated(is_edited: bool) -> String {
         write!(
             text,
             "---\n{{kind: Journey, id: j{number}, category: marketing, topic: news, purpose: news, policies: [few], \
-             entry: {{event: Looked {}}}, reentry: {{policy: {}}}, holdout: {{share: {holdout}}}, running: {{policy: {running}}}, \
-             exit: [{}], goal: {{event: Bought, within: {}d, value: event.properties.total, outcome: {}}}, \
-             steps: [{split}{{id: wait, delay: {{for: {delay}h}}}}, {{id: tell, message: {{channel: bell, template: note, on_capped: drop}}}}]}}\n",
+             entry: {{event: Looked {}}}, reentry: {{policy: {}}}, holdout: {{share: {holdout}}}, \
+             running: {{policy: {running}}}, exit: [{}], \
+             goal: {{event: Bought, within: {}d, value: event.properties.total, outcome: {}}}, \
+             steps: [{split}{{id: wait, delay: {{for: {delay}h}}}}, \
+             {{id: tell, message: {{channel: bell, template: note, on_capped: drop}}}}]}}\n",
             number % COHORTS,
             random.choose(&["never", "after_exit"]),
             random.choose(&["", "{event: Bought, as: goal}"]),

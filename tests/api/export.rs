@@ -18,7 +18,8 @@ use tests::console_fixture::panicking_journey;
 use crate::erasure::{DOCUMENTS, did, with_default_email};
 use crate::harness::{NodeProcess, ScriptedSmtpServer, accepted, apply, baton, eventually, identify, ingest, track};
 
-const JOURNEY: &str = "{kind: Journey, id: a, category: service, reentry: {policy: after_exit}, entry: {event: Seen}, steps: [{id: a, exit: a}]}";
+const JOURNEY: &str = "{kind: Journey, id: a, category: service, reentry: {policy: after_exit}, entry: {event: Seen}, \
+    steps: [{id: a, exit: a}]}";
 
 struct Export(TempDir);
 
@@ -203,7 +204,8 @@ async fn an_address_that_the_provider_rejects_is_a_bounce() {
     relay.script(["550 5.1.1 no such user"]);
     let node = NodeProcess::start_with(&relay.sections("")).await;
     let export = Export::new();
-    let documents = "{kind: Channel, id: email, type: email}\n---\n{kind: Template, id: hi, subject: Hi, text: Hi}\n---\n\
+    let documents = "{kind: Channel, id: email, type: email}\n---\n\
+        {kind: Template, id: hi, subject: Hi, text: Hi}\n---\n\
         {kind: Journey, id: hi, category: transactional, entry: {event: Seen}, \
         steps: [{id: hi, message: {channel: email, template: hi}}]}";
     apply(&node, documents).await;

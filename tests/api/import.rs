@@ -30,7 +30,8 @@ fn json_lines() -> String {
         let customer = row % CUSTOMERS;
         writeln!(
             text,
-            "{begin}\"userId\":\"customer-{customer}\",\"event\":\"Seen\",\"timestamp\":\"{timestamp}\",\"properties\":{{\"row\":{row}}}}}"
+            "{begin}\"userId\":\"customer-{customer}\",\"event\":\"Seen\",\"timestamp\":\"{timestamp}\",\
+             \"properties\":{{\"row\":{row}}}}}"
         )
         .unwrap();
         text

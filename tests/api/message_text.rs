@@ -31,8 +31,10 @@ fn documents(greeting: &str) -> String {
             "---\nkind: Journey\nid: {id}\ncategory: transactional\nentry: {{event: {id}}}\nsteps:\n  - {{id: {id}, message: {{channel: {channel}, template: {id}}}}}\n"
         )
     };
-    let letter = "text: 'You bought {{ event.properties.item }}'\nhtml: '<p>You bought <b>{{ event.properties.item }}</b></p>'\n";
-    let note = "text: 'You bought {{ event.properties.item }}'\nheld: {name: bought, language: en, parameters: ['{{ customer.name }}']}\n";
+    let letter = "text: 'You bought {{ event.properties.item }}'\n\
+        html: '<p>You bought <b>{{ event.properties.item }}</b></p>'\n";
+    let note = "text: 'You bought {{ event.properties.item }}'\n\
+        held: {name: bought, language: en, parameters: ['{{ customer.name }}']}\n";
     [
         CHANNELS.to_owned(),
         template("letter", letter),

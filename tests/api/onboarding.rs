@@ -88,8 +88,12 @@ impl OnboardingFixture {
 
     /// Sends a template to everyone who may get it, and returns the emails in the order of their addresses.
     async fn newsletter(&self, template: &str) -> Vec<Value> {
-        let journey = format!("{{kind: Journey, id: issue, category: marketing, topic: news, purpose: personalised_marketing,
-            entry: {{schedule: {{at: '2026-03-04T10:00'}}}}, steps: [{{id: send, message: {{channel: email, template: {template}}}}}]}}");
+        let journey = format!(
+            "{{kind: Journey, id: issue, category: marketing, topic: news, \
+            purpose: personalised_marketing,
+            entry: {{schedule: {{at: '2026-03-04T10:00'}}}}, \
+            steps: [{{id: send, message: {{channel: email, template: {template}}}}}]}}"
+        );
         self.caller.apply(&journey).await;
         let before = self.sent_by("04T09:00").await.len();
         let mut sent = self.sent_by("04T11:00").await.split_off(before);

@@ -99,7 +99,14 @@ async fn requests_about_customers_and_messages_are_checked() {
         (json!({"workspace": 1}), "workspace"),
     ];
     refuses(&caller, "v1.MessageService/ReportOutcome", &report, &cases).await;
-    let event = |customer: &str, time: &str| json!({"customer_id": customer, "message_id": "m", "type": "EVENT_TYPE_IDENTIFY", "timestamp": time});
+    let event = |customer: &str, time: &str| {
+        json!({
+            "customer_id": customer,
+            "message_id": "m",
+            "type": "EVENT_TYPE_IDENTIFY",
+            "timestamp": time,
+        })
+    };
     let time = "2026-01-01T00:00:00Z";
     let cases = [
         (json!({"events": [event("ada", time), event("ada", "")]}), "events: [1].timestamp: is required"),

@@ -89,8 +89,8 @@ async fn messages(node: &NodeProcess) -> Vec<pb::Message> {
 }
 
 async fn shown(node: &NodeProcess, message: &str) -> Value {
-    serde_json::from_str::<Value>(&run_command(node, &format!("message show ada {message} -o json")).await).unwrap()["text"]
-        .take()
+    let output = run_command(node, &format!("message show ada {message} -o json")).await;
+    serde_json::from_str::<Value>(&output).unwrap()["text"].take()
 }
 
 /// Waits until the sink has so many messages, and checks the text of the last.

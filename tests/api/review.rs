@@ -69,7 +69,8 @@ async fn approve(shop: &StatsFixture, proposal: &Value) -> BTreeSet<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn winners_poor_segments_and_missing_holdouts_are_proposed() {
-    let offers = "{id: which, split: {experiment: EXPERIMENT, variants: [{id: letter, weight: 0.5, then: letter}, {id: voucher, weight: 0.5, then: tell}]}}, \
+    let offers = "{id: which, split: {experiment: EXPERIMENT, \
+        variants: [{id: letter, weight: 0.5, then: letter}, {id: voucher, weight: 0.5, then: tell}]}}, \
         {id: letter, message: {channel: bell, template: note}, next: done}, TELL, {id: done, exit: done}";
     let documents = [
         journey("cheap", "", &offers.replace("EXPERIMENT", "cheap").replace("TELL", &message_step(1))),

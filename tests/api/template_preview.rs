@@ -96,7 +96,8 @@ async fn preview_lists_missing_values_even_for_drafts() {
     let page = directory.path().join("page.html");
     let event = directory.path().join("event.json");
     let template = directory.path().join("welcome.yaml");
-    let text = "{kind: Template, id: offer, subject: '{{ customer.a }}', text: '{{ event.properties.plan }}{{ context.b }}', html: <p>ü}";
+    let text = "{kind: Template, id: offer, subject: '{{ customer.a }}', \
+        text: '{{ event.properties.plan }}{{ context.b }}', html: <p>ü}";
     std::fs::write(&template, text).unwrap();
     std::fs::write(&event, r#"{"name": "Bought", "properties": {"plan": "pro"}}"#).unwrap();
     let [page, event, template] = [&page, &event, &template].map(|path| path.to_str().unwrap());
@@ -171,7 +172,8 @@ async fn test_send_goes_to_one_address_and_is_not_recorded_for_the_customer() {
 #[tokio::test(flavor = "multi_thread")]
 async fn error_in_a_translation_has_its_position() {
     let node = NodeProcess::start().await;
-    let text = "kind: Template\nid: hello\nsubject: Hi\ntext: Hi\nlanguages:\n  de:\n    from: Laden\n    subject: Hallo\n    text: |\n      Hallo,\n      {{ custmer.name }}\n";
+    let text = "kind: Template\nid: hello\nsubject: Hi\ntext: Hi\n\
+        languages:\n  de:\n    from: Laden\n    subject: Hallo\n    text: |\n      Hallo,\n      {{ custmer.name }}\n";
     let request = pb::ValidateRequest { files: files(text), ..Default::default() };
     let found = node.connection().definitions().validate(request).await.unwrap().into_inner().errors;
     let places: Vec<_> = found.iter().map(|error| (error.line, error.column, &*error.path)).collect();

@@ -40,7 +40,13 @@ pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
     let admin = &fixture.admin;
     let key = fixture.admin.run("key create proposers --role proposer").await;
     let assistant = json!({"baton": baton(), "endpoint": admin.endpoint, "ca": admin.ca_certificate, "key": key});
-    let setup = json!({"assistant": assistant, "demo": output, "troubles": fixture.console(1), "keys": keys, "odd": HOSTILE_STRINGS});
+    let setup = json!({
+        "assistant": assistant,
+        "demo": output,
+        "troubles": fixture.console(1),
+        "keys": keys,
+        "odd": HOSTILE_STRINGS,
+    });
     Ok(run_script(directory.path(), include_str!("console/walk.mjs"), &setup).await)
 }
 

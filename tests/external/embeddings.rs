@@ -46,7 +46,8 @@ fn writes(customer: &str, text: &str) -> pb::Event {
 
 /// What is stored with the customer's first event.
 async fn result(node: &NodeProcess, customer: &str) -> Value {
-    from_pb(read_timeline(node.connection(), customer).await.entries[0].event.as_ref().unwrap())["context"]["classifiers"]["intent"].take()
+    let timeline = read_timeline(node.connection(), customer).await;
+    from_pb(timeline.entries[0].event.as_ref().unwrap())["context"]["classifiers"]["intent"].take()
 }
 
 pub(crate) async fn they_label_texts_and_fall_back() -> Result<String, Skipped> {

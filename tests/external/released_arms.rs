@@ -44,9 +44,11 @@ async fn arms(program: PathBuf) -> Vec<Value> {
         let mark = |arm| format!("{{id: {arm}, update_profile: {{set: {{j{number}: \"'{arm}'\"}}}}, next: done}}");
         writeln!(
             documents,
-            "---\n{{kind: Journey, id: j{number}, category: service, entry: {{event: Looked}}, holdout: {{share: {share}}}, \
+            "---\n{{kind: Journey, id: j{number}, category: service, entry: {{event: Looked}}, \
+             holdout: {{share: {share}}}, \
              steps: [{{id: sort, split: {{experiment: e{number}, {fields} variants: [{{id: a, weight: 0.2, then: a}}, \
-             {{id: b, weight: 0.5, then: b}}, {{id: c, weight: 0.3, then: c}}]}}}}, {}, {}, {}, {{id: done, exit: done}}]}}",
+             {{id: b, weight: 0.5, then: b}}, {{id: c, weight: 0.3, then: c}}]}}}}, {}, {}, {}, \
+             {{id: done, exit: done}}]}}",
             mark("a"),
             mark("b"),
             mark("c")

@@ -13,8 +13,9 @@ use crate::{AllocationLimit, MIB, for_seeds, pick};
 const LIMIT: AllocationLimit = AllocationLimit { peak_bytes: 100 * MIB, allocations: 8_000_000 };
 
 /// `text` has 128 KiB and `list` 40,000 items.
-const PRELUDE: &str = "{% assign text = 'a,&b' %}{% for i in (1..15) %}{% assign text = text | append: text %}{% endfor %}\
-                       {% assign list = (1..40000) | reverse %}";
+const PRELUDE: &str = "{% assign text = 'a,&b' %}\
+    {% for i in (1..15) %}{% assign text = text | append: text %}{% endfor %}\
+    {% assign list = (1..40000) | reverse %}";
 
 const VALUES: [&str; 6] = ["text", "list", "(1..120000)", "(1..2700000)", "customer", "'%255Y'"];
 

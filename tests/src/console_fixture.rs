@@ -124,7 +124,13 @@ impl ConsoleFixture {
             identify(
                 "ada",
                 "is",
-                &json!({"first_name": "Ada", "last_name": "Lovelace", "email": "ada@example.org", "phone": "+44 20 7946 0000", "plan": "pro"}),
+                &json!({
+                    "first_name": "Ada",
+                    "last_name": "Lovelace",
+                    "email": "ada@example.org",
+                    "phone": "+44 20 7946 0000",
+                    "plan": "pro",
+                }),
             ),
             identify(
                 "ben",

@@ -148,7 +148,10 @@ impl ExperimentEvidence {
     pub fn for_design(&self, design: u64, segment: Option<&SegmentId>) -> Self {
         let is_wanted = |key: &CounterKey| {
             key.segment.as_ref() == segment
-                && matches!(key.weighting.as_deref(), Some(AssignmentWeighting::Arm { cohort, .. }) if cohort.design == design)
+                && matches!(
+                    key.weighting.as_deref(),
+                    Some(AssignmentWeighting::Arm { cohort, .. }) if cohort.design == design
+                )
         };
         let part = |counts: &CounterMap| {
             let wanted = counts.iter().filter(|(key, amount)| is_wanted(key) && !amount.is_zero());

@@ -18,7 +18,8 @@ pub const DURATION_BOUNDS: [f64; 20] = [
 /// The default bounds for other values. Each answer on a scale up to 10 has its own bucket.
 #[rustfmt::skip]
 pub const NUMBER_BOUNDS: [f64; 22] = [
-    0.0, 1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 1e5, 1e6,
+    0.0, 1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, 9.0, 10.0,
+    20.0, 50.0, 100.0, 200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 1e5, 1e6,
 ];
 
 impl BucketBound {

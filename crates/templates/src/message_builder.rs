@@ -200,7 +200,10 @@ impl MessageBuilder<'_> {
 
 /// Whether a part is the name of an attachment without a URL.
 fn is_unused(part: MessagePart, rendered: &BTreeMap<MessagePart, String>) -> bool {
-    matches!(part, MessagePart::FileName(index) if rendered.get(&MessagePart::FileUrl(index)).is_none_or(String::is_empty))
+    matches!(
+        part,
+        MessagePart::FileName(index) if rendered.get(&MessagePart::FileUrl(index)).is_none_or(String::is_empty)
+    )
 }
 
 /// Returns the error's message without the name of the part, which is reported separately.

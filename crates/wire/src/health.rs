@@ -106,15 +106,29 @@ pub fn delivery_warnings(cluster: &admin::Cluster) -> Vec<String> {
     let differing =
         reporting().zip(reporting().skip(1)).find(|(one, next)| one.provider_digest != next.provider_digest);
     warnings.extend(differing.map(|(one, next)| {
-        format!("the providers of nodes {} and {} differ in what they guarantee or can send: give all nodes the same `delivery` section", one.id, next.id)
+        format!(
+            "the providers of nodes {} and {} differ in what they guarantee or can send: \
+             give all nodes the same `delivery` section",
+            one.id, next.id
+        )
     }));
     warnings.extend(cluster.shards.iter().filter(|shard| !shard.hot_customer_id.is_empty()).map(|shard| {
-format!("customer {} causes much of the load of shard {}, which no split can divide: check that the id is one person's", shard.hot_customer_id, shard.id)
-}));
+        format!(
+            "customer {} causes much of the load of shard {}, which no split can divide: \
+             check that the id is one person's",
+            shard.hot_customer_id, shard.id
+        )
+    }));
     let large: Vec<_> = cluster.shards.iter().filter(|shard| shard.bytes > SHARD_GIB_MAX << 30).collect();
     warnings.extend(large.iter().max_by_key(|shard| shard.bytes).map(|largest| {
-format!("{} {} more than {SHARD_GIB_MAX} GiB, which makes repairs slow: run `baton cluster split {}` for the largest", counted(large.len(), "shard"), agreeing(large.len(), "has", "have"), largest.id)
-}));
+        format!(
+            "{} {} more than {SHARD_GIB_MAX} GiB, which makes repairs slow: \
+             run `baton cluster split {}` for the largest",
+            counted(large.len(), "shard"),
+            agreeing(large.len(), "has", "have"),
+            largest.id
+        )
+    }));
     warnings
 }
 
@@ -136,7 +150,7 @@ fn failing_providers(cluster: &admin::Cluster) -> Vec<Finding> {
     let line = |(provider, failing): (&str, Vec<(u64, &admin::FailingProvider)>)| {
         let since = failing.iter().map(|(_, failing)| failing.since_time).min_by_key(|time| second(*time)).flatten();
         let newest = failing.iter().max_by_key(|(_, failing)| second(failing.answer_time));
-        let answer = newest.map_or("", |(_, failing)| &failing.answer);
+        let response = newest.map_or("", |(_, failing)| &failing.answer);
         let nodes: Vec<String> = failing.iter().map(|(node, _)| node.to_string()).collect();
         let nodes = match nodes.len() {
             _ if cluster.nodes.len() == 1 => String::new(),
@@ -146,7 +160,7 @@ fn failing_providers(cluster: &admin::Cluster) -> Vec<Finding> {
         let waiting: u64 = failing.iter().map(|(_, failing)| failing.waiting).sum();
         let when = format_time(since);
         let waiting = counted(waiting, "message");
-        Finding { text: format!("provider {provider}: {answer} (since {when}{nodes}; {waiting} waiting)"), since }
+        Finding { text: format!("provider {provider}: {response} (since {when}{nodes}; {waiting} waiting)"), since }
     };
     by_name.into_iter().map(line).collect()
 }
@@ -196,10 +210,10 @@ mod tests {
     #[test]
     fn failing_provider_is_reported_once_for_all_nodes() {
         let at = |seconds| Some(google::Timestamp { seconds, nanos: 0 });
-        let failing = |answer: &str, since, last, waiting| admin::FailingProvider {
+        let failing = |response: &str, since, last, waiting| admin::FailingProvider {
             provider: "relay".to_owned(),
             since_time: at(since),
-            answer: answer.to_owned(),
+            answer: response.to_owned(),
             answer_time: at(last),
             waiting,
         };

@@ -93,12 +93,12 @@ pub fn attempted_to_pb(customer: &CustomerId, send: &OutboundMessage, attempts: 
 const NO_RESPONSE: &str = "no response was recorded";
 
 fn attempt(attempted: &AttemptSummary) -> pb::Attempt {
-    let AttemptSummary { at, provider, outcome, response: answer, count: times } = attempted;
+    let AttemptSummary { at, provider, outcome, response, count: times } = attempted;
     pb::Attempt {
         time: Some(instant::to_pb(*at)),
         provider: provider.clone(),
         outcome: (*outcome).to_owned(),
-        answer: one_line(answer, usize::MAX),
+        answer: one_line(response, usize::MAX),
         times: *times,
     }
 }

@@ -60,9 +60,9 @@ pub(crate) fn append<E>(
     let start = out.len();
     write(out)?;
     let length = out.len() - start;
-    for (place, byte) in out[start - LENGTH_BYTES..start].iter_mut().enumerate() {
-        let continues = if place + 1 < LENGTH_BYTES { 0x80 } else { 0 };
-        *byte = ((length >> (7 * place)).to_le_bytes()[0] & 0x7f) | continues;
+    for (index, byte) in out[start - LENGTH_BYTES..start].iter_mut().enumerate() {
+        let continues = if index + 1 < LENGTH_BYTES { 0x80 } else { 0 };
+        *byte = ((length >> (7 * index)).to_le_bytes()[0] & 0x7f) | continues;
     }
     Ok(())
 }

@@ -55,9 +55,9 @@ pub fn csv<M: Message + Name + Default>(rows: &[M]) -> String {
     let cells_of = |row: &M| {
         let row = json::from_pb(row);
         let mut cells = BTreeMap::new();
-        for (place, field) in fields.iter().enumerate() {
+        for (index, field) in fields.iter().enumerate() {
             add(
-                &mut |column, cell| drop(cells.insert((place, column), cell)),
+                &mut |column, cell| drop(cells.insert((index, column), cell)),
                 field.name().to_owned(),
                 &row[field.name()],
             );
@@ -66,7 +66,7 @@ pub fn csv<M: Message + Name + Default>(rows: &[M]) -> String {
     };
     let rows: Vec<_> = rows.iter().map(cells_of).collect();
     let plain = fields.iter().enumerate().filter(|(_, field)| !field.is_list() && json::own_message(field).is_none());
-    let mut columns: Vec<_> = plain.map(|(place, field)| (place, field.name().to_owned())).collect();
+    let mut columns: Vec<_> = plain.map(|(index, field)| (index, field.name().to_owned())).collect();
     for column in rows.iter().flat_map(BTreeMap::keys) {
         if !columns.contains(column) {
             columns.push(column.clone());
@@ -74,7 +74,7 @@ pub fn csv<M: Message + Name + Default>(rows: &[M]) -> String {
     }
     let bound = |name: &str| name.split_once('.').and_then(|(_, bound)| bound.parse().ok()).unwrap_or(f64::MAX);
     columns
-        .sort_by(|(place, name), (other, other_name)| place.cmp(other).then(bound(name).total_cmp(&bound(other_name))));
+        .sort_by(|(index, name), (other, other_name)| index.cmp(other).then(bound(name).total_cmp(&bound(other_name))));
 
     let heading = columns.iter().map(|(_, name)| name.as_str()).collect::<Vec<_>>();
     let lines =
@@ -122,7 +122,8 @@ mod tests {
             row("=1+1", -2.5, vec![bucket(Some(10.0), 1), bucket(None, 2)]),
             row("a,\"b\"", 0.5, vec![bucket(Some(2.0), 3)]),
         ];
-        let expected = "measure,start_time,group,unit,count,sum,mean,median,started,not_arrived,buckets.2,buckets.10,buckets.more\n\
+        let expected = "measure,start_time,group,unit,count,sum,mean,median,started,not_arrived,\
+            buckets.2,buckets.10,buckets.more\n\
             ,,'=1+1,,0,-2.5,,,0,0,,1,2\n\
             ,,\"a,\"\"b\"\"\",,0,0.5,,,0,0,3,,\n";
         assert_eq!(csv(&rows), expected);

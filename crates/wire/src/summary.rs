@@ -57,12 +57,12 @@ pub fn record(record: &DecisionRecord) -> String {
             format!("{}: moved from version {from} to version {version} at {step}{to}", enrolled.journey)
         }
         DecisionOutcome::Exited { enrolled, step, reason, goal } => {
-            let place = step.as_ref().map(|step| format!(" at {step}")).unwrap_or_default();
+            let at_step = step.as_ref().map(|step| format!(" at {step}")).unwrap_or_default();
             let goal = if *goal { ", goal reached" } else { "" };
             // If a refused message caused the exit, show the check that refused it.
             let refused = record.checks.iter().find(|check| !check.passed && check.name == "message");
             let reason = refused.map_or(reason, |check| &check.detail);
-            format!("left {}{place}: {reason}{goal}", enrolled.journey)
+            format!("left {}{at_step}: {reason}{goal}", enrolled.journey)
         }
         DecisionOutcome::GoalReached { enrolled, value } => {
             let worth = value.as_ref().map(|value| format!(", worth {}", plain(value))).unwrap_or_default();

@@ -177,9 +177,9 @@ impl LocalCustomers {
             return Err(QueryError::unavailable(served.shard, "it has just been split"));
         }
         let id = customer.clone();
-        let answer = served.read_applied(move |records| unless_alias(records, &id, read)).await??;
+        let value = served.read_applied(move |records| unless_alias(records, &id, read)).await??;
         let staleness = as_of.map_or(Staleness::Unknown, |as_of| Staleness::AtMost(as_of.elapsed()));
-        Ok(AgedRead { value: answer, staleness: Some(staleness) })
+        Ok(AgedRead { value, staleness: Some(staleness) })
     }
 
     /// Loads a customer with a linearizable read.
@@ -191,9 +191,9 @@ impl LocalCustomers {
     pub async fn customer_at(&self, level: ReadLevel, customer: &CustomerId) -> Result<AgedRead<Customer>, QueryError> {
         let id = customer.clone();
         let found = self.read_at(level, customer, move |records| load_customer(records, &id)).await?;
-        let AgedRead { value: answer, staleness } = found;
-        let answer = answer.ok_or_else(|| no_customer(customer))?;
-        Ok(AgedRead { value: answer, staleness })
+        let AgedRead { value, staleness } = found;
+        let value = value.ok_or_else(|| no_customer(customer))?;
+        Ok(AgedRead { value, staleness })
     }
 
     /// Sends a command to a customer, and returns its result.
@@ -202,10 +202,10 @@ impl LocalCustomers {
         if self.readiness.disk_is_low() {
             return Err(QueryError::unavailable(shard, "the disk is almost full"));
         }
-        let answer = self.served(shard)?.handle.command(customer, command).await;
-        match answer.map_err(|error| command_error(shard, error))? {
+        let outcome = self.served(shard)?.handle.command(customer, command).await;
+        match outcome.map_err(|error| command_error(shard, error))? {
             (CommandResponse::Moved(into), _) => Err(QueryError::Merged { into }),
-            (answer, _) => Ok(answer),
+            (response, _) => Ok(response),
         }
     }
 

@@ -56,11 +56,11 @@ impl OtherReplicas for ShardPeers {
         let shard = self.shard;
         let addresses = self.peers.addresses(shard);
         async move {
-            let ask =
+            let fetch =
                 async |address: &String| fetch_unrecorded_attempts(&peers, address, shard, epoch, PEER_CALL_MAX).await;
-            let answers = join_all(addresses.iter().map(ask)).await;
-            let is_all = answers.iter().all(Option::is_some);
-            RemoteAttempts { attempts: answers.into_iter().flatten().flatten().collect(), is_complete: is_all }
+            let responses = join_all(addresses.iter().map(fetch)).await;
+            let is_complete = responses.iter().all(Option::is_some);
+            RemoteAttempts { attempts: responses.into_iter().flatten().flatten().collect(), is_complete }
         }
         .boxed()
     }

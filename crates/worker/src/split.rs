@@ -49,7 +49,9 @@ pub async fn run(customers: Arc<LocalCustomers>) -> Result<()> {
         if let Some(local) = LocalSplit::find(&customers) {
             tokio::select! {
                 biased;
-                _ = topology.wait_for(|topology| topology.running_splits().all(|split| split.id != local.split.id)) => {}
+                _ = topology.wait_for(|topology| {
+                    topology.running_splits().all(|split| split.id != local.split.id)
+                }) => {}
                 failed = local.work() => failed?,
             }
         }
@@ -129,7 +131,11 @@ impl<'a> LocalSplit<'a> {
                 && leads(child)
                 && let Err(error) = child.transfer_leadership(placed.replica).await
             {
-                tracing::debug!(shard = %record.shard, %error, "failed to transfer a child to the leader of its parent");
+                tracing::debug!(
+                    shard = %record.shard,
+                    %error,
+                    "failed to transfer a child to the leader of its parent"
+                );
             }
         }
         leads(&self.parent.group) && self.children.iter().all(|(child, _)| leads(child))
@@ -195,7 +201,12 @@ impl<'a> LocalSplit<'a> {
             })
         });
         let sealed: Result<bool> = sealed.await.unwrap_or(Ok(false));
-        tracing::info!(%shard, paused_ms = paused_at.elapsed().as_millis(), sealed = matches!(sealed, Ok(true)), "paused a shard to split it");
+        tracing::info!(
+            %shard,
+            paused_ms = paused_at.elapsed().as_millis(),
+            sealed = matches!(sealed, Ok(true)),
+            "paused a shard to split it"
+        );
         sealed
     }
 

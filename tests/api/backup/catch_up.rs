@@ -167,7 +167,8 @@ async fn an_overdue_message_keeps_its_place_under_a_cap_and_yields_to_an_opt_out
             "---\n{{kind: Journey, id: {name}, category: marketing, topic: offers, purpose: ads, priority: {priority}, entry: {{event: {name}}}, steps: {steps}}}\n"
         )
     };
-    let cap = "{kind: Policy, id: cap, applies_to: all, checks: [{frequency_cap: {scope: global, limit: 1, window: rolling 2h}}]}\n";
+    let cap = "{kind: Policy, id: cap, applies_to: all, \
+        checks: [{frequency_cap: {scope: global, limit: 1, window: rolling 2h}}]}\n";
     let terms =
         "---\n{kind: Topic, id: offers, default: subscribed}\n---\n{kind: Purpose, id: ads, legal_basis: consent}\n";
     apply(&new, &[cap, terms, &offer("low", 10), &offer("high", 90)].concat()).await;

@@ -96,7 +96,8 @@ fn broadcast(seed: u64, today: jiff::civil::Date) -> String {
         let channel = timing("channel", &["channel: email", "channels: [email, sms], strategy: first_reachable"]);
         format!("{{id: {id}, message: {{{channel}, {content}}}, next: end}}")
     };
-    let split = "{id: test, split: {experiment: test, variants: [{id: a, weight: 0.5, then: a}, {id: b, weight: 0.5, then: b}]}}";
+    let split = "{id: test, split: {experiment: test, \
+        variants: [{id: a, weight: 0.5, then: a}, {id: b, weight: 0.5, then: b}]}}";
     let steps = if pick(seed, "test", &[true, false]) {
         format!("{split}, {}, {}", message("a"), message("b"))
     } else {

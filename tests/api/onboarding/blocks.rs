@@ -127,7 +127,8 @@ async fn a_correction_between_two_attempts_reads_the_products_again() {
     relay.script(["451 4.7.1 try later"]);
     let node = NodeProcess::start_with(&relay.sections("retry_wait_ms = 4000")).await;
     let caller = TestCaller::new(node.endpoint().to_owned());
-    let documents = "{kind: Channel, id: email, type: email}\n---\n{kind: Catalog, id: teas, items: {sencha: {name: Sencha}}}
+    let documents = "{kind: Channel, id: email, type: email}\n---\n\
+        {kind: Catalog, id: teas, items: {sencha: {name: Sencha}}}
 ---\n{kind: Template, id: t, subject: Wrong, blocks: [{products: {catalog: teas, items: [sencha]}}]}
 ---\n{kind: Journey, id: sale, category: service, entry: {schedule: {at: now}}, steps: [{id: send, message: {channel: email, template: t}}]}";
     let has = async |text| caller.run("message list --customer ada -o json").await.contains(text).then_some(());

@@ -106,7 +106,12 @@ async fn an_import_reverses_no_opt_out_and_replaces_no_address() {
     ] {
         shop.caller.run(&format!("event send {id} --trait email={mailbox}@x.org")).await;
     }
-    shop.event(json!({"customer_id": "left", "name": "Subscription Changed", "properties": {"topic": "news", "status": "unsubscribed"}})).await;
+    shop.event(json!({
+        "customer_id": "left",
+        "name": "Subscription Changed",
+        "properties": {"topic": "news", "status": "unsubscribed"},
+    }))
+    .await;
     shop.caller.run("suppression add listed@x.org --cause unsubscribe").await;
     shop.caller.run("customer erase erased --reason asked").await;
     shop.sent_by("03T12:00").await;

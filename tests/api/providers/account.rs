@@ -70,7 +70,12 @@ impl FakeAccount {
                 keys["private_key"] = BASE64_URL_SAFE_NO_PAD.encode(pair.scalar()).into();
             }
             "fcm" => {
-                let file = json!({"client_email": "push@shop.example", "private_key": pair.pem(), "private_key_id": "1", "token_uri": format!("{origin}/token")});
+                let file = json!({
+                    "client_email": "push@shop.example",
+                    "private_key": pair.pem(),
+                    "private_key_id": "1",
+                    "token_uri": format!("{origin}/token"),
+                });
                 keys["service_account"] = file.to_string().into();
             }
             "apns" => keys["key"] = pair.pem().into(),

@@ -16,14 +16,33 @@ async fn inbound_email_goes_to_the_last_messaged_customer_and_replies_keep_the_t
     let [grid] = &accounts;
     let fixture = ProviderFixture::start(3, &accounts, "").await;
     let caller = &fixture.operator;
-    caller.apply("{kind: Template, id: tea, subject: Tea, text: Tea, reply_to: in@shop.example, vars: {cups: {}}}\n---\n{kind: Classifier, id: tone, events: [Message Received], text: [event.properties.subject, event.properties.text], labels: {urgent: {words: [urgent]}, late: {words: [late]}}}").await;
+    caller
+        .apply(
+            "{kind: Template, id: tea, subject: Tea, text: Tea, reply_to: in@shop.example, vars: {cups: {}}}\n---\n\
+             {kind: Classifier, id: tone, events: [Message Received], \
+             text: [event.properties.subject, event.properties.text], \
+             labels: {urgent: {words: [urgent]}, late: {words: [late]}}}",
+        )
+        .await;
     for id in ["ada", "cleo", "ben"] {
         fixture.add_customer(id, grid, &json!({})).await;
         fixture.send(id, "sendgrid").await;
     }
     grid.take_requests();
     let receive = async |headers, text| {
-        ProviderWebhook::signed(grid, "", &json!({"from": "ada@example.org", "envelope": "{}", "subject": "AW: Urgent", "headers": headers, "text": text})).deliver(&fixture).await;
+        ProviderWebhook::signed(
+            grid,
+            "",
+            &json!({
+                "from": "ada@example.org",
+                "envelope": "{}",
+                "subject": "AW: Urgent",
+                "headers": headers,
+                "text": text,
+            }),
+        )
+        .deliver(&fixture)
+        .await;
     };
     receive("Auto-Submitted: auto-replied", "If it is urgent, call").await;
     assert!(caller.try_run("conversation show ben").await.is_err());

@@ -68,7 +68,10 @@ impl FakeBrowser {
 
     /// As `PushSubscription.toJSON()` gives it.
     pub(super) fn subscription(&self, endpoint: &str) -> Value {
-        let keys = json!({"p256dh": BASE64_URL_SAFE_NO_PAD.encode(&self.public), "auth": BASE64_URL_SAFE_NO_PAD.encode(AUTH_SECRET)});
+        let keys = json!({
+            "p256dh": BASE64_URL_SAFE_NO_PAD.encode(&self.public),
+            "auth": BASE64_URL_SAFE_NO_PAD.encode(AUTH_SECRET),
+        });
         json!({"endpoint": endpoint, "expirationTime": null, "keys": keys})
     }
 

@@ -23,7 +23,12 @@ const DOCUMENTS: &str = "
 async fn the_recipe_of_the_manual_sends_and_takes_reports() {
     let requests = Arc::new(Mutex::new(Vec::new()));
     let kept = Arc::clone(&requests);
-    let accepted = json!({"Messages": [{"Status": "success", "To": [{"Email": "ada@example.org", "MessageUUID": "1ab23cd4", "MessageID": 456}]}]});
+    let accepted = json!({
+        "Messages": [{
+            "Status": "success",
+            "To": [{"Email": "ada@example.org", "MessageUUID": "1ab23cd4", "MessageID": 456}],
+        }],
+    });
     let mailjet = FakeHttpServer::start(move |received| {
         kept.lock().unwrap().push(body(&received));
         parse_response(&json!({"status": 200, "body": accepted}))

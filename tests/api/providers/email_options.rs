@@ -133,7 +133,12 @@ async fn the_bounce_of_a_copy_suppresses_only_that_copy() {
     let [sendgrid, resend] = &accounts;
     ProviderWebhook::report(resend, "bounced", &sent(&fixture, resend).await).unwrap().deliver(&fixture).await;
     let first = sent(&fixture, sendgrid).await;
-    let bounce = json!([{"email": "Ben@example.org", "event": "bounce", "type": "bounce", "baton": reference(sendgrid, &first)}]);
+    let bounce = json!([{
+        "email": "Ben@example.org",
+        "event": "bounce",
+        "type": "bounce",
+        "baton": reference(sendgrid, &first),
+    }]);
     ProviderWebhook::signed(sendgrid, "", &bounce).deliver(&fixture).await;
     let second = body(&sent(&fixture, resend).await);
     assert_eq!((&second["cc"], &second["bcc"]), (&Value::Null, &json!(["cleo@example.org"])));
@@ -166,7 +171,14 @@ async fn a_complaint_that_names_no_address_stops_all_topics_as_the_audience_show
     let (fixture, _files) = start(&accounts).await;
     for id in ["news", "tips"] {
         let step = json!({"id": "a", "message": {"channel": "resend", "template": "tea", "vars": {"cups": 1}}});
-        let journey = json!({"kind": "Journey", "id": id, "category": "service", "topic": id, "entry": {"event": id}, "steps": [step]});
+        let journey = json!({
+            "kind": "Journey",
+            "id": id,
+            "category": "service",
+            "topic": id,
+            "entry": {"event": id},
+            "steps": [step],
+        });
         fixture.operator.apply(&format!("{{kind: Topic, id: {id}, default: subscribed}}\n---\n{journey}")).await;
     }
     fixture.add_customer("ada", &accounts[0], &json!({"file": "a b?"})).await;
@@ -191,7 +203,11 @@ async fn a_recipient_is_suppressed_although_the_email_had_copies() {
     let accounts = [FakeAccount::start("postmark").await, FakeAccount::start("resend").await];
     let [postmark, resend] = &accounts;
     let (fixture, _files) = start(&accounts).await;
-    let data = json!({"to": ["ada@example.org"], "tags": {"baton": reference(resend, &sent(&fixture, resend).await)}, "bounce": {"type": "Permanent"}});
+    let data = json!({
+        "to": ["ada@example.org"],
+        "tags": {"baton": reference(resend, &sent(&fixture, resend).await)},
+        "bounce": {"type": "Permanent"},
+    });
     ProviderWebhook::signed(resend, "", &json!({"type": "email.bounced", "data": data})).deliver(&fixture).await;
     assert_eq!(fixture.send("ada", "resend").await.reason, "suppression_list");
 

@@ -100,7 +100,12 @@ async fn an_automatic_reply_is_marked_and_answers_no_message() {
     fixture.add_customer("ada", postmark, &json!({})).await;
     fixture.send("ada", "postmark").await;
     let headers = json!([{"Name": "Auto-Submitted", "Value": "auto-replied"}]);
-    let away = json!({"FromFull": {"Email": "ada@example.org"}, "MessageID": "1", "TextBody": "Back soon", "Headers": headers});
+    let away = json!({
+        "FromFull": {"Email": "ada@example.org"},
+        "MessageID": "1",
+        "TextBody": "Back soon",
+        "Headers": headers,
+    });
     ProviderWebhook::signed(postmark, "", &away).deliver(&fixture).await;
     assert_eq!(fixture.replies("ada").await[0]["automatic"], true);
     assert!(fixture.newest("ada").await.reply_time.is_none());

@@ -59,7 +59,11 @@ impl RecipeTest<'_> {
         let number = unique_id();
         // All posts come from the profile of the account.
         let chat_id = if self.account.name == "mastodon" { "1111111" } else { &number };
-        let own = json!({"email": format!("{customer}@example.org"), "phone": format!("+491511235{number:0>4}"), "chat_id": chat_id});
+        let own = json!({
+            "email": format!("{customer}@example.org"),
+            "phone": format!("+491511235{number:0>4}"),
+            "chat_id": chat_id,
+        });
         self.fixture.add_customer(&customer, self.account, &own).await;
         self.fixture.trigger(&customer, self.account.name).await;
         customer

@@ -94,7 +94,13 @@ async fn every_way_of_leaving_removes_a_member() {
     fixture.operator.run("customer erase erased --reason asked").await;
     fixture.operator.run("customer pause paused --reason restricted").await;
     fixture.operator.run("suppression add Suppressed@example.org").await;
-    fixture.operator.apply("{kind: Journey, id: inject-panic, category: service, entry: {event: Poison}, steps: [{id: end, exit: completed}]}").await;
+    fixture
+        .operator
+        .apply(
+            "{kind: Journey, id: inject-panic, category: service, entry: {event: Poison}, \
+             steps: [{id: end, exit: completed}]}",
+        )
+        .await;
     for _ in 0..3 {
         fixture.operator.client().ingest(vec![track("parked", &unique_id(), "Poison", &json!({}))]).await;
     }

@@ -60,14 +60,26 @@ async fn an_rcs_card_has_an_sms_fallback_and_a_stop_applies_to_both() {
     let mut sent = body(&twilio.take_requests()[0]);
     sent.as_object_mut().unwrap().remove("StatusCallback");
     let card = "HX0123456789abcdef0123456789abcdef";
-    let expected = json!({"To": NUMBER, "MessagingServiceSid": service, "FallbackFrom": "+15017250604", "ContentSid": card, "ContentVariables": r#"{"1":"Ada"}"#});
+    let expected = json!({
+        "To": NUMBER,
+        "MessagingServiceSid": service,
+        "FallbackFrom": "+15017250604",
+        "ContentSid": card,
+        "ContentVariables": r#"{"1":"Ada"}"#,
+    });
     assert_eq!(sent, expected);
 
     fixture.operator.apply(&template.replace(card, "for_whatsapp")).await;
     fixture.send("ada", "twilio").await;
     assert_eq!(body(&twilio.take_requests()[0])["Body"], "Ada, your order is on its way.");
 
-    let stop = json!({"MessageSid": "SM9", "SmsStatus": "received", "From": format!("rcs:{NUMBER}"), "To": "rcs:shop_agent", "Body": "STOP"});
+    let stop = json!({
+        "MessageSid": "SM9",
+        "SmsStatus": "received",
+        "From": format!("rcs:{NUMBER}"),
+        "To": "rcs:shop_agent",
+        "Body": "STOP",
+    });
     ProviderWebhook::signed(twilio, "", &stop).deliver(&fixture).await;
     assert_eq!(state_and_reason(&fixture.send("ada", "twilio").await), "failed unsubscribed");
 }

@@ -151,7 +151,11 @@ pub(super) fn fill_placeholders(sample: &Value, placeholders: &[(&str, &str)]) -
 
 fn mailgun(account: &FakeAccount) -> Value {
     let key = account.sample["keys"]["webhook_secret"].as_str().unwrap();
-    json!({"timestamp": "1529006854", "token": "a8ce0edb", "signature": hex::encode(hmac_sha256(key.as_bytes(), "1529006854a8ce0edb"))})
+    json!({
+        "timestamp": "1529006854",
+        "token": "a8ce0edb",
+        "signature": hex::encode(hmac_sha256(key.as_bytes(), "1529006854a8ce0edb")),
+    })
 }
 
 /// Returns the payload's fields, sorted by name.

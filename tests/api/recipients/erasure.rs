@@ -58,7 +58,12 @@ async fn after_the_receipt_no_call_and_no_file_has_an_address() {
     shop.operator.run("customer erase ada --reason asked").await;
     shop.operator.run("cluster scrub --wait").await;
     shop.follow(&offer, Some("wish=all")).await;
-    let bounce = json!({"customer_id": "ada", "message_id": invoice.id, "outcome": "MESSAGE_OUTCOME_BOUNCED", "recipients": ["zq-current@example.org"]});
+    let bounce = json!({
+        "customer_id": "ada",
+        "message_id": invoice.id,
+        "outcome": "MESSAGE_OUTCOME_BOUNCED",
+        "recipients": ["zq-current@example.org"],
+    });
     shop.call("Message/ReportOutcome", &bounce).await;
     for view in views {
         let shown = shop.operator.run(&format!("{view} -o json")).await;

@@ -92,7 +92,8 @@ async fn a_visitor_does_not_lift_the_unsubscribe_of_an_address() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_guest_who_identifies_first_neither_reads_the_customers_rules_nor_ends_their_journeys() {
     let shop = shared_browser().await;
-    let journey = "{kind: Journey, id: parcel, category: transactional, entry: {event: Packed}, exit: [{event: Cancelled}], steps: [
+    let journey = "{kind: Journey, id: parcel, category: transactional, entry: {event: Packed}, \
+        exit: [{event: Cancelled}], steps: [
   {id: who, branch: {cases: [{when: \"customer.traits.name == 'Ada'\", then: wait}], else: send}},
   {id: wait, wait_for: {event: Shipped}}, {id: send, message: {channel: email, template: note}}]}";
     shop.operator.apply(journey).await;

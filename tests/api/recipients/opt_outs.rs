@@ -29,7 +29,15 @@ async fn an_import_reverses_an_opt_out_only_with_a_later_date_and_counts_its_con
         }
         let timestamp = year.map(|year| format!("{year}-01-01T00:00:00Z"));
         let properties = json!({"topic": "offers", "status": "subscribed"});
-        lines.push(json!({"customer_id": customer, "name": "Subscription Changed", "timestamp": timestamp, "properties": properties}).to_string());
+        lines.push(
+            json!({
+                "customer_id": customer,
+                "name": "Subscription Changed",
+                "timestamp": timestamp,
+                "properties": properties,
+            })
+            .to_string(),
+        );
     }
     shop.operator.run("suppression add listed@example.org --cause unsubscribe --reason asked").await;
     let directory = tempfile::tempdir().unwrap();

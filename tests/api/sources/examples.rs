@@ -24,7 +24,10 @@ fn payloads() -> Value {
             {"order_id": "820982911946154508", "total": 404.95, "currency": "USD", "skus": ["SKU2006-001"]}],
         ["stripe/plan-created"],
         ["stripe/checkout-session-completed", "70", "Checkout Completed",
-            {"checkout_id": "cs_test_a1YS1URlnyQCN5fUUduORoQ7Pw41PJqDWkIVQCpJPqkfIhd6tVY8XB1OLY", "payment_status": "unpaid"}],
+            {
+                "checkout_id": "cs_test_a1YS1URlnyQCN5fUUduORoQ7Pw41PJqDWkIVQCpJPqkfIhd6tVY8XB1OLY",
+                "payment_status": "unpaid",
+            }],
         ["stripe/invoice-payment-failed", "70", "Payment Failed",
             {"invoice_id": "in_1Pgc6tB7WZ01zgkWu9fdqL6I", "amount": 1000, "currency": "usd", "attempts": 0}],
         ["stripe/customer-subscription-deleted", "70", "Subscription Ended",
@@ -134,7 +137,13 @@ async fn shopify_reaches_guests_and_follows_their_consent() {
         "the box can still be unticked"
     );
     let consent = |state: &str, minute| json!({"state": state, "consent_updated_at": at(minute)});
-    let changed = |state, minute| json!({"customer_id": 9, "email_address": email, "email_marketing_consent": consent(state, minute)});
+    let changed = |state, minute| {
+        json!({
+            "customer_id": 9,
+            "email_address": email,
+            "email_marketing_consent": consent(state, minute),
+        })
+    };
     hook("customers_email_marketing_consent/update", 2, changed("subscribed", 2)).await;
     hook("customers_email_marketing_consent/update", 3, changed("not_subscribed", 3)).await;
     has(guest, &["granted"]).await;

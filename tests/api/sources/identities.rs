@@ -39,7 +39,8 @@ async fn an_id_counts_once_at_any_position_and_across_an_upgrade() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeated_opt_out_without_an_id_is_applied_and_a_retry_undoes_nothing() {
     let shop = IngressFixture::start(1, "").await;
-    let line = "{customer: item.user, event: Subscription Changed, id: item.id, properties: {topic: {value: offers}, status: item.status}}";
+    let line = "{customer: item.user, event: Subscription Changed, id: item.id, \
+        properties: {topic: {value: offers}, status: item.status}}";
     shop.operator.apply(&format!("{{kind: Source, id: prefs, webhook: {{}}, each: body, events: [{line}]}}")).await;
     // Each word is a request: `-` unsubscribes, `+` subscribes.
     for (customer, requests, expected) in [
@@ -51,7 +52,13 @@ async fn a_repeated_opt_out_without_an_id_is_applied_and_a_retry_undoes_nothing(
     ] {
         for request in requests.split(' ') {
             let id = (customer == "with-id").then_some(request);
-            let item = |sign| json!({"user": customer, "id": id, "status": if sign == '-' { "unsubscribed" } else { "subscribed" }});
+            let item = |sign| {
+                json!({
+                    "user": customer,
+                    "id": id,
+                    "status": if sign == '-' { "unsubscribed" } else { "subscribed" },
+                })
+            };
             let key = (customer == "with-key").then(|| format!("idempotency-key: {request}"));
             shop.deliver_with_key("prefs", key.as_deref(), &request.chars().map(item).collect()).await;
         }

@@ -287,7 +287,8 @@ async fn a_channel_is_in_use_until_a_retry_on_it_is_sent() {
 async fn a_message_is_not_sent_again_without_a_document_that_it_uses() {
     let node = start().await;
     let operator = operator(&node);
-    let used = "{kind: Segment, id: blocked, rule: customer.traits.blocked == true}\n---\n{kind: Catalog, id: teas, fallback: {name: tea}}\n---\n";
+    let used = "{kind: Segment, id: blocked, rule: customer.traits.blocked == true}\n---\n\
+        {kind: Catalog, id: teas, fallback: {name: tea}}\n---\n";
     let documents = DOCUMENTS
         .replace("template: note}", "template: note, guard: {not: {segment: blocked}}}")
         .replace("id: note,", "id: note, vars: {tea: {catalog: teas, default: green}},")

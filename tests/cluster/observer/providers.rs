@@ -87,8 +87,10 @@ impl CampaignProviders {
         let port = self.email.address().port();
         let mut more: Table = format!(
             "public = {{listen = '127.0.0.1:0', url = '{PUBLIC_URL}'}}\n\
-             twilio = {{type = 'http', recipe = 'twilio', endpoint = '{origin}', account = 'AC1', token = '{TWILIO_TOKEN}', from = '+15017250604', {limits}}}\n\
-             relay = {{type = 'smtp', host = '127.0.0.1', port = {port}, security = 'plaintext', from = 'shop@shop.example', {limits}}}"
+             twilio = {{type = 'http', recipe = 'twilio', endpoint = '{origin}', account = 'AC1', \
+             token = '{TWILIO_TOKEN}', from = '+15017250604', {limits}}}\n\
+             relay = {{type = 'smtp', host = '127.0.0.1', port = {port}, security = 'plaintext', \
+             from = 'shop@shop.example', {limits}}}"
         )
         .parse()
         .unwrap();

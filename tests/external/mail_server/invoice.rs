@@ -55,8 +55,14 @@ impl FileServer {
 /// Each customer has two letters by now.
 pub(super) async fn arrives_intact(node: &NodeProcess, server: &EximServer, files: &FileServer) {
     let template = json!({
-        "kind": "Template", "id": "letter", "subject": "Invoice", "text": "Anbei", "html": "<p>Anbei</p>",
-        "cc": "ben@example.org", "bcc": ["nobody@elsewhere.example", "cleo@example.org"], "headers": {"X-Order": "Nº 7"},
+        "kind": "Template",
+        "id": "letter",
+        "subject": "Invoice",
+        "text": "Anbei",
+        "html": "<p>Anbei</p>",
+        "cc": "ben@example.org",
+        "bcc": ["nobody@elsewhere.example", "cleo@example.org"],
+        "headers": {"X-Order": "Nº 7"},
         "attachments": [{"url": files.origin, "name": NAME, "provider": "files"}],
     });
     apply(node, &template.to_string()).await;

@@ -152,8 +152,8 @@ fn classify_status(seed: &str, status: &Status) -> JoinError {
 }
 
 fn request_to_pb(request: JoinRequest) -> pb::JoinRequest {
-    let JoinRequest { token: JoinToken(token), nonce, peer_address, grpc_address, zone, capacity, shard_count, format } =
-        request;
+    let JoinRequest { token, nonce, peer_address, grpc_address, zone, capacity, shard_count, format } = request;
+    let JoinToken(token) = token;
     let shard_count = shard_count.unwrap_or(0);
     let format = format.0;
     pb::JoinRequest { token, nonce, peer_address, grpc_address, zone, capacity, shard_count, format }

@@ -49,7 +49,13 @@ impl ServerOptions {
             Err(error) => {
                 let advice =
                     "a socket path is limited to 100 bytes: set storage.dir to a shorter path, such as a symbolic link";
-                tracing::warn!(target: LOG_TARGET, path = %path.display(), %error, advice, "failed to create this node's Unix socket");
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    path = %path.display(),
+                    %error,
+                    advice,
+                    "failed to create this node's Unix socket"
+                );
                 Ok((tcp, local))
             }
         }

@@ -145,25 +145,38 @@ service! {
     impl peer::peer_service_server::PeerService, FakePeerService {
         type RaftStream = BoxStream<'static, Result<peer::RaftFrame, Status>>;
 
-        async fn raft(&self, request: Request<Streaming<peer::RaftFrame>>) -> Result<Response<Self::RaftStream>, Status> {
+        async fn raft(
+            &self,
+            request: Request<Streaming<peer::RaftFrame>>,
+        ) -> Result<Response<Self::RaftStream>, Status> {
             Ok(Response::new(transport::accept(&*self.inbox, request.into_inner(), self.shutting_down.clone())))
         }
 
-        async fn put_snapshot(&self, request: Request<peer::SnapshotPart>) -> Result<Response<peer::SnapshotAnswer>, Status> {
+        async fn put_snapshot(
+            &self,
+            request: Request<peer::SnapshotPart>,
+        ) -> Result<Response<peer::SnapshotAnswer>, Status> {
             grpc_response(transport::receive_snapshot(&*self.inbox, request)).await
         }
 
         async fn join(&self, request: Request<peer::JoinRequest>) -> Result<Response<peer::JoinResponse>, Status> {
-            grpc_response(join::handle_join(&self.forwarder, request, |request| std::future::ready(self.admit(request)))).await
+            let joined = join::handle_join(&self.forwarder, request, |request| std::future::ready(self.admit(request)));
+            grpc_response(joined).await
         }
 
-        async fn read_clock(&self, request: Request<peer::ReadClockRequest>) -> Result<Response<peer::ReadClockResponse>, Status> {
+        async fn read_clock(
+            &self,
+            request: Request<peer::ReadClockRequest>,
+        ) -> Result<Response<peer::ReadClockResponse>, Status> {
             let removed = claimed_node_id(request.metadata()) == Some(REMOVED_NODE);
             let node = self.forwarder.routing.local_node().node.0;
             Ok(Response::new(peer::ReadClockResponse { unix_ms: 1_234, removed, node, ..Default::default() }))
         }
 
-        async fn checksum(&self, request: Request<peer::ChecksumRequest>) -> Result<Response<peer::ChecksumResponse>, Status> {
+        async fn checksum(
+            &self,
+            request: Request<peer::ChecksumRequest>,
+        ) -> Result<Response<peer::ChecksumResponse>, Status> {
             let checksum = if request.get_ref().index == 0 { Vec::new() } else { vec![7; 32] };
             Ok(Response::new(peer::ChecksumResponse { checksum: checksum.into() }))
         }

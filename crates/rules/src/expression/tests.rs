@@ -206,7 +206,11 @@ proptest! {
         customer.profile.traits.insert("id".to_owned(), Value::Int(number));
         let holds = |source: &str| {
             let expression = Expression::compile(source, RuleSite::STEP).unwrap();
-            expression.evaluate(&customer.facts(), &RuleScope::at(instant("2026-03-01T11:00:00Z")), &mut EvaluationBudget::default())
+            expression.evaluate(
+                &customer.facts(),
+                &RuleScope::at(instant("2026-03-01T11:00:00Z")),
+                &mut EvaluationBudget::default(),
+            )
         };
         for other in [number, near, other] {
             let same = Some(Value::Bool(other == number));

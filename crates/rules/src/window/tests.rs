@@ -115,7 +115,9 @@ proptest! {
         let EventWindow::Within(length) = &window else { unreachable!() };
         // Events near both ends of the window, where something happens.
         let mut times: Vec<_> = ages.iter().zip(counts.iter().cycle())
-            .map(|(age, old)| if *old { length.before(at, &zone) + quarter(*age - 96) } else { at + quarter(*age - 96) })
+            .map(|(age, old)| {
+                if *old { length.before(at, &zone) + quarter(*age - 96) } else { at + quarter(*age - 96) }
+            })
             .collect();
         times.sort_unstable();
         let now = window.members(&times, at, &zone);

@@ -113,9 +113,10 @@ fn an_unawaited_decision_shares_the_batch_of_the_next_awaited_one() {
     chain.push_unawaited(row(1), "outcome");
     assert_eq!(next_at(&mut chain, 10, DecisionArrivals::Unknown), ChainAction::Linger(Duration::from_millis(25)));
     chain.push(row(1), "event");
-    assert!(
-        matches!(next_at(&mut chain, 12, DecisionArrivals::Unknown), ChainAction::Propose(batch) if batch.writes.len() == 2)
-    );
+    assert!(matches!(
+        next_at(&mut chain, 12, DecisionArrivals::Unknown),
+        ChainAction::Propose(batch) if batch.writes.len() == 2
+    ));
     chain.record_outcome(Seq(1), accepted());
     chain.settle();
     chain.push_unawaited(row(1), "outcome");
@@ -134,9 +135,10 @@ fn a_barrier_gets_a_batch_without_rows_at_once() {
     chain.push(row(1), "a");
     propose(&mut chain);
     chain.push_barrier("adopt");
-    assert!(
-        matches!(next(&mut chain, DecisionArrivals::Unknown), ChainAction::Propose(batch) if batch.writes.is_empty() && batch.seq == Seq(2))
-    );
+    assert!(matches!(
+        next(&mut chain, DecisionArrivals::Unknown),
+        ChainAction::Propose(batch) if batch.writes.is_empty() && batch.seq == Seq(2)
+    ));
 }
 
 #[test]

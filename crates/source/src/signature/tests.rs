@@ -87,8 +87,12 @@ fn signed_timestamp_is_valid_for_five_minutes_and_cannot_be_altered() {
 #[test]
 fn custom_schemes_verify() {
     let hubspot = scheme(&json!({
-        "hmac": "sha256", "over": "POST{url}{body}{timestamp}", "header": "X-HubSpot-Signature-v3", "encoding": "base64",
-        "timestamp": "X-HubSpot-Request-Timestamp", "tolerance": "1m",
+        "hmac": "sha256",
+        "over": "POST{url}{body}{timestamp}",
+        "header": "X-HubSpot-Signature-v3",
+        "encoding": "base64",
+        "timestamp": "X-HubSpot-Request-Timestamp",
+        "tolerance": "1m",
     }));
     let body = r#"[{"eventId":531833541,"subscriptionId":3923621,"portalId":48807704,"appId":16111050,"occurredAt":1752613920733,"subscriptionType":"contact.creation","attemptNumber":0,"objectId":138017612137,"changeFlag":"CREATED","changeSource":"CRM_UI","sourceId":"userId:76023669"}]"#;
     let headers = headers(

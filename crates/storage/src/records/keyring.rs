@@ -14,7 +14,17 @@ use super::layout::{ByteReader, Layout, MalformedDataError, decode_row, layout_e
 use super::{ReadRowError, key};
 
 layout_newtypes!(KeyHash, SigningSecret);
-layout_enum!(Role { 1 => Ingest, 2 => Read, 3 => Author, 4 => Approver, 5 => Operator, 6 => Admin, 7 => Privacy, 8 => Proposer, 9 => Backup });
+layout_enum!(Role {
+    1 => Ingest,
+    2 => Read,
+    3 => Author,
+    4 => Approver,
+    5 => Operator,
+    6 => Admin,
+    7 => Privacy,
+    8 => Proposer,
+    9 => Backup,
+});
 layout_struct!(BrowserKeySettings { origins, signing, previous_signing });
 layout_struct!(ApiKey { name, roles, hash, previous, issued_at, expires_at, rate, last_used, browser });
 layout_struct!(Keyring { version, is_secured, keys });

@@ -86,8 +86,19 @@ pub struct MergeCursor {
 }
 
 layout_struct!(CrossCustomerRequest { customer, other, task });
-layout_enum!(CrossCustomerTask { 1 => Merge(claim), 2 => Resume(claim), 3 => Seal(claim), 4 => Forget { tombstone, is_open } });
-layout_enum!(MergeCall { 1 => Seal { into, claim, from }, 2 => Confirm, 3 => Forget { tombstone, expected_primary }, 4 => OptOuts, 5 => Repair(step) });
+layout_enum!(CrossCustomerTask {
+    1 => Merge(claim),
+    2 => Resume(claim),
+    3 => Seal(claim),
+    4 => Forget { tombstone, is_open },
+});
+layout_enum!(MergeCall {
+    1 => Seal { into, claim, from },
+    2 => Confirm,
+    3 => Forget { tombstone, expected_primary },
+    4 => OptOuts,
+    5 => Repair(step),
+});
 layout_enum!(MergeReply { 1 => Done, 2 => Refused(reason), 3 => Piece(piece, next), 4 => OptOuts(kept) });
 layout_struct!(MergeCursor { before, send });
 

@@ -108,10 +108,26 @@ pub enum SuppressionEffect {
 layout_newtypes!(ListKey);
 layout_struct!(ListGroup { initial_voters, first, lacks_opt_outs });
 layout_struct!(TokenOwner { customer, at });
-layout_enum!(SuppressionChange { 1 => State { key, national, statement }, 2 => Claim(key, owner), 3 => Row { key, value }, 4 => Release(key, owner), 5 => Conceal(key),
-    6 => Import { key, national, statement, import }, 7 => UndoImport(key, import) });
+layout_enum!(SuppressionChange {
+    1 => State { key, national, statement },
+    2 => Claim(key, owner),
+    3 => Row { key, value },
+    4 => Release(key, owner),
+    5 => Conceal(key),
+    6 => Import { key, national, statement, import },
+    7 => UndoImport(key, import),
+});
 layout_enum!(SuppressionEffect { 1 => None, 2 => Toggled, 3 => TokenLost(customer, at) });
-layout_enum!(ChannelKind { 1 => Email, 2 => Sms, 3 => Whatsapp, 4 => Push, 5 => Chat, 6 => Inbox, 7 => Webhook, 8 => Voice });
+layout_enum!(ChannelKind {
+    1 => Email,
+    2 => Sms,
+    3 => Whatsapp,
+    4 => Push,
+    5 => Chat,
+    6 => Inbox,
+    7 => Webhook,
+    8 => Voice,
+});
 layout_enum!(SuppressionCause { 1 => Stop, 2 => Bounce, 3 => Complaint, 4 => Manual, 5 => Unsubscribe });
 layout_enum!(SuppressionScope { 1 => Everything, 2 => Marketing, 3 => Topic(topic) });
 layout_enum!(SuppressionAction { 1 => Suppress(cause, scope), 2 => Lift(causes, scope) });

@@ -74,19 +74,19 @@ impl<S: Subscriber> Layer<S> for RepeatFilter {
             return true;
         }
         let now = Instant::now();
-        let (is_told, expired) = {
+        let (should_log, expired) = {
             let mut tracker = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             let expired = tracker.take_expired(now);
-            let is_told = *about.level() > Level::WARN || {
+            let should_log = *about.level() > Level::WARN || {
                 let words = EventText::from_event(event);
                 tracker.should_log(words.key(event), &words.line, now)
             };
-            (is_told, expired)
+            (should_log, expired)
         };
         for (line, times) in expired {
             tracing::warn!(times, line, "suppressed repeats of a log message within one minute");
         }
-        is_told
+        should_log
     }
 }
 

@@ -162,7 +162,8 @@ fn time_and_memory_are_bounded() {
 
 #[test]
 fn a_filter_over_a_thousand_items_may_run_for_each_of_them() {
-    let search = "{% assign all = customer.numbers %}{% for n in all %}{% assign x = all | reverse | first %}{% endfor %}{{ x }}";
+    let search = "{% assign all = customer.numbers %}\
+        {% for n in all %}{% assign x = all | reverse | first %}{% endfor %}{{ x }}";
     check(search, "999");
     for tag in [
         "{% assign one = n | split: ',' %}{% assign x = x | default: one | concat: one | uniq %}",

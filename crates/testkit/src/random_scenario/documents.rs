@@ -207,8 +207,10 @@ fn waiting_step(rng: &mut SimRng, id: &str, text: &mut String) -> std::fmt::Resu
         "approval: {who: shop}",
         "escalate: {to: care, pause_customer: true, until: 1d}",
         "escalate: {to: care, pause_customer: true}",
-        "recommend: {model: next, candidates: [tea, cake], output: offer, fallback: tea, confidence_min: 0.5, timeout: 1d}",
-        "recommend: {model: next, candidates: [tea, cake], output: offer, fallback: tea, requires_approval: shop, timeout: 1d}",
+        "recommend: {model: next, candidates: [tea, cake], output: offer, fallback: tea, confidence_min: 0.5, \
+         timeout: 1d}",
+        "recommend: {model: next, candidates: [tea, cake], output: offer, fallback: tea, requires_approval: shop, \
+         timeout: 1d}",
         "call: {url: \"https://example.com/{id}\", params: {id: customer.id}, timeout: 2h, output: crm}",
     ]);
     writeln!(text, "{id}{asks}}}")

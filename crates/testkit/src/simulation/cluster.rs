@@ -303,7 +303,7 @@ impl SimCluster {
             SimMessage::Read { call, group, node, customer } if self.nodes[node].up => {
                 self.with_server(node, group, |server, context| server.read(call, &customer, context))?;
             }
-            SimMessage::EventResponse { call, answer } => self.on_event_response(call, answer),
+            SimMessage::EventResponse { call, status } => self.on_event_response(call, status),
             SimMessage::ReadResponse { call, seen } => self.on_read_response(call, seen)?,
             SimMessage::Attempt { group, node, boot, attempt } => self.attempt(group, node, boot, attempt)?,
             SimMessage::AttemptEnded { group, node, boot, attempt, outcome }
@@ -354,7 +354,7 @@ impl SimCluster {
             let observation = NodeObservation { node, boot, output };
             self.oracles[group].observe(&observation)?;
             let message = match observation.output {
-                NodeOutput::EventResponse { call, answer, .. } => SimMessage::EventResponse { call, answer },
+                NodeOutput::EventResponse { call, status, .. } => SimMessage::EventResponse { call, status },
                 NodeOutput::Read { call, seen, .. } => SimMessage::ReadResponse { call, seen: Some(seen) },
                 NodeOutput::ReadRefused { call } => SimMessage::ReadResponse { call, seen: None },
                 NodeOutput::Attempted(attempt) => SimMessage::Attempt { group, node, boot, attempt },

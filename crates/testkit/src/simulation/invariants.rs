@@ -41,7 +41,7 @@ fn nothing_leaves_before_it_is_committed(oracle: &ShardOracle, observation: &Nod
         NodeOutput::EventResponse {
             customer,
             message,
-            answer: SimEventStatus::Accepted | SimEventStatus::Duplicate,
+            status: SimEventStatus::Accepted | SimEventStatus::Duplicate,
             ..
         } if !committed(customer, message) => Err(format!("{message} was answered, and is not committed")),
         NodeOutput::Read { customer, seen, .. } => match seen.iter().find(|message| !committed(customer, message)) {

@@ -34,7 +34,7 @@ pub(super) enum SimMessage {
     },
     EventResponse {
         call: u64,
-        answer: SimEventStatus,
+        status: SimEventStatus,
     },
     /// The events that a read returned, or `None` if the node refused it.
     ReadResponse {

@@ -8,7 +8,7 @@ use baton_shard_protocol::entry::ApplyOutcome;
 #[derive(Debug, Clone)]
 pub(super) enum NodeOutput {
     /// The node responded to an event.
-    EventResponse { call: u64, customer: CustomerId, message: MessageId, answer: SimEventStatus },
+    EventResponse { call: u64, customer: CustomerId, message: MessageId, status: SimEventStatus },
     /// The node responded to a read with these events.
     Read { call: u64, customer: CustomerId, seen: Vec<MessageId> },
     /// A read was refused.

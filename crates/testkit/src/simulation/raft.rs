@@ -200,7 +200,7 @@ impl SimRaft {
         self.append_to_all(now)
     }
 
-    fn on_append_response(&mut self, from: usize, term: u64, sent: u64, answer: Option<u64>) -> OutgoingMessages {
+    fn on_append_response(&mut self, from: usize, term: u64, sent: u64, match_index: Option<u64>) -> OutgoingMessages {
         let this_term = term == self.term;
         let last = self.last().0;
         let Role::Leader { next, matched, acked, .. } = &mut self.role else { return Vec::new() };
@@ -208,7 +208,7 @@ impl SimRaft {
             return Vec::new();
         }
         acked[from] = acked[from].max(sent);
-        match answer {
+        match match_index {
             Some(index) => {
                 matched[from] = matched[from].max(index);
                 next[from] = matched[from] + 1;
@@ -222,7 +222,7 @@ impl SimRaft {
         if agreed > self.commit && self.term_at(agreed) == self.term {
             self.commit = agreed;
         }
-        if answer.is_none() {
+        if match_index.is_none() {
             self.heartbeat_at = 0;
         }
         Vec::new()

@@ -121,7 +121,7 @@ struct PendingDecision {
     customer: CustomerId,
     timers: Vec<TimerChange>,
     outbox: Vec<OutboxChange>,
-    answer: CommandResponse,
+    response: CommandResponse,
 }
 
 /// A command in flight, and what it is for.

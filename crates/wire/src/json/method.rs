@@ -67,9 +67,8 @@ impl JsonMethod {
         let path = path.parse().map_err(|_| Status::internal("the method has no valid path"))?;
         client.ready().await.map_err(|error| Status::unknown(format!("Service was not ready: {}", error.into())))?;
         let response = client.unary(request.map(Bytes::from), path, BytesCodec).await?;
-        let answer =
-            self.answer(response.get_ref()).ok_or_else(|| Status::internal("the response cannot be decoded"))?;
-        Ok(response.map(|_| answer))
+        let json = self.answer(response.get_ref()).ok_or_else(|| Status::internal("the response cannot be decoded"))?;
+        Ok(response.map(|_| json))
     }
 
     /// Converts an encoded response to JSON. Returns `None` if it is not a valid response of this method.

@@ -63,8 +63,8 @@ fn each_state_has_its_name_time_and_reason() {
     let mut words = Vec::new();
     for (state, word, second, reason) in cases {
         let message = to_pb(&CustomerId::new("ada").unwrap(), &send(state));
-        let told = (&*message.state, message.state_time.map(|time| time.seconds), &*message.reason);
-        assert_eq!(told, (word, second, reason));
+        let actual = (&*message.state, message.state_time.map(|time| time.seconds), &*message.reason);
+        assert_eq!(actual, (word, second, reason));
         assert_eq!(message.detail, if reason.is_empty() { "" } else { "22:00-08:00" });
         words.push(word);
     }
@@ -87,21 +87,21 @@ fn message_includes_its_origin_and_outcome() {
 #[test]
 fn last_response_explains_a_dead_or_unknown_message() {
     let at = instant(5);
-    let attempt = |outcome, answer: &str| {
+    let attempt = |outcome, response: &str| {
         let provider = "relay".to_owned();
-        let answer = answer.to_owned();
-        AttemptSummary { at, provider, outcome, response: answer, count: 1 }
+        let response = response.to_owned();
+        AttemptSummary { at, provider, outcome, response, count: 1 }
     };
     let attempts = [attempt("retry", "451 later"), attempt("exhausted", "452\nfull"), attempt("not_asked", "busy")];
     let dead = || SendState::Dead { at, maybe_delivered: false };
-    for (state, attempts, told) in [
+    for (state, attempts, expected) in [
         (dead(), &attempts[..], ("provider", "452 full")),
         (SendState::Unknown { at, given_up: false }, &[], ("provider", "no response was recorded")),
         (SendState::Accepted { at, after_exit: false }, &attempts, ("", "")),
     ] {
         let message = attempted_to_pb(&CustomerId::new("ada").unwrap(), &send(state), attempts);
-        assert_eq!((&*message.reason, &*message.detail), told);
-        let answers: Vec<&str> = message.attempts.iter().map(|attempt| attempt.answer.as_str()).collect();
-        assert_eq!(answers, ["451 later", "452 full", "busy"][..attempts.len()]);
+        assert_eq!((&*message.reason, &*message.detail), expected);
+        let responses: Vec<&str> = message.attempts.iter().map(|attempt| attempt.answer.as_str()).collect();
+        assert_eq!(responses, ["451 later", "452 full", "busy"][..attempts.len()]);
     }
 }

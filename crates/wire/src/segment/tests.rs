@@ -84,9 +84,23 @@ fn fields_match_in_any_spelling_and_null_means_absent() {
 #[test]
 fn unknown_fields_move_to_the_context_and_server_fields_are_dropped() {
     check(
-        &json!({"userId": "ada", "event": "Seen", "rudderId": "r", "context": {"ip": "::1"}, "writeKey": "k", "_metadata": {"bundled": []},
-            "integrations": {"All": true}, "version": 2, "projectId": "p"}),
-        &json!({"customer_id": "ada", "type": "EVENT_TYPE_TRACK", "name": "Seen", "context": {"ip": "::1", "rudderId": "r"}}),
+        &json!({
+            "userId": "ada",
+            "event": "Seen",
+            "rudderId": "r",
+            "context": {"ip": "::1"},
+            "writeKey": "k",
+            "_metadata": {"bundled": []},
+            "integrations": {"All": true},
+            "version": 2,
+            "projectId": "p",
+        }),
+        &json!({
+            "customer_id": "ada",
+            "type": "EVENT_TYPE_TRACK",
+            "name": "Seen",
+            "context": {"ip": "::1", "rudderId": "r"},
+        }),
     );
 }
 
@@ -180,8 +194,13 @@ fn errors_for_invalid_events_suggest_a_fix() {
 
 #[test]
 fn calls_inherit_missing_fields_from_the_envelope() {
-    let posted = json!({"batch": [{"userId": "a"}, {"userId": "b", "context": {"ip": "::1"}}], "context": {"ip": "::2", "app": "shop"},
-        "timestamp": "2026-05-01T09:00:00Z", "sentAt": "2026-05-01T09:00:01Z", "writeKey": "k"});
+    let posted = json!({
+        "batch": [{"userId": "a"}, {"userId": "b", "context": {"ip": "::1"}}],
+        "context": {"ip": "::2", "app": "shop"},
+        "timestamp": "2026-05-01T09:00:00Z",
+        "sentAt": "2026-05-01T09:00:01Z",
+        "writeKey": "k",
+    });
     let calls = calls(json!([posted, {"userId": "c"}])).unwrap();
     assert_eq!(
         Value::from_iter(calls),

@@ -103,16 +103,35 @@ pub fn experiment_notes(experiment: &pb::Experiment) -> Vec<String> {
     let periods = experiment.periods.iter().filter(|period| period.arms.iter().any(|arm| arm.units > 0)).count();
     let basis = experiment.basis.as_ref();
     let notes = [
-experiment.arms.iter().find_map(|arm| what_to_check(experiment, arm)),
-basis.and_then(|basis| basis.profit_margin).map(|_| "The finding is about the net value.".to_owned()),
-basis.filter(|it| it.is_continuous).map(|_| "The net value covers all entries, and the other columns the first.".to_owned()),
-basis.filter(|it| it.has_earlier_results).map(|_| "The finding leaves out results of earlier versions and releases.".to_owned()),
-basis.and_then(|it| it.value_cap).map(|cap| format!("Each participant counts for at most {cap} in the net value.")),
-basis.filter(|it| it.unvalued > 0).map(|it| format!("{} of {} conversions have no value.", it.unvalued, it.conversions)),
-basis.filter(|it| !it.shared_with.is_empty()).map(|it| format!("The result includes the effect and cost of {}.", it.shared_with.join(", "))),
-(open > 0 && experiment.obstacle.is_empty()).then(|| format!("The window is still open for {}, whose outcome is provisional.", counted(open, "unit"))),
-        (periods > 1).then(|| format!("The groups are compared within each of {periods} periods, so the lift can differ from the difference of their totals.")),
-        experiment.is_adaptive.then(|| "The weights change by themselves. `baton model show` and the Learning page have the current ones.".to_owned()),
+        experiment.arms.iter().find_map(|arm| what_to_check(experiment, arm)),
+        basis.and_then(|basis| basis.profit_margin).map(|_| "The finding is about the net value.".to_owned()),
+        basis
+            .filter(|it| it.is_continuous)
+            .map(|_| "The net value covers all entries, and the other columns the first.".to_owned()),
+        basis
+            .filter(|it| it.has_earlier_results)
+            .map(|_| "The finding leaves out results of earlier versions and releases.".to_owned()),
+        basis
+            .and_then(|it| it.value_cap)
+            .map(|cap| format!("Each participant counts for at most {cap} in the net value.")),
+        basis
+            .filter(|it| it.unvalued > 0)
+            .map(|it| format!("{} of {} conversions have no value.", it.unvalued, it.conversions)),
+        basis
+            .filter(|it| !it.shared_with.is_empty())
+            .map(|it| format!("The result includes the effect and cost of {}.", it.shared_with.join(", "))),
+        (open > 0 && experiment.obstacle.is_empty())
+            .then(|| format!("The window is still open for {}, whose outcome is provisional.", counted(open, "unit"))),
+        (periods > 1).then(|| {
+            format!(
+                "The groups are compared within each of {periods} periods, \
+                 so the lift can differ from the difference of their totals."
+            )
+        }),
+        experiment.is_adaptive.then(|| {
+            "The weights change by themselves. `baton model show` and the Learning page have the current ones."
+                .to_owned()
+        }),
         (!experiment.winner.is_empty()).then(|| format!("The variant `{}` is rolled out.", experiment.winner)),
     ];
     notes.into_iter().flatten().collect()

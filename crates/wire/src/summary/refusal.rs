@@ -14,9 +14,9 @@ pub(super) fn why_not_sent(reason: &Reason, checks: &[CheckRecord]) -> String {
     let words = match reason.code {
         ReasonCode::QuietHours => "quiet hours".to_owned(),
         ReasonCode::FrequencyCap => {
-            let places = seen.split(": ").find(|part| part.contains(" of "));
+            let usage = seen.split(": ").find(|part| part.contains(" of "));
             let policy = reason.detail.split('`').nth(1).map(|id| format!(" of policy {id}")).unwrap_or_default();
-            places.map_or_else(|| describe_reason(reason), |places| format!("frequency cap{policy} reached ({places})"))
+            usage.map_or_else(|| describe_reason(reason), |usage| format!("frequency cap{policy} reached ({usage})"))
         }
         ReasonCode::MinGap => match seen.split_once(", ") {
             Some((distance, _)) => distance.to_owned(),

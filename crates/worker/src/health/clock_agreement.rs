@@ -193,9 +193,9 @@ impl ClockMonitor {
         }
         let own = self.clock.reading();
         let nodes = topology.current_nodes().count();
-        let answered: Vec<Timestamp> = read.iter().filter_map(|(_, read)| read.clock()).collect();
+        let peer_times: Vec<Timestamp> = read.iter().filter_map(|(_, read)| read.clock()).collect();
         let known = self.update_readings(&read, topology);
-        let exchange = ClockComparison::from_readings(began.0, own, &answered, nodes);
+        let exchange = ClockComparison::from_readings(began.0, own, &peer_times, nodes);
         let exchange = exchange.and_then(|_| ClockComparison::from_readings(began.0, own, &known, nodes));
         if let Some(exchange) = exchange.filter(|_| witness == ClockReference::Peers) {
             self.clock.record_comparison(exchange);

@@ -69,7 +69,11 @@ impl HealthWatchdog {
         loop {
             sleep(CHECK_EVERY).await;
             let Some(trouble) = self.find_problem().await.filter(|_| self.can_step_down()) else { continue };
-            tracing::error!(target: LOG_TARGET, trouble, "this node is unhealthy: transferring leadership of its shards to other nodes");
+            tracing::error!(
+                target: LOG_TARGET,
+                trouble,
+                "this node is unhealthy: transferring leadership of its shards to other nodes"
+            );
             self.readiness.set_unhealthy_reason(Some(trouble));
             self.leadership.step_down().await;
             self.recover(healthy_for).await;

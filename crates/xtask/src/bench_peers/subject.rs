@@ -57,7 +57,8 @@ pub const SUBJECTS: &[BenchSubject] = &[
         nodes: 1,
         workloads: ALL,
         sends: true,
-        differences: "runs journeys under policies, keeps the order of each customer's events, can explain each decision",
+        differences: "runs journeys under policies, keeps the order of each customer's events, \
+                      can explain each decision",
     },
     BenchSubject {
         name: "PostgreSQL",
@@ -67,8 +68,8 @@ pub const SUBJECTS: &[BenchSubject] = &[
         nodes: 1,
         workloads: ALL,
         sends: true,
-        differences: "tables and a worker written for exactly this load: no journeys, no policies, no order of a customer's \
-                  events, no explanations",
+        differences: "tables and a worker written for exactly this load: no journeys, no policies, \
+                      no order of a customer's events, no explanations",
     },
     BenchSubject {
         name: "PostgreSQL, indexed",
@@ -88,8 +89,8 @@ pub const SUBJECTS: &[BenchSubject] = &[
         nodes: 1,
         workloads: ALL,
         sends: true,
-        differences: "runs any code, and journals its steps; answers once an event is durable, before it is handled; takes \
-                  single events, so a call of 50 becomes 50",
+        differences: "runs any code, and journals its steps; answers once an event is durable, before it is handled; \
+                      takes single events, so a call of 50 becomes 50",
     },
     BenchSubject {
         name: "etcd",

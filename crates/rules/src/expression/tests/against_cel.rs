@@ -147,11 +147,16 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(600))]
 
     #[test]
-    fn values_match_the_cel_crate(source in prop_oneof![4 => boolean(3), 1 => integer(3), 1 => float(3), 1 => list(3)]) {
+    fn values_match_the_cel_crate(
+        source in prop_oneof![4 => boolean(3), 1 => integer(3), 1 => float(3), 1 => list(3)]
+    ) {
         if let Some(theirs) = evaluate_with_cel(&source) {
             let ours = evaluate_with_baton(&source).map_err(TestCaseError::fail)?.as_ref().map(to_cel);
             let not_finite = matches!(theirs, cel::Value::Float(number) if !number.is_finite());
-            prop_assert!(ours == Some(theirs.clone()) || not_finite && ours.is_none(), "{source}: {ours:?}, cel: {theirs:?}");
+            prop_assert!(
+                ours == Some(theirs.clone()) || not_finite && ours.is_none(),
+                "{source}: {ours:?}, cel: {theirs:?}"
+            );
         }
     }
 }

@@ -192,7 +192,11 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
 
     #[test]
-    fn rules(json in documents(), at in prop::sample::select(vec![i64::MIN, -1, 0, 1_772_452_800_000, i64::MAX]), free: bool) {
+    fn rules(
+        json in documents(),
+        at in prop::sample::select(vec![i64::MIN, -1, 0, 1_772_452_800_000, i64::MAX]),
+        free: bool
+    ) {
         let Ok(document) = serde_json::from_str::<RuleDocument>(&json) else { return Ok(()) };
         let customer = customer();
         let now = if free { NowUse::Free } else { NowUse::Restricted };
@@ -205,7 +209,9 @@ proptest! {
         let outcome = rule.evaluate(&customer.facts(), &scope, &mut EvaluationBudget::default());
         let explain = rule.explain(&customer.facts(), &scope, &mut EvaluationBudget::default());
         prop_assert_eq!((outcome.value, outcome.next_flip), (explain.value, explain.next_flip));
-        prop_assert!(outcome.next_flip.is_none_or(|flip| flip > at || at == baton_model::time::to_millis(jiff::Timestamp::MAX)));
+        prop_assert!(
+            outcome.next_flip.is_none_or(|flip| flip > at || at == baton_model::time::to_millis(jiff::Timestamp::MAX))
+        );
     }
 
     #[test]

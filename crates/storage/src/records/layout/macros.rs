@@ -59,7 +59,10 @@ macro_rules! layout_enum {
                         $($(let $item = $crate::records::layout::Layout::take(input)?;)*)?
                         Ok(Self::$variant $({ $($field),* })? $(( $($item),* ))?)
                     })*
-                    tag => Err($crate::records::layout::MalformedDataError::UnknownTag { kind: stringify!($name), tag }),
+                    tag => Err($crate::records::layout::MalformedDataError::UnknownTag {
+                        kind: stringify!($name),
+                        tag,
+                    }),
                 }
             }
         }

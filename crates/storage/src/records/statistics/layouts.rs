@@ -18,7 +18,11 @@ const WEIGHTED: u8 = 3;
 
 layout_struct!(StatsSubject { scope, version });
 layout_enum!(StatsScope { 0 => Customers, 1 => Journey(id), 2 => Measure(id), 3 => Segment(id), 4 => Policy(id) });
-layout_enum!(AssignmentWeighting { 1 => Fit { number, group }, 2 => Trial { design, waived }, 3 => Arm { cohort, name } });
+layout_enum!(AssignmentWeighting {
+    1 => Fit { number, group },
+    2 => Trial { design, waived },
+    3 => Arm { cohort, name },
+});
 layout_struct!(ExperimentCohort { design, version, fit, group, is_returning });
 layout_struct!(ExperimentEvidence { selected, to_date });
 layout_enum!(ObservationHorizon { 1 => FirstWindow, 2 => Continuous });
@@ -32,13 +36,41 @@ layout_struct!(CounterValue { count, value, last_customer });
 layout_newtypes!(BucketBound);
 layout_enum!(AttributionModel { 1 => FirstTouch, 2 => LastTouch, 3 => EqualShares });
 layout_enum!(CounterKind {
-    1 => Entered, 2 => Refused(reason), 3 => Arrived, 4 => Left { by, to }, 5 => Exited(reason), 6 => Goal,
-    7 => Message(status), 8 => Held(reason), 9 => NotSent(reason), 10 => Units { held_out }, 11 => Converted { held_out },
-    12 => Waiting, 13 => Stuck, 14 => Asking, 15 => HeldNow(reason), 16 => Underway, 17 => Dead, 18 => Parked, 19 => Customers,
-    20 => Unknown, 21 => Squares { held_out }, 22 => Stayed(up_to), 23 => Clicked(link), 24 => Credited(attribution),
-    25 => SendingCost, 26 => StepCost, 27 => HeldBy(journey), 28 => Observed { group, up_to }, 29 => Started, 30 => Completed,
-    31 => Joined, 32 => Departed, 33 => Spent,
-    34 => Participants(horizon, statistic), 35 => Unvalued(reason),
+    1 => Entered,
+    2 => Refused(reason),
+    3 => Arrived,
+    4 => Left { by, to },
+    5 => Exited(reason),
+    6 => Goal,
+    7 => Message(status),
+    8 => Held(reason),
+    9 => NotSent(reason),
+    10 => Units { held_out },
+    11 => Converted { held_out },
+    12 => Waiting,
+    13 => Stuck,
+    14 => Asking,
+    15 => HeldNow(reason),
+    16 => Underway,
+    17 => Dead,
+    18 => Parked,
+    19 => Customers,
+    20 => Unknown,
+    21 => Squares { held_out },
+    22 => Stayed(up_to),
+    23 => Clicked(link),
+    24 => Credited(attribution),
+    25 => SendingCost,
+    26 => StepCost,
+    27 => HeldBy(journey),
+    28 => Observed { group, up_to },
+    29 => Started,
+    30 => Completed,
+    31 => Joined,
+    32 => Departed,
+    33 => Spent,
+    34 => Participants(horizon, statistic),
+    35 => Unvalued(reason),
 });
 
 impl Layout for CounterKey {

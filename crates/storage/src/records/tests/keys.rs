@@ -83,7 +83,10 @@ proptest! {
     }
 
     #[test]
-    fn inputs_and_records_sort_by_customer_and_number(a in generated::<(CustomerId, u64)>(), b in generated::<(CustomerId, u64)>()) {
+    fn inputs_and_records_sort_by_customer_and_number(
+        a in generated::<(CustomerId, u64)>(),
+        b in generated::<(CustomerId, u64)>(),
+    ) {
         prop_assert_eq!(key::input(&a.0, a.1).cmp(&key::input(&b.0, b.1)), a.cmp(&b));
         prop_assert_eq!(key::decision(&a.0, a.1).cmp(&key::decision(&b.0, b.1)), a.cmp(&b));
         let key = key::input(&a.0, a.1);
@@ -99,9 +102,15 @@ proptest! {
 
     /// A truncated key is rejected. A corrupted key may parse as another key, but never causes a panic.
     #[test]
-    fn malformed_keys_are_rejected(timer in generated::<Timer>(), cut in 0usize..40, at in 0usize..40, flip in 1u8..=255) {
+    fn malformed_keys_are_rejected(
+        timer in generated::<Timer>(),
+        cut in 0usize..40,
+        at in 0usize..40,
+        flip in 1u8..=255,
+    ) {
         let (due, (customer, timer)) = timer;
-        let read_customer = |key: &[u8]| key::customer_of(key).and_then(|(_, rest)| key::customer_part(key, rest)).is_ok();
+        let read_customer =
+            |key: &[u8]| key::customer_of(key).and_then(|(_, rest)| key::customer_part(key, rest)).is_ok();
         let keys: [(Bytes, KeyParser<'_>); 4] = [
             (key::timer(due, &customer, timer), &|key| key::read_timer(key).is_ok()),
             (key::outbox(SendId(7)), &|key| key::read_outbox(key).is_ok()),

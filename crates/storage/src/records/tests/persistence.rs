@@ -287,7 +287,10 @@ proptest! {
             fixture.advance_hours(choices.one_of(&[0, 1, 7, 60, 24 * 40]));
             match choices.one_of(&[0, 1, 2, 2, 2, 2]) {
                 0 => fixture.standby = CustomerRows::read(fixture.rows.as_ref(), fixture.customer.id()).unwrap(),
-                1 => fixture.standby = CustomerRows::from_customer(choices.one_of(&[&fixture.customer, &fixture.evicting])),
+                1 => {
+                    let original = choices.one_of(&[&fixture.customer, &fixture.evicting]);
+                    fixture.standby = CustomerRows::from_customer(original);
+                }
                 _ => {}
             }
         }

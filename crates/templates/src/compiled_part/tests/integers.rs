@@ -9,8 +9,10 @@ proptest! {
     #[test]
     fn every_digit_is_rendered(number in any::<i64>()) {
         let roots = roots_of(&fields([("id", Value::Int(number))]));
-        for filters in ["", "| ceil", "| floor", "| round", "| round: 2", "| plus: 0", "| at_most: 9223372036854775807"] {
-            let rendered = compile(&format!("{{{{ customer.id {filters} }}}}")).unwrap().render(&roots, &|_| None, None);
+        let cases = ["", "| ceil", "| floor", "| round", "| round: 2", "| plus: 0", "| at_most: 9223372036854775807"];
+        for filters in cases {
+            let rendered =
+                compile(&format!("{{{{ customer.id {filters} }}}}")).unwrap().render(&roots, &|_| None, None);
             prop_assert_eq!(rendered, Ok(number.to_string()), "{}", filters);
         }
     }

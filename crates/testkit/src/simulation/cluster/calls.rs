@@ -42,8 +42,8 @@ impl SimCluster {
         true
     }
 
-    pub(super) fn on_event_response(&mut self, number: u64, answer: SimEventStatus) {
-        let done = matches!(answer, SimEventStatus::Accepted | SimEventStatus::Duplicate);
+    pub(super) fn on_event_response(&mut self, number: u64, status: SimEventStatus) {
+        let done = matches!(status, SimEventStatus::Accepted | SimEventStatus::Duplicate);
         let leader = self.leader_hint();
         let client = &mut self.clients[client_of(number)];
         let Some(call) = client.on_response(number, done, self.now, leader, &mut self.rng) else { return };

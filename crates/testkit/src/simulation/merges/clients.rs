@@ -142,8 +142,8 @@ impl MergeNode {
                 return Ok(Some(CustomerId::new(&rejection.detail).unwrap()));
             }
             CommandResponse::Ingest(IngestVerdict::Rejected(rejection)) if rejection.reason == ReasonCode::Erased => {}
-            CommandResponse::Ingest(answer @ (IngestVerdict::Accepted | IngestVerdict::Duplicate)) => {
-                if id != named && answer == IngestVerdict::Duplicate {
+            CommandResponse::Ingest(verdict @ (IngestVerdict::Accepted | IngestVerdict::Duplicate)) => {
+                if id != named && verdict == IngestVerdict::Duplicate {
                     self.record_case("an event under an alias is a duplicate");
                 }
                 self.cluster().oracle.acknowledged.insert(event.message_id, (named.clone(), event.name));
@@ -167,7 +167,7 @@ impl MergeNode {
             return Ok(None);
         }
         let cause = MergeCause::Operator { by: Owner::new("operator").unwrap(), reason: String::new() };
-        let answer = self.decide(primary, MergeStep::Claim { secondary, cause }).await?;
-        Ok(if let CommandResponse::Moved(into) = answer { Some(into) } else { None })
+        let response = self.decide(primary, MergeStep::Claim { secondary, cause }).await?;
+        Ok(if let CommandResponse::Moved(into) = response { Some(into) } else { None })
     }
 }

@@ -61,7 +61,10 @@ impl MergeNode {
     pub fn step(&self) -> bool {
         let mut cluster = self.cluster();
         cluster.now += 1;
-        let is_ready = |index: &usize| matches!(&cluster.tasks[*index].wait, WakeCondition(at, is_done) if *at <= cluster.now || is_done());
+        let is_ready = |index: &usize| {
+            let WakeCondition(at, is_done) = &cluster.tasks[*index].wait;
+            *at <= cluster.now || is_done()
+        };
         let tasks: Vec<usize> = (0..cluster.tasks.len()).filter(is_ready).collect();
         let shards: Vec<usize> = (0..2).filter(|index| !cluster.shards[*index].leader.proposed.is_empty()).collect();
         let choice = cluster.rng.below(tasks.len() + shards.len());
@@ -104,20 +107,20 @@ impl MergeNode {
         &self,
         handler: impl Fn(Self) -> F,
     ) -> Result<T, SimCallError> {
-        let answer = Rc::new(OnceCell::new());
+        let response = Rc::new(OnceCell::new());
         let arrivals = self.cluster().delivery_delays();
         for delay in arrivals {
             let node = self.clone();
-            let answer = Rc::clone(&answer);
+            let response = Rc::clone(&response);
             let handled = handler(self.clone());
             self.spawn(None, delay, async move {
                 let result = handled.await;
                 if !node.cluster().should_fail(8) {
-                    answer.get_or_init(|| result);
+                    response.get_or_init(|| result);
                 }
             });
         }
-        self.wait_for(&answer, DEADLINE_MS).await.unwrap_or(Err(SimCallError))
+        self.wait_for(&response, DEADLINE_MS).await.unwrap_or(Err(SimCallError))
     }
 
     /// Reads the committed rows of a customer's shard.
@@ -132,9 +135,9 @@ impl MergeNode {
         if self.cluster().shard(id).leader.erasing.contains(id) && !matches!(command, CustomerCommand::Erase(_)) {
             return Err(SimCallError);
         }
-        let (answer, batch) = self.cluster().decide(id, command);
+        let (response, batch) = self.cluster().decide(id, command);
         self.propose(batch).await?;
-        if answer == CommandResponse::Later { Err(SimCallError) } else { Ok(answer) }
+        if response == CommandResponse::Later { Err(SimCallError) } else { Ok(response) }
     }
 
     /// Returns when the batch is committed.

@@ -35,7 +35,7 @@ pub(super) fn restore(log: &[(i64, SimBatch)], ends: [usize; 2], repairs: bool) 
         shard.elect();
     }
     let node = MergeNode::new(cluster);
-    (0..2).for_each(|place| node.start_jobs(place));
+    (0..2).for_each(|shard_index| node.start_jobs(shard_index));
     (0..STEPS_MAX).all(|_| node.step());
     let cluster = &mut *node.cluster();
     cluster.tasks.clear();

@@ -20,8 +20,8 @@ impl SimServer {
         let message = event.message_id.clone();
         if self.open_epoch.is_none() {
             let customer = customer.clone();
-            let answer = SimEventStatus::Retry;
-            context.outputs.push(NodeOutput::EventResponse { call, customer, message, answer });
+            let status = SimEventStatus::Retry;
+            context.outputs.push(NodeOutput::EventResponse { call, customer, message, status });
             return;
         }
         self.send(customer, CommandPurpose::Event { call, message }, CustomerCommand::Ingest(Box::new(event)));
@@ -97,10 +97,10 @@ impl SimServer {
         let writes = records::decision_writes(customer, &decision, context.settings.format);
         let timers = decision.timers;
         let outbox = decision.outbox;
-        let answer = decision.response;
+        let response = decision.response;
         open_epoch
             .chain
-            .push(writes, PendingDecision { command: number, customer: id.clone(), timers, outbox, answer });
+            .push(writes, PendingDecision { command: number, customer: id.clone(), timers, outbox, response });
     }
 
     /// Wakes customers whose timers are due.

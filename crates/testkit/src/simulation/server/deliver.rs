@@ -77,10 +77,10 @@ impl SimServer {
         &mut self,
         send: SendId,
         customer: &CustomerId,
-        answer: &CommandResponse,
+        response: &CommandResponse,
         status: CommitStatus,
     ) {
-        match (status, answer) {
+        match (status, response) {
             (
                 CommitStatus::Applied(_) | CommitStatus::Unknown,
                 CommandResponse::Permit(PermitResponse::Given(permitted)),

@@ -143,7 +143,7 @@ impl SimServer {
             customer,
             timers: Vec::new(),
             outbox: Vec::new(),
-            answer: baton_customer::CommandResponse::Done,
+            response: baton_customer::CommandResponse::Done,
         };
         if let Some(open_epoch) = &mut self.open_epoch {
             open_epoch.chain.push_barrier(item);

@@ -58,7 +58,7 @@ impl SimServer {
         for item in open_epoch.chain.items(batch.seq) {
             if let Some(command) = self.commands.get_mut(&item.command) {
                 command.batch = Some(batch.seq);
-                early.push((item.command, item.answer.clone()));
+                early.push((item.command, item.response.clone()));
             }
         }
         if let Some(fault @ (ProtocolBug::RespondsBeforeApplied | ProtocolBug::AttemptsBeforeApplied)) = context.fault {
@@ -73,11 +73,11 @@ impl SimServer {
         fault: ProtocolBug,
         context: &mut ServerContext<'_>,
     ) {
-        for (number, answer) in early {
-            let event = matches!(answer, CommandResponse::Ingest(_)) && fault == ProtocolBug::RespondsBeforeApplied;
-            let permit = matches!(answer, CommandResponse::Permit(_)) && fault == ProtocolBug::AttemptsBeforeApplied;
+        for (number, response) in early {
+            let event = matches!(response, CommandResponse::Ingest(_)) && fault == ProtocolBug::RespondsBeforeApplied;
+            let permit = matches!(response, CommandResponse::Permit(_)) && fault == ProtocolBug::AttemptsBeforeApplied;
             if event || permit {
-                self.complete_command(number, answer, context);
+                self.complete_command(number, response, context);
             }
         }
     }
@@ -137,7 +137,7 @@ impl SimServer {
             match self.commands.get(&item.command).map(|command| &command.purpose) {
                 Some(CommandPurpose::Permit(send)) => {
                     let send = *send;
-                    self.on_late_permit(send, &item.customer, &item.answer, status);
+                    self.on_late_permit(send, &item.customer, &item.response, status);
                 }
                 Some(CommandPurpose::Settle(send)) if matches!(status, CommitStatus::Applied(_)) => {
                     let send = *send;
@@ -145,20 +145,20 @@ impl SimServer {
                 }
                 _ => {}
             }
-            let answer = match status {
-                CommitStatus::Applied(_) => event_status(&item.answer),
+            let reply = match status {
+                CommitStatus::Applied(_) => event_status(&item.response),
                 CommitStatus::Retry => SimEventStatus::Retry,
                 CommitStatus::Unknown if context.fault == Some(ProtocolBug::ReportsRetryForUnknown) => {
                     SimEventStatus::Retry
                 }
                 CommitStatus::Unknown => SimEventStatus::Unknown,
             };
-            self.reply(item.command, answer, context);
+            self.reply(item.command, reply, context);
         }
     }
 
     fn take_effect(&mut self, items: Vec<PendingDecision>, context: &mut ServerContext<'_>) {
-        for PendingDecision { command, customer, timers, outbox, answer } in items {
+        for PendingDecision { command, customer, timers, outbox, response } in items {
             let Some(open_epoch) = &mut self.open_epoch else { return };
             for change in timers {
                 match change {
@@ -176,16 +176,16 @@ impl SimServer {
                     OutboxChange::Withdraw(send) => drop(open_epoch.outbox.remove(&send)),
                 }
             }
-            self.complete_command(command, answer, context);
+            self.complete_command(command, response, context);
         }
     }
 
     /// Completes a command whose decision is applied.
-    fn complete_command(&mut self, number: u64, answer: CommandResponse, context: &mut ServerContext<'_>) {
+    fn complete_command(&mut self, number: u64, response: CommandResponse, context: &mut ServerContext<'_>) {
         let Some(command) = self.commands.get(&number) else { return };
         let Some(open_epoch) = &mut self.open_epoch else { return };
-        match (&command.purpose, answer) {
-            (CommandPurpose::Event { .. }, answer) => return self.reply(number, event_status(&answer), context),
+        match (&command.purpose, response) {
+            (CommandPurpose::Event { .. }, response) => return self.reply(number, event_status(&response), context),
             (CommandPurpose::Permit(send), CommandResponse::Permit(PermitResponse::Given(permitted))) => {
                 debug_assert_eq!(*send, permitted.send, "a permit is for the requested send");
                 super::deliver::begin(&permitted, command.customer.clone(), command.epoch, context);
@@ -205,7 +205,7 @@ impl SimServer {
     }
 
     /// Removes a command, and responds to the client if it was an event.
-    pub(super) fn reply(&mut self, number: u64, answer: SimEventStatus, context: &mut ServerContext<'_>) {
+    pub(super) fn reply(&mut self, number: u64, status: SimEventStatus, context: &mut ServerContext<'_>) {
         let Some(command) = self.commands.remove(&number) else { return };
         match command.purpose {
             // Any decision about this send has been handled before this call.
@@ -213,17 +213,17 @@ impl SimServer {
             CommandPurpose::Settle(send) => self.attempts.report_failed(send, |_| ()),
             CommandPurpose::Event { .. } | CommandPurpose::Wake | CommandPurpose::Adopt => {}
         }
-        if let (SimEventStatus::Retry, Some(seq)) = (answer, command.batch) {
+        if let (SimEventStatus::Retry, Some(seq)) = (status, command.batch) {
             context.outputs.push(NodeOutput::Denied { epoch: command.epoch, seq });
         }
         if let CommandPurpose::Event { call, message } = command.purpose {
-            context.outputs.push(NodeOutput::EventResponse { call, customer: command.customer, message, answer });
+            context.outputs.push(NodeOutput::EventResponse { call, customer: command.customer, message, status });
         }
     }
 }
 
-fn event_status(answer: &CommandResponse) -> SimEventStatus {
-    match answer {
+fn event_status(response: &CommandResponse) -> SimEventStatus {
+    match response {
         CommandResponse::Ingest(IngestVerdict::Accepted | IngestVerdict::Warned(_)) => SimEventStatus::Accepted,
         CommandResponse::Ingest(IngestVerdict::Duplicate) => SimEventStatus::Duplicate,
         _ => SimEventStatus::Unknown,

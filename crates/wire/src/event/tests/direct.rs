@@ -37,10 +37,10 @@ fn a_usual_request_is_decoded_directly_and_no_changed_byte_makes_the_decoders_di
     };
     let encoded = encode(vec![event]);
     assert!(compare(&encoded, true));
-    for place in 0..encoded.len() {
+    for index in 0..encoded.len() {
         let mut changed = encoded.clone();
         for byte in 0..=u8::MAX {
-            changed[place] = byte;
+            changed[index] = byte;
             compare(&changed, true);
         }
     }
@@ -62,8 +62,8 @@ proptest! {
     fn the_decoders_agree(events in vec(message(), 1..3), changes in vec(any::<(Index, u8)>(), 8), has_visitors: bool) {
         let mut encoded = encode(events);
         compare(&encoded, has_visitors);
-        for (place, byte) in changes {
-            *place.get_mut(&mut encoded) = byte;
+        for (index, byte) in changes {
+            *index.get_mut(&mut encoded) = byte;
             compare(&encoded, has_visitors);
         }
     }

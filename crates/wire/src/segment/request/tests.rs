@@ -65,7 +65,11 @@ fn path_sets_the_type_and_credentials_are_removed() {
     let call = calls("s", &body, 0).unwrap().remove(0).unwrap();
     assert_eq!((call.signature.as_deref(), call.is_anonymous), (Some("ab12"), false));
     let expected = json!({
-        "customer_id": "ada", "message_id": "m", "type": "EVENT_TYPE_SCREEN", "name": "Cart", "context": {"locale": "de"},
+        "customer_id": "ada",
+        "message_id": "m",
+        "type": "EVENT_TYPE_SCREEN",
+        "name": "Cart",
+        "context": {"locale": "de"},
         "anonymous_id": "a-1",
     });
     assert_eq!(as_set(&call.event), expected);

@@ -199,7 +199,8 @@ fn changes() -> impl Strategy<Value = Change> {
     let name = || prop::sample::select(vec!["A", "B", "C"]);
     let age = || prop_oneof![3 => Just(0), 2 => 0..200_i64, 1 => 0..4_000_i64, 1 => -20..0_i64];
     prop_oneof![
-        10 => (name(), age(), prop::option::weighted(0.9, -3..6_i64)).prop_map(|(name, age, value)| Change::Event(name, age, value)),
+        10 => (name(), age(), prop::option::weighted(0.9, -3..6_i64))
+            .prop_map(|(name, age, value)| Change::Event(name, age, value)),
         1 => (name(), age()).prop_map(|(name, age)| Change::AbandonedEvent(name, age)),
         4 => prop_oneof![1..100_i64, 100..1_500_i64].prop_map(Change::Wait),
         2 => any::<u8>().prop_map(Change::Publish),
