@@ -337,7 +337,12 @@ impl ActiveCustomer {
                 Err(reason) => {
                     // The send stays released. The shard requests the permit again, and sets that command aside as a
                     // dead letter if it also fails.
-                    tracing::warn!(customer = %self.id.pseudonym(), shard = %self.context.shard, reason, "the final check before a delivery attempt failed");
+                    tracing::warn!(
+                        customer = %self.id.pseudonym(),
+                        shard = %self.context.shard,
+                        reason,
+                        "the final check before a delivery attempt failed"
+                    );
                     self.context.cancel_early_attempt(send);
                     *state = State::Faulted;
                     return;
@@ -360,7 +365,12 @@ impl ActiveCustomer {
     ) -> PendingDecision {
         for violation in &decision.wake_violations {
             self.context.ports.observer.wake_violation();
-            tracing::error!(customer = %self.id.pseudonym(), enrolment = %violation.enrolment, detail = violation.detail, "the enrolment is stuck: no timer or event will resume it");
+            tracing::error!(
+                customer = %self.id.pseudonym(),
+                enrolment = %violation.enrolment,
+                detail = violation.detail,
+                "the enrolment is stuck: no timer or event will resume it"
+            );
         }
         for limit in exceeded_limits(&decision) {
             self.context.ports.observer.limit_exceeded(limit);

@@ -203,7 +203,10 @@ impl ShardActor {
     ) {
         let is_seal = matches!(&command, CustomerCommand::Merge(step) if matches!(**step, MergeStep::Seal { .. }));
         // A forced seal completes a merge that a restore left half done, so it cannot wait for the catch-up.
-        let is_repair = matches!(&command, CustomerCommand::Merge(step) if matches!(**step, MergeStep::Seal { is_forced: true, .. }));
+        let is_repair = matches!(
+            &command,
+            CustomerCommand::Merge(step) if matches!(**step, MergeStep::Seal { is_forced: true, .. })
+        );
         if is_seal && ((self.is_catching_up() && !is_repair) || self.backlogs.retry_reason(id).is_some()) {
             // Sealing turns the customer into an alias of another, and an alias could not apply its stored events.
             return reply(self, ctx, CommandOutcome::Retry(RetryReason::CustomerBusy));

@@ -67,13 +67,13 @@ impl CatalogService {
             .into());
         }
         let mut changes = Vec::new();
-        let mut places = Vec::new();
+        let mut indexes = Vec::new();
         let mut rejected = Vec::new();
         for (index, item) in (0..).zip(&items) {
             match parse_change(item, replace_fields) {
                 Ok(change) => {
                     changes.push(change);
-                    places.push(index);
+                    indexes.push(index);
                 }
                 Err(message) => rejected.push(pb::RejectedItem { index, message }),
             }
@@ -91,7 +91,7 @@ impl CatalogService {
         }
         let refused = uploaded.rejected.into_iter();
         rejected
-            .extend(refused.filter_map(|(at, message)| Some(pb::RejectedItem { index: *places.get(at)?, message })));
+            .extend(refused.filter_map(|(at, message)| Some(pb::RejectedItem { index: *indexes.get(at)?, message })));
         rejected.sort_by_key(|item| item.index);
         Ok(pb::UploadItemsResponse { item_count: u32::try_from(uploaded.count).unwrap_or(u32::MAX), rejected })
     }

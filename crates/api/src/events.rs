@@ -110,13 +110,13 @@ impl EventIngester for LocalEvents {
             part.events.push(event);
         }
         let ingest = async move {
-            let answered =
+            let by_part =
                 join_all(parts.into_iter().map(|((shard, _), part)| self.ingest_part(shard, part, parked))).await;
-            let mut answers = vec![EventOutcome::Unknown; count];
-            for (position, answer) in answered.into_iter().flatten() {
-                answers[position] = answer;
+            let mut outcomes = vec![EventOutcome::Unknown; count];
+            for (position, outcome) in by_part.into_iter().flatten() {
+                outcomes[position] = outcome;
             }
-            answers
+            outcomes
         };
         ingest.boxed()
     }
@@ -143,8 +143,8 @@ impl LocalEvents {
         let mut refused = Vec::new();
         if !refusals.is_empty() {
             for (position, event) in std::mem::take(&mut indexes).into_iter().zip(std::mem::take(&mut events)) {
-                if let Some(answer) = refusals.get(&event.customer) {
-                    refused.push((position, answer.clone()));
+                if let Some(outcome) = refusals.get(&event.customer) {
+                    refused.push((position, outcome.clone()));
                 } else {
                     indexes.push(position);
                     events.push(event);
@@ -160,20 +160,20 @@ impl LocalEvents {
         let with_warnings = self.collect_warnings(&events);
         let watched = self.list.relevant_events(&events);
         let names: Vec<_> = events.iter().map(|one| names_of(&one.event)).collect();
-        let mut answers = served.handle.ingest(events, parked).await;
+        let mut outcomes = served.handle.ingest(events, parked).await;
         let accepted =
-            names.into_iter().zip(&answers).filter(|(_, answer)| matches!(answer, EventOutcome::Accepted(_)));
+            names.into_iter().zip(&outcomes).filter(|(_, outcome)| matches!(outcome, EventOutcome::Accepted(_)));
         self.names.count(shard, accepted.map(|(names, _)| names), self.customers.clock.now());
-        self.list.follow_up(&served.replica, watched, &mut answers).await;
+        self.list.follow_up(&served.replica, watched, &mut outcomes).await;
         for WarnedEvent { index, customer, warnings } in with_warnings {
-            if let Some(EventOutcome::Accepted(taken)) = answers.get_mut(index) {
+            if let Some(EventOutcome::Accepted(taken)) = outcomes.get_mut(index) {
                 taken.warnings.extend(warnings);
                 for warning in &taken.warnings {
                     self.warnings.record(warning, Some(&customer));
                 }
             }
         }
-        indexes.into_iter().zip(answers).chain(refused).collect()
+        indexes.into_iter().zip(outcomes).chain(refused).collect()
     }
 
     /// Disables the links that a reply quotes, before it is stored. Hiding them in responses is not enough, because a

@@ -106,9 +106,9 @@ impl InternalClient {
         within: Duration,
     ) -> BoxFuture<'_, Vec<EventOutcome>> {
         let ingest = async move {
-            let answers = self.events.ingest(events, parked, CallDeadline::after(within)).await.results;
-            event_result::record_metrics(&*self.observer, &answers);
-            answers
+            let outcomes = self.events.ingest(events, parked, CallDeadline::after(within)).await.results;
+            event_result::record_metrics(&*self.observer, &outcomes);
+            outcomes
         };
         ingest.boxed()
     }
@@ -136,8 +136,8 @@ impl InternalClient {
     }
 
     /// Counts in the metrics the result of an event that went to no shard.
-    pub fn count(&self, answer: &EventOutcome) {
-        event_result::record_metrics(&*self.observer, std::slice::from_ref(answer));
+    pub fn count(&self, outcome: &EventOutcome) {
+        event_result::record_metrics(&*self.observer, std::slice::from_ref(outcome));
     }
 
     /// Reads a customer's contact state, which is empty if there is no such customer.

@@ -32,11 +32,11 @@ pub(crate) fn parse(command: &mut Command, mut words: Vec<OsString>) -> Result<A
     let unexpected = error.get(ContextKind::InvalidArg).map(ToString::to_string);
     let is_value =
         |word: &str| !word.starts_with('-') && (word.parse::<u64>().is_err() || unexpected.as_deref() == Some(word));
-    let place = words.windows(2).position(|pair| pair[0] == "--wait" && pair[1].to_str().is_some_and(is_value));
-    let Some(place) = place else { return Err(error) };
-    let value = words.remove(place + 1);
-    words[place].push("=");
-    words[place].push(value);
+    let index = words.windows(2).position(|pair| pair[0] == "--wait" && pair[1].to_str().is_some_and(is_value));
+    let Some(index) = index else { return Err(error) };
+    let value = words.remove(index + 1);
+    words[index].push("=");
+    words[index].push(value);
     command.try_get_matches_from_mut(words)
 }
 

@@ -87,7 +87,7 @@ impl BatonCli {
 
     /// Runs the command. The caller prints an error to standard error.
     pub(crate) async fn run(self) -> Result<CliExit, CliError> {
-        let answer = match self.command {
+        let output = match self.command {
             Command::Dev(command) => return command.run().await,
             Command::Serve(command) => return command.run().await,
             Command::Completions(command) => return command.run(),
@@ -107,9 +107,9 @@ impl BatonCli {
             Command::Verb(Verb::Validate(verb)) if verb.offline => verb.run_offline(validate::offline)?,
             Command::Verb(verb) => verb.run(&self.endpoints, &self.credentials, &process_env()).await?,
         };
-        let printed = answer.print(self.output);
+        let printed = output.print(self.output);
         printed.map_err(|error| CliError::new(CliExit::Failed, format!("cannot print the output: {error}"), ""))?;
-        Ok(answer.exit)
+        Ok(output.exit)
     }
 }
 

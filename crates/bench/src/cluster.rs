@@ -98,10 +98,10 @@ impl BenchCluster {
         let calls = addresses
             .into_iter()
             .map(|address| timeout(METRICS_WAIT_MAX, baton_local_cluster::get(address, "/metrics")));
-        let bytes = |answer: Result<io::Result<ProbeResponse>, _>| {
-            Some(customers_bytes(&answer.ok()?.ok().filter(|answer| answer.status == 200)?.body))
+        let bytes = |response: Result<io::Result<ProbeResponse>, _>| {
+            Some(customers_bytes(&response.ok()?.ok().filter(|response| response.status == 200)?.body))
         };
-        join_all(calls).await.into_iter().map(|answer| Some(bytes(answer)? >> 20)).collect()
+        join_all(calls).await.into_iter().map(|response| Some(bytes(response)? >> 20)).collect()
     }
 
     /// Kills a node and restarts it at once. Returns a description for the user.

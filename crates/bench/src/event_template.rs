@@ -43,14 +43,14 @@ impl EventTemplate {
     pub(crate) fn new(event: pb::Event) -> Self {
         let request = pb::IngestRequest { events: vec![event], ..pb::IngestRequest::default() };
         let bytes = request.encode_to_vec();
-        let places = |mark: &str| {
+        let offsets_of = |mark: &str| {
             let windows = bytes.windows(mark.len()).enumerate();
             windows.filter(|(_, window)| *window == mark.as_bytes()).map(|(at, _)| at).collect()
         };
-        let numbers = places(NUMBER);
-        let customers = places(CUSTOMER);
-        let happened = places(HAPPENED);
-        let due = places(DUE);
+        let numbers = offsets_of(NUMBER);
+        let customers = offsets_of(CUSTOMER);
+        let happened = offsets_of(HAPPENED);
+        let due = offsets_of(DUE);
         Self { bytes, numbers, customers, happened, due }
     }
 

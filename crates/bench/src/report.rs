@@ -100,7 +100,7 @@ impl BenchReport {
             "stolen %",
         ];
         let rows = self.phases.iter().map(|phase| {
-            let told = |number: Option<f64>| number.map_or_else(|| "–".to_owned(), format_number);
+            let cell = |number: Option<f64>| number.map_or_else(|| "–".to_owned(), format_number);
             // Seconds for a thousand events are milliseconds for one.
             let cpu = phase.nodes_cpu_seconds_per_1000_events.map(|seconds| seconds * 1_000.0);
             [
@@ -109,10 +109,10 @@ impl BenchReport {
                 format_number(phase.p50_ms),
                 format_number(phase.p99_ms),
                 format_number(phase.max_ms),
-                told(cpu),
+                cell(cpu),
                 format_number(phase.bench_cpu_seconds_per_1000_events * 1_000.0),
-                told(phase.nodes_written_bytes_per_event),
-                told(phase.nodes_wchar_bytes_per_event),
+                cell(phase.nodes_written_bytes_per_event),
+                cell(phase.nodes_wchar_bytes_per_event),
                 phase.nodes_memory_mib.map_or_else(|| "–".to_owned(), |memory| memory.to_string()),
                 format_number(phase.stolen_percent),
             ]

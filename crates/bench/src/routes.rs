@@ -105,8 +105,8 @@ impl NodeRoutes {
         let mut request = Request::new(events);
         request.set_timeout(CALL_WAIT_MAX);
         connection.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-        let answered = connection.unary(request, PathAndQuery::from_static(INGEST_PATH), RawRequestCodec).await;
-        answered.map(tonic::Response::into_inner)
+        let response = connection.unary(request, PathAndQuery::from_static(INGEST_PATH), RawRequestCodec).await;
+        response.map(tonic::Response::into_inner)
     }
 
     /// Requests a refresh after a node was unreachable or not the leader. Does nothing with a single route.
@@ -129,12 +129,12 @@ impl NodeRoutes {
 
     /// Updates the leaders. A shard without a leader keeps its previous one.
     fn update_leaders(&self, cluster: &admin::Cluster) {
-        let places: BTreeMap<u64, usize> = self.nodes.iter().enumerate().map(|(at, (id, _))| (*id, at)).collect();
+        let indexes: BTreeMap<u64, usize> = self.nodes.iter().enumerate().map(|(at, (id, _))| (*id, at)).collect();
         let mut leaders = self.leaders.borrow_mut();
         self.slots.replace(baton_wire::slots::table(&cluster.shards).unwrap_or_default());
         for shard in &cluster.shards {
-            match places.get(&shard.leader) {
-                Some(place) => *leaders.entry(shard.id).or_default() = *place,
+            match indexes.get(&shard.leader) {
+                Some(index) => *leaders.entry(shard.id).or_default() = *index,
                 None => self.mark_stale(),
             }
         }

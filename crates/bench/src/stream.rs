@@ -106,9 +106,10 @@ impl LoadStream {
         let order = json!({"number": NUMBER, "order_id": format!("o-{NUMBER}"), "quantity": 2, "total": 19.9});
 
         let traits = json!({"plan": "pro", "last_product": format!("p-{NUMBER}")});
-        let told = pb::Event { r#type: pb::EventType::Identify.into(), traits: object(traits), ..base_event(began) };
+        let identify =
+            pb::Event { r#type: pb::EventType::Identify.into(), traits: object(traits), ..base_event(began) };
         let order = track(began, "Bench Order Completed", order);
-        let templates = Box::new([order, told, view(began)].map(EventTemplate::new));
+        let templates = Box::new([order, identify, view(began)].map(EventTemplate::new));
         Self::new(StreamKind::Purchases { templates, customers, events_each }, began, u64::MAX)
     }
 

@@ -213,7 +213,10 @@ fn sample(state: &State, from: u64) -> Option<RecordStamp> {
 }
 
 fn is_over_limit(error: &ConsumerError) -> bool {
-    matches!(error.kind(), ConsumerErrorKind::JetStream(cause) if cause.error_code() == ErrorCode::CONSUMER_MAX_PENDING_ACK_EXCESS)
+    matches!(
+        error.kind(),
+        ConsumerErrorKind::JetStream(cause) if cause.error_code() == ErrorCode::CONSUMER_MAX_PENDING_ACK_EXCESS
+    )
 }
 
 fn broker_error(what: impl Display, error: impl Display) -> BrokerError {

@@ -46,7 +46,10 @@ struct Shared {
 
 /// The error returned when no endpoint accepts a connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("no node can be reached: {}", .tried.iter().map(|(at, why)| format!("{at}: {why}")).collect::<Vec<_>>().join("; "))]
+#[error(
+    "no node can be reached: {}",
+    .tried.iter().map(|(at, why)| format!("{at}: {why}")).collect::<Vec<_>>().join("; ")
+)]
 pub struct Unreachable {
     /// Each endpoint that was tried, with the reason why the connection failed.
     pub tried: Vec<(Address, String)>,

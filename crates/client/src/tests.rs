@@ -119,19 +119,19 @@ async fn a_call_is_made_at_the_next_endpoint_if_one_is_gone() {
 
 #[tokio::test]
 async fn calls_are_retried_only_if_that_is_safe() {
-    let check = async |fault: Status, expected_calls: u32, told: u32| {
+    let check = async |fault: Status, expected_calls: u32, expected_tell_calls: u32| {
         let cluster = FakeCluster::start(1).await;
         let client = client(&[cluster.endpoint(1)]);
         cluster.fail_settings(2, &fault);
-        let answered = client.ask(admin::GetSettingsRequest {}, settings).await;
-        assert_eq!(
-            (answered.is_ok(), cluster.settings_calls()),
-            (expected_calls == 3, expected_calls),
-            "ask: {fault:?}"
-        );
+        let result = client.ask(admin::GetSettingsRequest {}, settings).await;
+        assert_eq!((result.is_ok(), cluster.settings_calls()), (expected_calls == 3, expected_calls), "ask: {fault:?}");
         cluster.fail_settings(2, &fault);
-        let answered = client.tell(admin::GetSettingsRequest {}, settings).await;
-        assert_eq!((answered.is_ok(), cluster.settings_calls()), (told == 3, told), "tell: {fault:?}");
+        let result = client.tell(admin::GetSettingsRequest {}, settings).await;
+        assert_eq!(
+            (result.is_ok(), cluster.settings_calls()),
+            (expected_tell_calls == 3, expected_tell_calls),
+            "tell: {fault:?}"
+        );
     };
     let by_baton = |code| Status::with_details(code, "said", vec![8, 1].into());
     check(by_baton(Code::Unavailable), 3, 3).await;

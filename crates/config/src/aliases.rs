@@ -18,10 +18,10 @@ pub(super) fn resolve(mut layer: RawValue) -> Result<RawValue, NodeConfigError> 
     for (table, old, standard) in ALIASES {
         layer.visit("", &format!("{table}.{old}"), &|fields, prefix, _| {
             let Some(value) = fields.remove(old) else { return Ok(()) };
-            let place = value.origin.clone();
+            let origin = value.origin.clone();
             let Some(other) = fields.insert(standard.to_owned(), value) else { return Ok(()) };
             let message = format!("is an alias of `{standard}`, which is also set ({}): remove one", other.origin);
-            Err(NodeConfigError::new(format!("{prefix}{old}"), message).with_origin(place))
+            Err(NodeConfigError::new(format!("{prefix}{old}"), message).with_origin(origin))
         })?;
     }
     Ok(layer)

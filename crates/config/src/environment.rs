@@ -19,8 +19,8 @@ pub(super) fn read(
         let variable = variable.to_string_lossy();
         let value = value.to_string_lossy();
         if let Some(key) = key(&variable).filter(|key| accepts_key(key)) {
-            let place = ValueOrigin::Environment { variable: Arc::from(&*variable) };
-            all.merge(RawValue { origin: place, data: RawData::Text(inline::unquote(&value)) }.nested_under(&key));
+            let origin = ValueOrigin::Environment { variable: Arc::from(&*variable) };
+            all.merge(RawValue { origin, data: RawData::Text(inline::unquote(&value)) }.nested_under(&key));
         }
     }
     all

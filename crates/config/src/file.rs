@@ -22,10 +22,10 @@ pub(super) fn read(path: &Path) -> Result<RawValue, NodeConfigError> {
     let file = TomlFile { path: Arc::from(path), text: &text };
     let table = DeTable::parse(&text).map_err(|error| {
         // Use only the message. The full error quotes the line, which may contain a secret.
-        let place = error.span().unwrap_or_default().start;
+        let offset = error.span().unwrap_or_default().start;
         let what =
-            if file.lacks_quotes(place) { "strings must be quoted, as in `key = \"value\"`" } else { error.message() };
-        NodeConfigError::new("", format!("invalid TOML: {what}")).with_origin(file.origin_at(place))
+            if file.lacks_quotes(offset) { "strings must be quoted, as in `key = \"value\"`" } else { error.message() };
+        NodeConfigError::new("", format!("invalid TOML: {what}")).with_origin(file.origin_at(offset))
     })?;
     Ok(RawValue { origin: file.origin_at(0), data: file.table(table.get_ref()) })
 }

@@ -79,9 +79,9 @@ fn replace(
     credentials: Option<&Path>,
     lines: LineLimit,
 ) -> Result<(), NodeConfigError> {
-    let Some(RawValue { origin: place, data }) = fields.remove(&format!("{name}_file")) else { return Ok(()) };
+    let Some(RawValue { origin, data }) = fields.remove(&format!("{name}_file")) else { return Ok(()) };
     let refused =
-        |message: String| NodeConfigError::new(format!("{prefix}{name}_file"), message).with_origin(place.clone());
+        |message: String| NodeConfigError::new(format!("{prefix}{name}_file"), message).with_origin(origin.clone());
     if let Some(other) = fields.get(name) {
         return Err(refused(format!("conflicts with `{name}` ({}): remove one of them", other.origin)));
     }
@@ -98,8 +98,8 @@ fn replace(
     };
     let secret =
         read_secret(&path, lines).map_err(|wrong| refused(format!("refers to a file{within} that {wrong}")))?;
-    let place = ValueOrigin::SecretFile { path: Arc::from(path) };
-    fields.insert(name.to_owned(), RawValue { origin: place, data: RawData::Text(secret) });
+    let origin = ValueOrigin::SecretFile { path: Arc::from(path) };
+    fields.insert(name.to_owned(), RawValue { origin, data: RawData::Text(secret) });
     Ok(())
 }
 

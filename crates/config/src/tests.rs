@@ -179,8 +179,8 @@ fn a_connection_that_would_never_work_is_refused_without_its_secret() {
         ("servers = ['a:1'], group = 'baton'", "group", "applies only to Kafka"),
     ] {
         let error = load(&format!("[sources.connections]\nshop = {{type = 'nats', {keys}}}")).unwrap_err();
-        let is_told = error.contains(&format!("sources.connections.shop.{key}")) && error.contains(words);
-        assert!(is_told && !error.contains("s3cret"), "{error}");
+        let is_reported = error.contains(&format!("sources.connections.shop.{key}")) && error.contains(words);
+        assert!(is_reported && !error.contains("s3cret"), "{error}");
     }
 }
 

@@ -350,8 +350,9 @@ pub(crate) async fn review(visitor: &ConsoleVisitor, form: &PageUrl, action: For
             if form.get("late").is_empty()
                 && visitor.api.proposal(request.number).await?.details.as_ref().is_some_and(proposal::is_late)
             {
-                let message = "Nothing was published, because the broadcast’s time has passed and customers can miss it. \
-                               Choose “Edit as a draft” to change the time, or tick “Approve although its time has passed”.";
+                let message = "Nothing was published, because the broadcast’s time has passed and customers can miss \
+                               it. Choose “Edit as a draft” to change the time, or tick “Approve although its time \
+                               has passed”.";
                 return Err(ConsoleError::new(StatusCode::BAD_REQUEST, message));
             }
             proposals.approve(with_timeout(PUBLISH_TIMEOUT, request)).await?;

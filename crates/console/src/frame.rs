@@ -80,7 +80,9 @@ pub(crate) fn page(
             nav #menu popover aria-label="Sections" {
                 a.brand href="/console" { img src=(asset("icon.svg")) alt="" width="22" height="22"; "Baton" }
                 form.find role="search" action=(PageUrl::new("customers")) {
-                    input #find type="search" name="q" value=(query) placeholder="Search" aria-label="Find a customer, order, message or document" aria-keyshortcuts="/" maxlength="200";
+                    input #find type="search" name="q" value=(query) placeholder="Search"
+                        aria-label="Find a customer, order, message or document" aria-keyshortcuts="/"
+                        maxlength="200";
                     kbd aria-hidden="true" { "/" }
                 }
                 (navigation::links(page.section, waiting))
@@ -110,7 +112,13 @@ pub(crate) fn heading(page: &ConsolePage) -> Markup {
 
 /// Renders tabs from `(label, URL, is_current)`.
 pub(crate) fn tabs<'t>(tabs: impl IntoIterator<Item = (&'t str, PageUrl, bool)>) -> Markup {
-    html! { nav.tabs aria-label="Views" { @for (label, address, is_current) in tabs { a href=(address) aria-current=[is_current.then_some("page")] { (label) } } } }
+    html! {
+        nav.tabs aria-label="Views" {
+            @for (label, address, is_current) in tabs {
+                a href=(address) aria-current=[is_current.then_some("page")] { (label) }
+            }
+        }
+    }
 }
 
 /// Renders a page without the navigation, which needs no login.

@@ -29,8 +29,8 @@ use crate::visitor::{ConsoleVisitor, HttpCaller};
 use crate::{Console, actions, downloads, editor, live, login, single_sign_on};
 
 /// The content security policy: only the console's own style, script, frames and forms, and nothing inline.
-const PAGE_CSP: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; frame-src 'self'; \
-                      form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+const PAGE_CSP: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; \
+                        frame-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// The size limit of an ordinary form, which has ids, a reason and the URL of a page.
 const FORM_BYTES_MAX: usize = 16 * 1024;
@@ -89,7 +89,7 @@ async fn get_page(
         Ok(visitor) => visitor,
         Err(refusal) => return login::login_page(&caller, &refusal, &address).await,
     };
-    let answer = match page.as_str() {
+    let result = match page.as_str() {
         "live" => live::watch(visitor.clone(), PageUrl::parse_local(address.get("of"))),
         "mail" => downloads::email_html(&visitor, &address).await,
         "insights.csv" => downloads::insights(&visitor, &address).await,
@@ -99,7 +99,7 @@ async fn get_page(
         "export" => downloads::export(&visitor, address.get("id"), None).await,
         _ => render_in_frame(&visitor, &address, pages::show(&visitor, &address)).await,
     };
-    answer.unwrap_or_else(|problem| problem.to_response(&visitor, &address, None))
+    result.unwrap_or_else(|problem| problem.to_response(&visitor, &address, None))
 }
 
 async fn render_in_frame(
@@ -131,12 +131,12 @@ async fn post_action(
         && matches!(action.as_str(), "import" | "images")
         && !caller.is_cross_origin()
     {
-        let answer = if action == "import" {
+        let result = if action == "import" {
             Box::pin(pages::import::submit(&caller, visitor, body)).await
         } else {
             Box::pin(pages::images::upload(&caller, visitor, body)).await
         };
-        return answer
+        return result
             .unwrap_or_else(|problem| problem.to_response(visitor, &PageUrl::new(&action), Some("Upload failed")));
     }
     let is_draft = FormAction::from_name(&action) == Some(FormAction::Publish);

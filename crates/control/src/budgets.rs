@@ -78,7 +78,12 @@ impl NodeBudgets {
                 if left > Money::ZERO
                     && let Err(error) = self.draw(BudgetDraw { returned: left.0, ..self.request(&account) }).await
                 {
-                    tracing::warn!(journey = %account.journey, amount = %left, error, "a part of a budget may stay unspent");
+                    tracing::warn!(
+                        journey = %account.journey,
+                        amount = %left,
+                        error,
+                        "a part of a budget may stay unspent"
+                    );
                 }
             }
             let is_used = |portion: &mut Arc<Mutex<Portion>>| {

@@ -62,7 +62,12 @@ impl FailingRules {
         self.metrics.rules.set_failing(document, true);
         if failing.decisions == 1 || now.since(failing.logged) >= LOG_INTERVAL {
             failing.logged = now;
-            tracing::error!(document, customer = %customer.pseudonym(), decisions = failing.decisions, "a rule is too expensive");
+            tracing::error!(
+                document,
+                customer = %customer.pseudonym(),
+                decisions = failing.decisions,
+                "a rule is too expensive"
+            );
         }
     }
 

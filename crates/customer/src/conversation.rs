@@ -111,7 +111,12 @@ pub(crate) fn escalated_enrolments(turn: &Turn<'_>, escalation: &Escalation) -> 
         .filter_map(|enrolment| {
             let journey = turn.journey_of(enrolment)?;
             let (_, step) = journey.find(&enrolment.position.step)?;
-            matches!(&step.kind, StepKind::Approval(step) if step.pauses_messages || (step.is_escalation && journey.id == escalation.journey)).then_some(enrolment.id)
+            matches!(
+                &step.kind,
+                StepKind::Approval(step)
+                    if step.pauses_messages || (step.is_escalation && journey.id == escalation.journey)
+            )
+            .then_some(enrolment.id)
         })
         .collect()
 }

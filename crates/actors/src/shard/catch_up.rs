@@ -259,7 +259,12 @@ impl ShardActor {
                     }
                     let customer = job.customer.pseudonym();
                     let reason = reason.as_str();
-                    tracing::warn!(%customer, reason, field, "an event that was stored during the catch-up was rejected");
+                    tracing::warn!(
+                        %customer,
+                        reason,
+                        field,
+                        "an event that was stored during the catch-up was rejected"
+                    );
                 }
                 job.steps = 0;
                 job.tries = 0;
@@ -275,7 +280,10 @@ impl ShardActor {
                 return Self::step_later(context, job, ctx);
             }
             _ => {
-                tracing::error!(customer = %job.customer.pseudonym(), "the catch-up skipped a customer because it made no progress");
+                tracing::error!(
+                    customer = %job.customer.pseudonym(),
+                    "the catch-up skipped a customer because it made no progress"
+                );
                 return self.end_job(&job);
             }
         }

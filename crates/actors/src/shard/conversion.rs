@@ -82,17 +82,27 @@ impl ShardActor {
         let read = read_rows_ahead(Arc::clone(&self.ports.replica), move |rows| {
             records::unconverted_customers(rows, after.as_ref(), PAGE_SIZE)
         });
-        ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
-match flatten_read(read) {
-_ if !actor.is_current_epoch(&context) => {}
-_ if actor.transfers.is_in_progress() => Self::convert_later(&context, pass, TRANSFER_PAUSE, ctx),
-Ok((customers, None)) if customers.is_empty() && pass.found == 0 => {
-context.conversion.set(ConversionState::Done);
-actor.write_row(&context, records::converted_write(), ctx); }
-Ok((customers, after)) => { pass.after = after; pass.found += customers.len(); actor.convert(context, pass, &customers, ctx); }
-Err(error) => {
-tracing::warn!(shard = %actor.shard, error, "customers could not be read for their conversion; will retry");
-Self::convert_later(&context, pass, RETRY_AFTER, ctx); } } }));
+        ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| match flatten_read(read) {
+            _ if !actor.is_current_epoch(&context) => {}
+            _ if actor.transfers.is_in_progress() => Self::convert_later(&context, pass, TRANSFER_PAUSE, ctx),
+            Ok((customers, None)) if customers.is_empty() && pass.found == 0 => {
+                context.conversion.set(ConversionState::Done);
+                actor.write_row(&context, records::converted_write(), ctx);
+            }
+            Ok((customers, after)) => {
+                pass.after = after;
+                pass.found += customers.len();
+                actor.convert(context, pass, &customers, ctx);
+            }
+            Err(error) => {
+                tracing::warn!(
+                    shard = %actor.shard,
+                    error,
+                    "customers could not be read for their conversion; will retry"
+                );
+                Self::convert_later(&context, pass, RETRY_AFTER, ctx);
+            }
+        }));
     }
 
     fn convert(
@@ -111,15 +121,24 @@ Self::convert_later(&context, pass, RETRY_AFTER, ctx); } } }));
             result
         }));
         ctx.spawn(results.into_actor(self).map(move |results, actor, ctx| {
-pass.converted += results.into_iter().filter(|result| *result == Ok(true)).count();
-let now = context.machine_now();
-let took = now.since(started);
-let mut pause = if actor.ports.traffic.had_call(took, now) { took * PAUSE_FACTOR } else { Duration::ZERO };
-if pass.after.is_none() {
-let Pass { found, converted, .. } = std::mem::take(&mut pass);
-tracing::info!(shard = %actor.shard, converted, remaining = found - converted, "converted customers to format 9");
-if converted == 0 { pause = RETRY_AFTER; } }
-Self::convert_later(&context, pass, pause, ctx); }));
+            pass.converted += results.into_iter().filter(|result| *result == Ok(true)).count();
+            let now = context.machine_now();
+            let took = now.since(started);
+            let mut pause = if actor.ports.traffic.had_call(took, now) { took * PAUSE_FACTOR } else { Duration::ZERO };
+            if pass.after.is_none() {
+                let Pass { found, converted, .. } = std::mem::take(&mut pass);
+                tracing::info!(
+                    shard = %actor.shard,
+                    converted,
+                    remaining = found - converted,
+                    "converted customers to format 9"
+                );
+                if converted == 0 {
+                    pause = RETRY_AFTER;
+                }
+            }
+            Self::convert_later(&context, pass, pause, ctx);
+        }));
     }
 
     fn convert_later(context: &Rc<ShardContext>, pass: Pass, pause: Duration, ctx: &mut Context<Self>) {

@@ -91,7 +91,11 @@ impl ShardActor {
         ctx: &mut Context<Self>,
     ) {
         let dead_letter = format!("{}-{}-{}", self.shard, context.epoch, context.next_dead_letter());
-        tracing::error!(customer = %customer.pseudonym(), dead_letter, "a failed command was set aside as a dead letter");
+        tracing::error!(
+            customer = %customer.pseudonym(),
+            dead_letter,
+            "a failed command was set aside as a dead letter"
+        );
         let letter = dead_letter.clone();
         let parked = customer.clone();
         // The original command finishes when its dead letter does.
@@ -99,7 +103,11 @@ impl ShardActor {
             let outcome = match outcome {
                 CommandOutcome::Applied(CommandResponse::SetAside { parked: true }, _) => {
                     actor.timers.parked.try_insert(&parked);
-                    tracing::error!(customer = %parked.pseudonym(), dead_letter = letter, "too many decisions failed: the customer is parked");
+                    tracing::error!(
+                        customer = %parked.pseudonym(),
+                        dead_letter = letter,
+                        "too many decisions failed: the customer is parked"
+                    );
                     CommandOutcome::Failed(format!("set aside as dead letter {letter}; the customer is parked"))
                 }
                 CommandOutcome::Applied(..) => CommandOutcome::Failed(format!("set aside as dead letter {letter}")),

@@ -111,9 +111,12 @@ fn load_versions(customer: &Customer, library: &DefinitionsLibrary) {
         sections.enrolments.open_goals.iter().filter(|goal| sections.head.at <= goal.until).map(|goal| goal.version);
     let trials = sections.enrolments.experiments.trials().map(|(_, trial)| trial);
     let trials = trials
-        .filter(
-            |trial| matches!(trial.watch, ConversionWatch::Goal { until, .. } if until.is_none_or(|it| sections.head.at <= it)),
-        )
+        .filter(|trial| {
+            matches!(
+                trial.watch,
+                ConversionWatch::Goal { until, .. } if until.is_none_or(|it| sections.head.at <= it)
+            )
+        })
         .map(|trial| trial.version);
     for version in live.chain(goals).chain(trials).chain([sections.head.version]) {
         // The decision reports a version that cannot be loaded.

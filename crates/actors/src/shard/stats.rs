@@ -116,7 +116,12 @@ impl ShardActor {
             _ if !actor.is_current_epoch(&context) => {}
             Ok(scanned) => actor.apply_recount(&context, scanned, ctx),
             Err(error) => {
-                tracing::warn!(target: LOG_TARGET, shard = %actor.shard, error, "statistics are incomplete: customers could not be read");
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    shard = %actor.shard,
+                    error,
+                    "statistics are incomplete: customers could not be read"
+                );
                 let context = Rc::downgrade(&context);
                 ctx.run_later(RESCAN_AFTER, move |actor, ctx| {
                     if let Some(context) = context.upgrade().filter(|context| actor.is_current_epoch(context)) {
@@ -165,7 +170,12 @@ impl ShardActor {
             }
             unwritten => {
                 if let Err(error) = unwritten {
-                    tracing::warn!(target: LOG_TARGET, shard = %actor.shard, error, "statistics could not be aggregated");
+                    tracing::warn!(
+                        target: LOG_TARGET,
+                        shard = %actor.shard,
+                        error,
+                        "statistics could not be aggregated"
+                    );
                 }
                 actor.journal.next_fold_at = Some(written + FOLD_AT);
             }

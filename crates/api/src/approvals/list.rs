@@ -73,7 +73,7 @@ impl ApprovalService {
         let mut found = Vec::new();
         for served in self.customers.led().into_iter().filter(|served| served.shard >= first_shard) {
             let shard = served.shard;
-            let mut after = after.clone().filter(|place| place.0 == shard).map(|(_, customer, id)| (customer, id));
+            let mut after = after.clone().filter(|cursor| cursor.0 == shard).map(|(_, customer, id)| (customer, id));
             // Read in batches, so that other readers are not blocked.
             while found.len() <= limit {
                 let filter = filter.clone();

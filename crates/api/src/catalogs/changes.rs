@@ -53,7 +53,7 @@ pub(super) fn merge(
     let mut writes = BTreeMap::new();
     let mut bytes = 0;
     let mut changes = changes.into_iter().enumerate().peekable();
-    while let Some((place, (id, change))) = changes.next() {
+    while let Some((index, (id, change))) = changes.next() {
         let before = changed.get(&id).cloned().map_or_else(|| item(records, catalog, &id), Ok)?;
         let after = apply_change(before.as_ref(), change);
         let count = uploaded.count + u64::from(after.is_some()) - u64::from(before.is_some());
@@ -61,10 +61,10 @@ pub(super) fn merge(
         if weight > ITEM_BYTES_MAX {
             uploaded
                 .rejected
-                .push((place, format!("the item would be {weight} bytes, but the limit is {ITEM_BYTES_MAX}")));
+                .push((index, format!("the item would be {weight} bytes, but the limit is {ITEM_BYTES_MAX}")));
         } else if count > ITEMS_MAX {
             uploaded.rejected.push((
-                place,
+                index,
                 format!(
                     "the catalog has reached its limit of {ITEMS_MAX} items: remove some, or fetch items from a \
                      service instead"
@@ -75,7 +75,7 @@ pub(super) fn merge(
                 "the catalogs have reached their combined limit of {ALL_ITEMS_MAX} items: remove some, or fetch items \
                  from a service instead"
             );
-            uploaded.rejected.push((place, reason));
+            uploaded.rejected.push((index, reason));
         } else if after != before {
             writes.insert(id.clone(), item_write(catalog, &id, after.as_ref()));
             changed.insert(id, after);

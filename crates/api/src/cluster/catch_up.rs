@@ -59,8 +59,8 @@ impl ClusterService {
         let catch_up_of =
             |shard| topology.catch_up().or(topology.unreleased_rebuild(shard).map(|rebuild| rebuild.catch_up));
         if topology.shards.keys().all(|shard| catch_up_of(*shard).is_none()) {
-            let reason = "the cluster is not catching up: a catch-up begins only with a restore that turns on the kill switch \
-                 for everything, or with the rebuild of a shard";
+            let reason = "the cluster is not catching up: a catch-up begins only with a restore that turns on the \
+                          kill switch for everything, or with the rebuild of a shard";
             return Err(ClusterError::refused(reason).into());
         }
         let mut preview = CatchUpPreview::default();

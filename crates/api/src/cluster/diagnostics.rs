@@ -94,7 +94,12 @@ mod tests {
     fn redaction_hides_only_the_customers_identity() {
         let names = RandomState::new();
         let line = |id: &str| {
-            let line = json!({"level": "ERROR", "customer": id, "shard": 3, "reason": format!("{id} has no rows; ask bo@example.com")});
+            let line = json!({
+                "level": "ERROR",
+                "customer": id,
+                "shard": 3,
+                "reason": format!("{id} has no rows; ask bo@example.com"),
+            });
             serde_json::from_str::<Value>(&redact_line(&line.to_string(), &names)).unwrap()
         };
         let ada = line("ada");

@@ -14,17 +14,17 @@ use baton_wire::pb::google;
 pub(super) fn views(parts: Vec<NodeResponse<pb::Cluster>>) -> Result<pb::Cluster, RpcError> {
     let observations = PeerObservations::from_responses(&parts);
     let mut parts = parts.into_iter();
-    let Some(NodeResponse { node: this, result: answer }) = parts.next() else {
+    let Some(NodeResponse { node: this, result }) = parts.next() else {
         return Ok(pb::Cluster::default());
     };
-    let mut view = answer?;
+    let mut view = result?;
     let mut nodes: BTreeMap<_, _> = view.nodes.into_iter().map(|node| (node.id, node)).collect();
     let mut shards: BTreeMap<_, _> = view.shards.into_iter().map(|shard| (shard.id, shard)).collect();
     // Around a split, nodes differ in which shards exist. This node's table counts if it has one.
     let has_table = shards.values().any(|shard| shard.slot_count > 0);
-    for NodeResponse { node, result: answer } in parts {
+    for NodeResponse { node, result } in parts {
         let id = node.node.0;
-        match answer {
+        match result {
             Ok(theirs) => {
                 view.definitions_version = view.definitions_version.max(theirs.definitions_version);
                 view.archive = view.archive.or(theirs.archive);

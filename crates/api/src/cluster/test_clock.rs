@@ -102,8 +102,8 @@ impl ClusterService {
 /// Fails if a node refused to set its clock. Unreachable nodes are ignored, because the time is stored and they learn
 /// it when they return.
 fn check_responses(parts: Vec<NodeResponse<pb::AdvanceClockResponse>>) -> Result<pb::AdvanceClockResponse, RpcError> {
-    for NodeResponse { result: answer, .. } in parts {
-        match answer {
+    for NodeResponse { result, .. } in parts {
+        match result {
             Ok(_) | Err(RpcError::Peer(PeerError::Unreachable { .. } | PeerError::OutcomeUnknown { .. })) => {}
             Err(refused) => return Err(refused),
         }
@@ -121,12 +121,12 @@ mod tests {
     #[test]
     fn a_step_tolerates_unreachable_nodes_but_not_refusals() {
         let node = PeerNode { node: NodeId(2), peer_address: String::new(), grpc_address: String::new() };
-        let answered =
+        let check =
             |failure: RpcError| check_responses(vec![NodeResponse { node: node.clone(), result: Err(failure) }]);
         assert!(
-            answered(PeerError::Unreachable { node: node.node, address: String::new(), reason: String::new() }.into())
+            check(PeerError::Unreachable { node: node.node, address: String::new(), reason: String::new() }.into())
                 .is_ok()
         );
-        assert!(answered(ClusterError::refused("no test clock").into()).is_err());
+        assert!(check(ClusterError::refused("no test clock").into()).is_err());
     }
 }

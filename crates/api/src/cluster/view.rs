@@ -191,9 +191,9 @@ pub(super) fn routes_only(cluster: pb::Cluster) -> pb::Cluster {
 }
 
 fn failing_to_pb(failing: FailingProvider) -> pb::FailingProvider {
-    let FailingProvider { provider, since, last_response: answer, last_response_at: answered_at, waiting } = failing;
+    let FailingProvider { provider, since, last_response: answer, last_response_at, waiting } = failing;
     let since_time = Some(instant::to_pb(since));
-    let answer_time = Some(instant::to_pb(answered_at));
+    let answer_time = Some(instant::to_pb(last_response_at));
     pb::FailingProvider { provider, since_time, answer, answer_time, waiting }
 }
 

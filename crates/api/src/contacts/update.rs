@@ -217,8 +217,8 @@ impl ContactService {
 
     async fn ingest(&self, events: Vec<(usize, IngestEvent)>, results: &mut [pb::ContactResult]) {
         let (indexes, events): (Vec<_>, Vec<_>) = events.into_iter().unzip();
-        for (index, answer) in indexes.into_iter().zip(self.0.events.ingest(events, ParkedEventPolicy::Retry).await) {
-            let (change, problem) = match answer {
+        for (index, outcome) in indexes.into_iter().zip(self.0.events.ingest(events, ParkedEventPolicy::Retry).await) {
+            let (change, problem) = match outcome {
                 EventOutcome::Accepted(_) | EventOutcome::Duplicate => continue,
                 EventOutcome::Rejected { reason, .. } if reason.code != ReasonCode::Merged => {
                     (ContactChange::Skipped, reason.to_string())

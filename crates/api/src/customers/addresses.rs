@@ -186,7 +186,7 @@ impl AddressLookup {
 
 fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<LookupAddress>, RequestError> {
     check_workspace(request.workspace)?;
-    let address = |(place, address): (usize, &pb::Address)| {
+    let address = |(index, address): (usize, &pb::Address)| {
         let read = address.address.as_ref().and_then(|written| match written {
             PbAddress::Email(text) => LookupAddress::new(AddressKind::Email, text),
             PbAddress::Phone(text) => LookupAddress::new(AddressKind::Phone, text),
@@ -195,7 +195,7 @@ fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<LookupAddress>, Reque
             invalid_field(
                 "addresses",
                 format!(
-                    "entry [{place}] is not a valid address: expected an `email`, or a `phone` that contains digits"
+                    "entry [{index}] is not a valid address: expected an `email`, or a `phone` that contains digits"
                 ),
             )
         })

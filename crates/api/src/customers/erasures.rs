@@ -92,9 +92,9 @@ fn parse_cursor(
     shard_count: u32,
 ) -> Result<(ShardId, Option<ErasureId>), RequestError> {
     check_workspace(request.workspace)?;
-    let Some(place) = page::decode_token(LIST, &request.page_token)? else { return Ok((ShardId(0), None)) };
+    let Some(cursor) = page::decode_token(LIST, &request.page_token)? else { return Ok((ShardId(0), None)) };
     let parse = || {
-        let (shard, after) = place.split_once(' ')?;
+        let (shard, after) = cursor.split_once(' ')?;
         let shard = shard.parse().ok().filter(|shard| *shard < shard_count)?;
         Some((ShardId(shard), if after.is_empty() { None } else { Some(after.parse().ok()?) }))
     };

@@ -124,37 +124,38 @@ impl CustomerService {
         let known = known.value;
         self.add_ignored(known.clone(), &subject, Timestamp::MAX, level, &mut records).await?;
         let sections = known.sections();
-        let mut answer = Explanation { records, ..Explanation::default() };
+        let mut explanation = Explanation { records, ..Explanation::default() };
         match &subject {
             ExplainSubject::Send(send) => {
-                answer.send = sections.ledger.get(*send);
-                if answer.send.is_none() && answer.records.is_empty() {
+                explanation.send = sections.ledger.get(*send);
+                if explanation.send.is_none() && explanation.records.is_empty() {
                     return Err(no_message(*send));
                 }
                 let id = customer.clone();
-                let about = answer.send.clone();
+                let about = explanation.send.clone();
                 let read = move |rows: &dyn Records| attempts(rows, &id, &about);
-                answer.attempts =
+                explanation.attempts =
                     self.customers.read_at(level, customer, read).await?.value.remove(send).unwrap_or_default();
                 let waiting = self.waiting.all();
-                answer
+                explanation
                     .attempts
-                    .extend(answer.send.as_ref().and_then(|send| why_waiting(&waiting, send, self.clock.now())));
+                    .extend(explanation.send.as_ref().and_then(|send| why_waiting(&waiting, send, self.clock.now())));
             }
             ExplainSubject::Segment(segment) => {
-                answer.member_since = sections.segments.members.get(segment).copied();
-                answer.member = Some(answer.member_since.is_some());
+                explanation.member_since = sections.segments.members.get(segment).copied();
+                explanation.member = Some(explanation.member_since.is_some());
             }
             ExplainSubject::Journey(journey) => {
                 let live = sections.enrolments.live.values().filter(|live| live.journey == *journey);
                 let newest = live.max_by_key(|live| (live.entered_at, live.id));
-                answer.position = newest
+                explanation.position = newest
                     .map(|live| JourneyPosition { since: live.entered_at, step: Some(live.position.step.clone()) });
             }
         }
-        let evaluation = self.evaluate_now(known, subject, answer.send.clone(), !answer.records.is_empty()).await?;
+        let evaluation =
+            self.evaluate_now(known, subject, explanation.send.clone(), !explanation.records.is_empty()).await?;
         let CurrentEvaluation { checks, expires, zone, at } = evaluation;
-        Ok(AgedRead { value: Explanation { checks, expires, zone: Some(zone), at, ..answer }, staleness })
+        Ok(AgedRead { value: Explanation { checks, expires, zone: Some(zone), at, ..explanation }, staleness })
     }
 
     /// Adds the newest refusals up to `until` that were not stored, because the journey ignored the event.
@@ -256,7 +257,7 @@ impl CustomerService {
         let known = self.customers.customer(customer).await?;
         self.add_ignored(known.clone(), subject, until, ReadLevel::Linearizable, &mut records).await?;
         let CurrentEvaluation { zone, .. } = self.evaluate_now(known, subject.clone(), None, true).await?;
-        let answer = Explanation {
+        let explanation = Explanation {
             records,
             member,
             member_since,
@@ -264,7 +265,7 @@ impl CustomerService {
             position: stay,
             ..Explanation::default()
         };
-        Ok(Explanation { at: until, zone: Some(zone), ..answer })
+        Ok(Explanation { at: until, zone: Some(zone), ..explanation })
     }
 }
 

@@ -22,25 +22,25 @@ impl CustomerService {
         let level = read_level(request.stale);
         let AgedRead { value: mut customer, staleness: age } = self.customers.customer_at(level, &id).await?;
         let snapshot = self.customers.environment_snapshot();
-        let mut answer = customer_to_pb(&customer);
-        answer.staleness = age.map(staleness_to_pb);
+        let mut response = customer_to_pb(&customer);
+        response.staleness = age.map(staleness_to_pb);
         if request.overview {
             let environment = snapshot.environment();
-            answer.name = customer.sections().profile.name();
-            answer.time = Some(instant::to_pb(snapshot.at));
-            answer.zone = zone_name(&customer.explain_zone(None, &environment)).into_owned();
-            answer.caps = customer.explain_caps(&environment).into_iter().map(cap_use).collect();
+            response.name = customer.sections().profile.name();
+            response.time = Some(instant::to_pb(snapshot.at));
+            response.zone = zone_name(&customer.explain_zone(None, &environment)).into_owned();
+            response.caps = customer.explain_caps(&environment).into_iter().map(cap_use).collect();
         }
-        if !answer.time_zones.is_empty() && answer.time_zones.iter().all(|stated| stated.zone.is_empty()) {
+        if !response.time_zones.is_empty() && response.time_zones.iter().all(|stated| stated.zone.is_empty()) {
             let cluster = self.system.topology().cluster.clone();
-            answer.fallback_zone = cluster.map_or_else(|| "UTC".to_owned(), |cluster| cluster.fallback_zone);
+            response.fallback_zone = cluster.map_or_else(|| "UTC".to_owned(), |cluster| cluster.fallback_zone);
         }
         if let Some(parked) = customer.parked(snapshot.library.current().version).map(parking_to_pb) {
             let stored =
                 self.customers.read_at(level, customer.id(), move |records| backlog(records, &id)).await?.value;
-            answer.parking = Some(pb::Parking { stored_events: stored.end - stored.start, ..parked });
+            response.parking = Some(pb::Parking { stored_events: stored.end - stored.start, ..parked });
         }
-        Ok(answer)
+        Ok(response)
     }
 }
 

@@ -92,10 +92,10 @@ impl CustomerService {
         };
         let here = async { Ok(response(self.members_here(&segment, &request.trait_names, after, limit).await?)) };
         let merge = |pages: Vec<pb::ListMembersResponse>| {
-            let place =
+            let cursor_of =
                 |member: &pb::Member| Some((ShardId(member.shard), member.customer_id.parse().ok()?, NO_SUBKEY));
             let pages = pages.into_iter().map(|page| (page.members, page.next_page_token));
-            Ok(response(sharded_list::merge(&list, pages, place, limit)?))
+            Ok(response(sharded_list::merge(&list, pages, cursor_of, limit)?))
         };
         self.forwarder
             .query_all_leaders(deadline, &request, here, method!(CustomerServiceClient::list_members), merge)
@@ -116,7 +116,7 @@ impl CustomerService {
             let shard = served.shard;
             let segment = segment.clone();
             let traits = traits.to_vec();
-            let behind = after.clone().filter(|place| place.0 == shard).map(|(_, customer, _)| customer);
+            let behind = after.clone().filter(|cursor| cursor.0 == shard).map(|(_, customer, _)| customer);
             // It reads one member more than fits, which shows that another page follows.
             let read = move |records: &dyn Records| {
                 for customer in members(records, &segment, behind.as_ref(), limit + 1 - found.len())? {

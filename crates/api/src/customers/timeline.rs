@@ -139,9 +139,9 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
             other(format!("{by} ended journey {journey}{key}: {reason}"))
         }
         HistoryInput::Approved { enrolment, approved, by, reason, .. } => {
-            let answer = if approved { "approved" } else { "rejected" };
+            let verb = if approved { "approved" } else { "rejected" };
             let why = if reason.is_empty() { String::new() } else { format!(": {reason}") };
-            other(format!("{by} {answer} a step of enrolment {enrolment}{why}"))
+            other(format!("{by} {verb} a step of enrolment {enrolment}{why}"))
         }
         HistoryInput::Paused(pause) => other(format!("{} paused the customer: {}", pause.by, pause.reason)),
         HistoryInput::Resumed { by, .. } => other(format!("{by} resumed the customer")),

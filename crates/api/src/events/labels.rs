@@ -131,7 +131,10 @@ impl LocalEvents {
         }
         for IngestEvent { customer, event } in events {
             if customers.contains(customer)
-                && matches!(baton_customer::statement_of(event, self.customers.clock.now()), Ok(Some(stated)) if stated.value.is_opt_out())
+                && matches!(
+                    baton_customer::statement_of(event, self.customers.clock.now()),
+                    Ok(Some(stated)) if stated.value.is_opt_out()
+                )
             {
                 customers.remove(customer);
             }

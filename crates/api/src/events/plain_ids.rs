@@ -49,8 +49,8 @@ impl LocalEvents {
             }
             .boxed()
         };
-        let answers: Vec<_> = stream::iter(visitors).map(inherit).buffer_unordered(LOOKUPS_AT_ONCE).collect().await;
-        answers.into_iter().flatten().collect()
+        let refusals: Vec<_> = stream::iter(visitors).map(inherit).buffer_unordered(LOOKUPS_AT_ONCE).collect().await;
+        refusals.into_iter().flatten().collect()
     }
 
     /// Answers [`MergeCall::OptOuts`].
@@ -93,7 +93,8 @@ impl LocalEvents {
         let reply = reply.map_err(|status| PeerError::Remote(Box::new(status)))?;
         let MergeReply::OptOuts(kept) = MergeReply::decode(&reply.get_ref().reply).map_err(QueryError::internal)?
         else {
-            let detail = "the visitor was erased before merging was turned on: stop sending their events, or allow the id without its prefix";
+            let detail = "the visitor was erased before merging was turned on: stop sending their events, or allow \
+                          the id without its prefix";
             return Ok(Some(EventOutcome::Rejected {
                 reason: Reason::new(ReasonCode::Erased, detail),
                 field: Some("customer_id".to_owned()),
@@ -106,7 +107,7 @@ impl LocalEvents {
         if events.is_empty() {
             return Ok(None);
         }
-        let answers = served.handle.ingest(events, ParkedEventPolicy::Store).await;
-        Ok(answers.into_iter().find(|answer| matches!(answer, EventOutcome::Retry { .. } | EventOutcome::Unknown)))
+        let outcomes = served.handle.ingest(events, ParkedEventPolicy::Store).await;
+        Ok(outcomes.into_iter().find(|outcome| matches!(outcome, EventOutcome::Retry { .. } | EventOutcome::Unknown)))
     }
 }

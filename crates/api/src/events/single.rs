@@ -21,13 +21,13 @@ impl LocalEvents {
         match self.ingest(vec![IngestEvent { customer: customer.clone(), event }], parked).await.pop() {
             Some(EventOutcome::Accepted(_)) => Ok(false),
             Some(EventOutcome::Duplicate) => Ok(true),
-            answer => Err(self.rejection_error(answer, customer)),
+            outcome => Err(self.rejection_error(outcome, customer)),
         }
     }
 
-    fn rejection_error(&self, answer: Option<EventOutcome>, customer: &CustomerId) -> QueryError {
+    fn rejection_error(&self, outcome: Option<EventOutcome>, customer: &CustomerId) -> QueryError {
         let invalid = |field, message: &str| QueryError::Invalid { field, message: message.to_owned() };
-        match answer {
+        match outcome {
             Some(EventOutcome::Retry { reason, after }) => {
                 let shard = self.customers.shard_of(customer);
                 QueryError::Unavailable { shard, reason: reason.as_str().to_owned(), after }

@@ -139,13 +139,13 @@ impl Campaigns {
             customer.apply(CustomerCommand::Adopt, &environment);
         }
         let mut admitting = Vec::new();
-        for (place, (journey, forecast)) in self.all.iter().enumerate() {
+        for (index, (journey, forecast)) in self.all.iter().enumerate() {
             let own_days = forecast.days.is_none().then(|| {
                 let entry = customer.next_entry(journey, &environment);
                 entry.map(|entry| forecast.days_after(entry, &self.horizon)).unwrap_or_default()
             });
             if own_days.as_ref().is_none_or(|days| !days.is_empty()) && customer.is_eligible(journey, &environment) {
-                admitting.push((place, own_days));
+                admitting.push((index, own_days));
             }
         }
         for (at, (one, own)) in admitting.iter().enumerate() {

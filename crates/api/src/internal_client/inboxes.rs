@@ -15,7 +15,7 @@ impl InboxCalls for InternalClient {
     fn inbox(&self, inbox_key: String, change: InboxChange) -> BoxFuture<'_, Result<String, InboxError>> {
         let InboxChange { seen, clicked, dismissed } = change;
         let updated = self.inboxes.update(with_timeout(pb::UpdateInboxRequest { inbox_key, seen, clicked, dismissed }));
-        let answer = updated.map(|answer| match answer {
+        let response = updated.map(|result| match result {
             Ok(inbox) => {
                 let mut inbox = json::from_pb(inbox.get_ref());
                 // Always include the array, so that a page can loop over it without checking.
@@ -28,6 +28,6 @@ impl InboxCalls for InternalClient {
                 _ => InboxError::Unavailable,
             }),
         });
-        answer.boxed()
+        response.boxed()
     }
 }

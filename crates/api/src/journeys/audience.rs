@@ -149,9 +149,9 @@ impl JourneyService {
                 all[MISSING..].iter_mut().for_each(Vec::clear);
             }
             let searched_shards = position + u32::from(after.is_none());
-            let place = serde_json::json!([searched_shards, after, for_token(&all)]).to_string();
+            let cursor = serde_json::json!([searched_shards, after, for_token(&all)]).to_string();
             let next_page_token =
-                if searched_shards < shard_count { page::encode_token(&list, &place) } else { String::new() };
+                if searched_shards < shard_count { page::encode_token(&list, &cursor) } else { String::new() };
             Ok(pb::Audience { next_page_token, searched_shards, shard_count, ..response(all) })
         };
         self.forwarder.serve_on_shard_leader(shard, request, here, method!(JourneyServiceClient::get_audience)).await
@@ -252,9 +252,9 @@ fn parse(
             parse_optional_id("step", &request.step, StepId::new)?,
         ),
     };
-    let place = page::decode_token(list, &request.page_token)?.map(|place| serde_json::from_str(&place));
+    let cursor = page::decode_token(list, &request.page_token)?.map(|cursor| serde_json::from_str(&cursor));
     let (position, after, found): (u32, _, TokenCounts) =
-        place.transpose().map_err(|_| page::invalid_token())?.unwrap_or_default();
+        cursor.transpose().map_err(|_| page::invalid_token())?.unwrap_or_default();
     let shard = slots.get(position).ok_or_else(page::invalid_token)?;
     Ok((AudienceRequest { subject, shard, position, after }, found))
 }

@@ -131,8 +131,11 @@ fn add(row: &mut pb::Figures, more: pb::Figures) {
             $(add_counts(&mut row.$counts, more.$counts);)*
         };
     }
-    add!(entered goals goal_value waiting stuck asking decided sent delivered opened clicked replied bounced complained undelivered
-         unsubscribed underway dead unknown sending_cost step_cost missing_values unknown_currencies; refused left exited held not_sent held_now links held_by);
+    add!(
+        entered goals goal_value waiting stuck asking decided sent delivered opened clicked replied bounced complained
+        undelivered unsubscribed underway dead unknown sending_cost step_cost missing_values unknown_currencies;
+        refused left exited held not_sent held_now links held_by
+    );
     add_credit(&mut row.first_touch, more.first_touch);
     add_credit(&mut row.last_touch, more.last_touch);
     add_credit(&mut row.equal_shares, more.equal_shares);

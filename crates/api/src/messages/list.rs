@@ -283,8 +283,8 @@ pub(crate) fn why_waiting(
         |it: &&WaitingSendGroup| it.channel.as_ref() == Some(&send.kind.channel) && it.category == send.kind.category;
     let obstacle = &waiting.iter().find(is_its).filter(|_| matches!(send.state, SendState::Released { .. }))?.obstacle;
     let provider = obstacle.provider.clone().unwrap_or_default();
-    let answer = obstacle.reason.clone();
-    Some(AttemptSummary { at: now, provider, outcome: AttemptSummary::NOT_ASKED, response: answer, count: 1 })
+    let response = obstacle.reason.clone();
+    Some(AttemptSummary { at: now, provider, outcome: AttemptSummary::NOT_ASKED, response, count: 1 })
 }
 
 /// Returns the scope of page tokens. It includes the filters, so a token is not valid for another list.

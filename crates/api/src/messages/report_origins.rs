@@ -100,7 +100,12 @@ impl MessageService {
         }
         let customer = report.customer.clone();
         let id = send.id;
-        let is_same = move |input: &HistoryInput| matches!(input, HistoryInput::Report { send, detail, .. } if *send == id && detail.ends_with(mark));
+        let is_same = move |input: &HistoryInput| {
+            matches!(
+                input,
+                HistoryInput::Report { send, detail, .. } if *send == id && detail.ends_with(mark)
+            )
+        };
         let is_known = self.customers.read(&report.customer, move |records| {
             Ok(inputs(records, &customer, u64::MAX, RECENT_INPUTS)?.iter().any(|row| is_same(&row.input)))
         });

@@ -62,7 +62,7 @@ pub struct SourceBatch {
 pub(crate) struct ResolvedEvent {
     payload: usize,
     origin: String,
-    place: ItemPosition,
+    position: ItemPosition,
     has_id: bool,
     pub(crate) gaps: Vec<OmittedField>,
     pub(crate) event: IngestEvent,
@@ -86,16 +86,16 @@ impl SourceBatch {
             && batch.bytes < BYTES_MAX
             && let Some(payload) = waiting.pop_front_if(|payload| payload.offset < until)
         {
-            let place = batch.payloads.len();
+            let index = batch.payloads.len();
             match source.map(&payload, format) {
                 Ok(mapped) => {
-                    batch.drafts.extend((0..).zip(mapped.drafts).map(|(number, draft)| (place, number, draft)));
-                    batch.skipped.extend(mapped.unmapped.into_iter().map(|left| (place, left)));
+                    batch.drafts.extend((0..).zip(mapped.drafts).map(|(number, draft)| (index, number, draft)));
+                    batch.skipped.extend(mapped.unmapped.into_iter().map(|left| (index, left)));
                     batch.bytes += mapped.weight;
                 }
                 Err(PayloadError(reason)) => {
                     batch.unreadable = Some(reason.clone());
-                    batch.set_aside(place, ItemPosition::default(), reason);
+                    batch.set_aside(index, ItemPosition::default(), reason);
                 }
             }
             batch.payloads.push(payload);
@@ -187,8 +187,8 @@ impl SourceBatch {
     /// Applies the results of ingesting [`Self::unsent`]. The error says what the remaining events wait for.
     pub fn apply_results(&mut self, results: Vec<EventOutcome>, warnings: &EventWarnings) -> Result<(), String> {
         let mut waits_for = None;
-        for (item, answer) in std::mem::take(&mut self.events).into_iter().zip(results) {
-            match answer {
+        for (item, outcome) in std::mem::take(&mut self.events).into_iter().zip(results) {
+            match outcome {
                 EventOutcome::Accepted(_) | EventOutcome::Duplicate => {
                     self.durable += 1;
                     self.warn(warnings, &item);
@@ -197,7 +197,7 @@ impl SourceBatch {
                     self.erased.extend((reason.code == ReasonCode::Erased).then_some(item.payload));
                     let field = field.map(|field| format!(".{field}")).unwrap_or_default();
                     let reason = format!("{}{field}: {}", item.origin, reason.detail);
-                    self.set_aside(item.payload, item.place, reason);
+                    self.set_aside(item.payload, item.position, reason);
                 }
                 EventOutcome::Retry { reason, .. } => {
                     waits_for.get_or_insert(reason.as_str());
@@ -229,10 +229,10 @@ impl SourceBatch {
             of_kind.sort_by_key(|(payload, _)| *payload);
             last.extend(of_kind.split_off(of_kind.len().saturating_sub(SkippedItem::SAMPLES_MAX)));
         }
-        let leftover = |(payload, UnmappedItem { kind, position: place, reason }): &(usize, UnmappedItem)| {
+        let leftover = |(payload, UnmappedItem { kind, position, reason }): &(usize, UnmappedItem)| {
             let is_erased = self.erased.contains(payload);
             let payload = &self.payloads[*payload];
-            let item = self.source.later_item_json(payload, place);
+            let item = self.source.later_item_json(payload, position);
             let body = if is_erased { &[] } else { item.as_ref().map_or(&payload.body[..], String::as_bytes) };
             let mut excerpt = String::from_utf8_lossy(&body[..body.len().min(EXCERPT_BYTES_MAX)]).into_owned();
             excerpt.extend((body.len() > EXCERPT_BYTES_MAX).then_some('…'));
@@ -247,20 +247,20 @@ impl SourceBatch {
         &mut self,
         payload: usize,
         customer: CustomerId,
-        DraftEvent { origin, position: place, event, has_id, omitted_fields: gaps, .. }: DraftEvent,
+        DraftEvent { origin, position, event, has_id, omitted_fields: gaps, .. }: DraftEvent,
     ) {
         self.events.push(ResolvedEvent {
             payload,
             origin,
-            place,
+            position,
             has_id,
             gaps,
             event: IngestEvent { customer, event },
         });
     }
 
-    fn set_aside(&mut self, payload: usize, place: ItemPosition, reason: String) {
-        self.skipped.push((payload, UnmappedItem { kind: SkippedItemKind::SetAside, position: place, reason }));
+    fn set_aside(&mut self, payload: usize, position: ItemPosition, reason: String) {
+        self.skipped.push((payload, UnmappedItem { kind: SkippedItemKind::SetAside, position, reason }));
     }
 
     /// Warns operators about fields that were dropped from an event.

@@ -117,8 +117,8 @@ fn read_partitions(rows: &dyn Records, only: Option<&SourceId>) -> Result<Vec<St
 pub(super) fn merge(parts: Vec<NodeResponse<pb::ListSourcesResponse>>) -> Result<pb::ListSourcesResponse, RpcError> {
     let mut sources = BTreeMap::<String, pb::SourceStatus>::new();
     let mut missing_nodes = Vec::new();
-    for (place, NodeResponse { node, result: answer }) in parts.into_iter().enumerate() {
-        match answer {
+    for (index, NodeResponse { node, result }) in parts.into_iter().enumerate() {
+        match result {
             Ok(part) => {
                 for more in part.sources {
                     match sources.get_mut(&more.id) {
@@ -127,7 +127,7 @@ pub(super) fn merge(parts: Vec<NodeResponse<pb::ListSourcesResponse>>) -> Result
                     }
                 }
             }
-            Err(failure) if place == 0 => return Err(failure),
+            Err(failure) if index == 0 => return Err(failure),
             Err(_) => missing_nodes.push(node.node.0),
         }
     }

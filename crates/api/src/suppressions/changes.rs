@@ -176,8 +176,8 @@ fn check_narrow_lift(
     });
     wider.map_or(Ok(()), |entry| {
         let reason = format!(
-            "the address has also unsubscribed from {scope}, which includes `{topic}`: lift the scope `{scope}` first, or send \
-             `Subscription Changed` if the recipient wants only this topic",
+            "the address has also unsubscribed from {scope}, which includes `{topic}`: lift the scope `{scope}` \
+             first, or send `Subscription Changed` if the recipient wants only this topic",
             scope = entry.scope
         );
         Err(ClusterError::Refused { reason })

@@ -46,7 +46,7 @@ impl SuppressionService {
         check_workspace(workspace)?;
         let list = format!("suppressions {channel_type}\0{cause}\0{include_lifted}");
         let after =
-            page::decode_token(&list, &page_token)?.map(|place| place.parse().map_err(|_| page::invalid_token()));
+            page::decode_token(&list, &page_token)?.map(|cursor| cursor.parse().map_err(|_| page::invalid_token()));
         let address = (!address.is_empty()).then(|| parse_address(address, "")).transpose()?;
         let filter = EntryFilter {
             kind: parse_kind(&channel_type)?,

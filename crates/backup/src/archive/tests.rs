@@ -143,7 +143,13 @@ impl FakeCluster {
 }
 
 fn fault() -> impl Strategy<Value = Fault> {
-    prop_oneof![24 => Just(Fault::None), 2 => Just(Fault::Unavailable), 1 => Just(Fault::Backlog), 1 => Just(Fault::Gap), 1 => Just(Fault::TwoLeaders)]
+    prop_oneof![
+        24 => Just(Fault::None),
+        2 => Just(Fault::Unavailable),
+        1 => Just(Fault::Backlog),
+        1 => Just(Fault::Gap),
+        1 => Just(Fault::TwoLeaders),
+    ]
 }
 
 proptest! {

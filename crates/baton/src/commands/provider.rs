@@ -119,10 +119,16 @@ impl TestProviderArgs {
             own_tracking.as_ref().map(|what| format!("the recipe cannot turn off the provider's own tracking: {what}"));
         let verdict = if explanation.is_empty() { outcome.to_owned() } else { format!("{outcome}: {explanation}") };
         let parts = [marked(">", &exchange.request), marked("<", &exchange.response), tracking, Some(verdict)];
-        let value = json!({"request": exchange.request, "answer": exchange.response, "outcome": outcome, "said": explanation, "own_tracking": own_tracking});
-        let mut answer = CommandOutput::new(value, parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n"));
-        answer.exit = exit;
-        Ok(answer)
+        let value = json!({
+            "request": exchange.request,
+            "answer": exchange.response,
+            "outcome": outcome,
+            "said": explanation,
+            "own_tracking": own_tracking,
+        });
+        let mut output = CommandOutput::new(value, parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n"));
+        output.exit = exit;
+        Ok(output)
     }
 }
 

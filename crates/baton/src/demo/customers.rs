@@ -62,13 +62,13 @@ pub(crate) fn shoppers(orders: &[DemoOrder], count_max: usize) -> Shoppers {
 }
 
 fn shopper(index: usize, number: &str) -> Shopper {
-    let place = index + 1;
+    let ordinal = index + 1;
     Shopper {
         id: format!("cdnow-{number}"),
         email: format!("customer-{number}@shop.example"),
-        zone: (!place.is_multiple_of(NO_ZONE_EVERY)).then_some(ZONES[index % ZONES.len()]),
-        consents: !place.is_multiple_of(NO_CONSENT_EVERY),
-        visitor: (place % VISITOR_EVERY == FIRST_VISITOR).then(|| format!("{VISITOR_PREFIX}browser-{number}")),
+        zone: (!ordinal.is_multiple_of(NO_ZONE_EVERY)).then_some(ZONES[index % ZONES.len()]),
+        consents: !ordinal.is_multiple_of(NO_CONSENT_EVERY),
+        visitor: (ordinal % VISITOR_EVERY == FIRST_VISITOR).then(|| format!("{VISITOR_PREFIX}browser-{number}")),
     }
 }
 

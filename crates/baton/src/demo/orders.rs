@@ -89,7 +89,8 @@ mod tests {
 
     #[test]
     fn both_forms_of_the_file_are_read() {
-        let master = " customer_id  date number_of_cds  dollar_value\n 00001 19970101  1   11.77\n\n 00002 19970112  1   12.00\n";
+        let master = " customer_id  date number_of_cds  dollar_value\n 00001 19970101  1   11.77\n\n \
+                      00002 19970112  1   12.00\n";
         assert_eq!(parse_and_format(master), ["00001 #1/0 1997-01-01 1 11.77", "00002 #1/0 1997-01-12 1 12"]);
         assert_eq!(parse_and_format(" 00004 0001 19970118  2   29.73\n"), ["00004 #1/0 1997-01-18 2 29.73"]);
     }

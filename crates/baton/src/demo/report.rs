@@ -149,8 +149,8 @@ impl DemoReport {
 /// Computes the percentiles of sorted values.
 fn lateness(ascending: &[i64]) -> Lateness {
     let rank = |percent: usize| {
-        let place = (ascending.len() * percent).div_ceil(100).saturating_sub(1);
-        ascending.get(place).copied().unwrap_or(0)
+        let index = (ascending.len() * percent).div_ceil(100).saturating_sub(1);
+        ascending.get(index).copied().unwrap_or(0)
     };
     Lateness { p50: rank(50), p99: rank(99), max: rank(100) }
 }

@@ -48,7 +48,8 @@ fn secrets_are_never_shown() {
     .unwrap();
     let shown = format!("{:?} {:?}", loaded.rows(), loaded.config);
     assert!(!shown.contains("c2VjcmV0"), "{shown}");
-    let login = "[delivery.providers.hook]\ntype = 'webhook'\nurl = 'https://ada:48151623@a.example/b@c'\nsecret = 'whsec_YQ=='\n";
+    let login = "[delivery.providers.hook]\ntype = 'webhook'\nurl = 'https://ada:48151623@a.example/b@c'\n\
+                 secret = 'whsec_YQ=='\n";
     let rows = load(login).unwrap().rows();
     assert!(rows.iter().any(|row| row.value == "\"https://(hidden)@a.example/b@c\""), "{rows:?}");
 }

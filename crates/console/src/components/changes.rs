@@ -21,9 +21,13 @@ pub(crate) fn entry(entry: &admin::AuditEntry, is_detailed: bool) -> Markup {
         @if !entry.refused.is_empty() { p { span.pill.bad { "refused" } " " (prose(&entry.refused)) } }
         @for change in entry.changes.iter().take(shown) {
             p.soft {
-                @if let Some(journey) = change.what.strip_prefix("Journey/") { a href=(PageUrl::new("versions").with("id", journey)) { bdi { (change.what) } } }
+                @if let Some(journey) = change.what.strip_prefix("Journey/") {
+                    a href=(PageUrl::new("versions").with("id", journey)) { bdi { (change.what) } }
+                }
                 @else { bdi { (change.what) } }
-                ": " @if !change.before.is_empty() { bdi { (change.before) } " → " } bdi { (if change.after.is_empty() { "removed" } else { &change.after }) }
+                ": "
+                @if !change.before.is_empty() { bdi { (change.before) } " → " }
+                bdi { (if change.after.is_empty() { "removed" } else { &change.after }) }
             }
         }
         @if entry.changes.len() > shown { p.soft { "and " (entry.changes.len() - shown) " more" } }

@@ -76,7 +76,9 @@ pub(crate) fn columns(label: &str, bars: &[(&String, u64)]) -> Markup {
         svg.bars viewBox={ "0 0 " (bars.len().max(1) * PITCH) " " (HEIGHT) } preserveAspectRatio="none" role="img" aria-label=(label) {
             @for (index, (name, count)) in bars.iter().enumerate() {
                 @let height = (to_f64(*count) * scale).max(1.0).round();
-                rect.none[*count == 0] x=(index * PITCH + 1) y=(HEIGHT - height) width=(PITCH - 2) height=(height) { title { (name) ": " (number(*count)) } }
+                rect.none[*count == 0] x=(index * PITCH + 1) y=(HEIGHT - height) width=(PITCH - 2) height=(height) {
+                    title { (name) ": " (number(*count)) }
+                }
             }
         }
     }

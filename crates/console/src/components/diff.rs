@@ -25,8 +25,18 @@ pub(crate) fn side_by_side(old_heading: &str, old: &str, new_heading: &str, new:
                         @let after = news.clone().nth(line);
                         @let is_same = tag == DiffTag::Equal;
                         tr {
-                            td { @if let Some(at) = before { span.line { (at + 1) } @if is_same { code { (old_lines[at]) } } @else { del { code { (old_lines[at]) } } } } }
-                            td { @if let Some(at) = after { span.line { (at + 1) } @if is_same { code { (new_lines[at]) } } @else { ins { code { (new_lines[at]) } } } } }
+                            td {
+                                @if let Some(at) = before {
+                                    span.line { (at + 1) }
+                                    @if is_same { code { (old_lines[at]) } } @else { del { code { (old_lines[at]) } } }
+                                }
+                            }
+                            td {
+                                @if let Some(at) = after {
+                                    span.line { (at + 1) }
+                                    @if is_same { code { (new_lines[at]) } } @else { ins { code { (new_lines[at]) } } }
+                                }
+                            }
                         }
                     }
                 } } }

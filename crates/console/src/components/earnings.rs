@@ -41,8 +41,8 @@ pub(crate) fn by_journey(journeys: &[pb::JourneyInsight], documents: &[pb::Defin
     let bar = |class: &str, to: f64| html! { rect class=(class) x=(x(to.min(0.0))) y="2" width=((x(to) - x(0.0)).abs()) height="16" rx="2" {} };
     let rows = html! { @for journey in journeys { tr {
         td {
-                    @for (place, id) in journey.journey.split(" + ").enumerate() {
-                        @if place > 0 { " + " }
+                    @for (index, id) in journey.journey.split(" + ").enumerate() {
+                        @if index > 0 { " + " }
                         a href=(PageUrl::journey(id)) { b { bdi { (display_name(documents, "Journey", id)) } } }
                     }
                     br; span.soft { (number(journey.sent)) " sent" }
@@ -57,7 +57,11 @@ pub(crate) fn by_journey(journeys: &[pb::JourneyInsight], documents: &[pb::Defin
         td.num { (money(credited(journey).value)) br; span.soft { (decimal(credited(journey).goals, 0)) " goals" } }
         td.num {
             @if let Some(caused) = journey.caused_value { b { (money(caused.estimate)) } br; span.soft { (interval(caused)) } }
-            @else if let Some(goals) = journey.caused_goals { b { (decimal(goals.estimate, 0)) " goals" } br; span.soft { (decimal(goals.low, 0)) " to " (decimal(goals.high, 0)) } }
+            @else if let Some(goals) = journey.caused_goals {
+                b { (decimal(goals.estimate, 0)) " goals" }
+                br;
+                span.soft { (decimal(goals.low, 0)) " to " (decimal(goals.high, 0)) }
+            }
             @else { span.soft { "Not measured" } }
         }
         td.num { (money(cost(journey))) }

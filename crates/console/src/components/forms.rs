@@ -62,7 +62,11 @@ impl PageContext<'_> {
         inputs: &Markup,
     ) -> Markup {
         let inputs = html! { (inputs) button.primary { (label) } };
-        html! { @if self.visitor.may_call(action.method()) { details.ask { summary.button { (label) "…" } (self.form(action, hidden_fields, &inputs)) } } }
+        html! {
+            @if self.visitor.may_call(action.method()) {
+                details.ask { summary.button { (label) "…" } (self.form(action, hidden_fields, &inputs)) }
+            }
+        }
     }
 
     /// Renders the form of a temporary action, which requires a reason and a duration.

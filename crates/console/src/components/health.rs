@@ -85,7 +85,10 @@ impl HealthPanel {
             @for (index, switch) in self.cluster.kill_switches.iter().enumerate() {
                 div.note.alarm.wait {
                     div.apart {
-                        p { b { bdi { (switch.scope) } " is paused" } " until " (TimeFormatter::UTC.full(switch.until)) " by " bdi { (switch.by) } ": " bdi { (switch.reason) } }
+                        p {
+                            b { bdi { (switch.scope) } " is paused" } " until " (TimeFormatter::UTC.full(switch.until))
+                            " by " bdi { (switch.by) } ": " bdi { (switch.reason) }
+                        }
                         @if self.cluster.catch_up.is_none() || switch.scope != "everything" {
                             (context.button(FormAction::DisableKillSwitch, &[("id", &switch.scope)], "Resume"))
                         }
@@ -110,7 +113,11 @@ impl HealthPanel {
             running.filter_map(|node| Some((node, earlier_by(self.now.saturating_sub_unsigned(node.uptime_seconds))?)));
         let lines = html! {
             @for entry in entries.take(CHANGES_MAX) { (changes::entry(entry, false)) }
-            @for (node, seconds) in starts { li.item { "Node " (node.id) " started with version " (node.version) ", " (format_duration(seconds)) " earlier" } }
+            @for (node, seconds) in starts {
+                li.item {
+                    "Node " (node.id) " started with version " (node.version) ", " (format_duration(seconds)) " earlier"
+                }
+            }
         };
         let until = jiff::Timestamp::from_second(since)
             .map(|since| since.strftime("%Y-%m-%dT%H:%M").to_string())

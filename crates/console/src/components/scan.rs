@@ -93,7 +93,10 @@ pub(crate) fn table_with_numbers(heading: &[&str], numbers: std::ops::Range<usiz
 pub(crate) fn no_customers_notice() -> Markup {
     html! {
         h2 { "No customers yet" }
-        p { a href=(PageUrl::new("import")) { "Import your contacts" } ", or send an event: " code { "baton event send ada --trait email=ada@example.com" } }
+        p {
+            a href=(PageUrl::new("import")) { "Import your contacts" }
+            ", or send an event: " code { "baton event send ada --trait email=ada@example.com" }
+        }
     }
 }
 

@@ -43,14 +43,25 @@ pub(super) fn list(form: &DocumentForm<'_>, language: &str) -> Markup {
             div.blocks { @for (index, block) in form.tree["blocks"].as_array().into_iter().flatten().enumerate() {
                 @let at = format!("blocks[{index}]");
                 div.block id={ "block-" (index) } {
-                    a href={ (form.editor.page.clone().with("block", &index.to_string())) "#block-" (index) } aria-current=[(index == open_index(form)).then_some("true")] {
-                        b { (kind(block)) } " " bdi.excerpt { (excerpt(&block["languages"][language]).or(excerpt(block)).unwrap_or_default()) }
-                        @if form.editor.check.at(&form.file, &at).any(|finding| finding.is_problem) { span.pill.bad { "Problem" } }
-                        @if !language.is_empty() && translations::needs_check(block, language) { span.pill.wait { "To check" } }
+                    a href={ (form.editor.page.clone().with("block", &index.to_string())) "#block-" (index) }
+                        aria-current=[(index == open_index(form)).then_some("true")]
+                    {
+                        b { (kind(block)) } " "
+                        bdi.excerpt { (excerpt(&block["languages"][language]).or(excerpt(block)).unwrap_or_default()) }
+                        @if form.editor.check.at(&form.file, &at).any(|finding| finding.is_problem) {
+                            span.pill.bad { "Problem" }
+                        }
+                        @if !language.is_empty() && translations::needs_check(block, language) {
+                            span.pill.wait { "To check" }
+                        }
                     }
                     @if index == open_index(form) {
                         div.fields {
-                            @if language.is_empty() { (content(form, &at, block)) (tools(form, index)) } @else { (translation(form, &at, block, language)) }
+                            @if language.is_empty() {
+                                (content(form, &at, block)) (tools(form, index))
+                            } @else {
+                                (translation(form, &at, block, language))
+                            }
                             @for finding in form.editor.check.at(&form.file, &at).filter(|finding| finding.path == at) {
                                 p class={ "finding " (finding.tone()) } { (prose(&finding.message)) }
                             }
@@ -174,7 +185,11 @@ fn text_inputs(form: &DocumentForm<'_>, block_path: &str, block: &Value, codec: 
         @if has("text") { (form.text_area(codec, &at("text"), "Text")) }
         div.acts {
             @if has("text") && form.editor.may_edit {
-                span.switch.scripted { @for (label, before, after) in FORMATS { button type="button" data-insert=(before) data-after=(after) { (label) } } }
+                span.switch.scripted {
+                    @for (label, before, after) in FORMATS {
+                        button type="button" data-insert=(before) data-after=(after) { (label) }
+                    }
+                }
             }
             @if has("text") || has("heading") { (template::values(form)) }
         }
@@ -184,9 +199,13 @@ fn text_inputs(form: &DocumentForm<'_>, block_path: &str, block: &Value, codec: 
 fn translation(form: &DocumentForm<'_>, block_path: &str, block: &Value, language: &str) -> Markup {
     let at = format!("{block_path}.languages.{language}");
     html! {
-        @for original in EmailBlock::TRANSLATABLE_FIELDS.iter().filter_map(|field| block[field].as_str()) { p.hint.typed { "Original: " bdi { (original) } } }
+        @for original in EmailBlock::TRANSLATABLE_FIELDS.iter().filter_map(|field| block[field].as_str()) {
+            p.hint.typed { "Original: " bdi { (original) } }
+        }
         (text_inputs(form, &at, block, FieldCodec::Optional))
-        @if block["languages"][language]["to_check"] == true { p { (form.button(&EditorCommand::Remove(format!("{at}.to_check")), "It is still right")) } }
+        @if block["languages"][language]["to_check"] == true {
+            p { (form.button(&EditorCommand::Remove(format!("{at}.to_check")), "It is still right")) }
+        }
     }
 }
 

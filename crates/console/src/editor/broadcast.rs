@@ -60,7 +60,13 @@ pub(super) fn fields(form: &DocumentForm<'_>, preview: &Markup) -> Markup {
                     (inputs.select(0, "Send to", &segments)) "leave out" (inputs.select(1, "Leave out", &form.options("Segment", "Nobody")))
                 }))
                 @let blank = FieldCodec::Audience.parse_inputs(&[String::new(), chosen[1].clone()], &form.editor.names).unwrap_or_default();
-                div.acts { (form.button(&EditorCommand::Create(AUDIENCE_PATH.to_owned(), "Segment".to_owned(), blank), "New segment")) (form.link("Segment", &chosen[0], "Edit segment")) }
+                div.acts {
+                    (form.button(
+                        &EditorCommand::Create(AUDIENCE_PATH.to_owned(), "Segment".to_owned(), blank),
+                        "New segment",
+                    ))
+                    (form.link("Segment", &chosen[0], "Edit segment"))
+                }
             } @else { (rules::builder(form, AUDIENCE_PATH, RuleSubject::Customer)) }
             (journey::permission(form))
             (form.unshown_fields("", "kind id name category topic purpose goal holdout entry steps"))
@@ -78,7 +84,9 @@ pub(super) fn fields(form: &DocumentForm<'_>, preview: &Markup) -> Markup {
                     @if kinds == AB_TEST_STEPS { (form.button(&EditorCommand::SplitTest(false), "Remove B")) }
                 }
             }
-            @if let Some(index) = selected_step(form) { div.pair { div.fields { (step::message(form, &format!("steps[{index}].message"))) } (preview) } }
+            @if let Some(index) = selected_step(form) {
+                div.pair { div.fields { (step::message(form, &format!("steps[{index}].message"))) } (preview) }
+            }
         }
         section.sheet.fields {
             h2 { "Schedule" }
@@ -187,7 +195,10 @@ pub(super) fn set_ab_test(draft: &mut EditorDraft, file: &str, is_on: bool) -> R
     let [test, sent, other] = ["test", "sent", "send-b"].map(|wanted| graph::unused_id(&journey, wanted));
     let copy = draft.text(&template(0)).ok_or(NotEditableError { path: path("steps[0].message.template") })?.to_owned();
     let copy = draft.add("Template", &format!("{}-b", split_name(file).1), &copy)?;
-    let variants = json!([{"id": "a", "weight": 0.5, "then": journey["steps"][0]["id"]}, {"id": "b", "weight": 0.5, "then": other}]);
+    let variants = json!([
+        {"id": "a", "weight": 0.5, "then": journey["steps"][0]["id"]},
+        {"id": "b", "weight": 0.5, "then": other},
+    ]);
     draft.edit(file, |text| {
         let text = edit::insert(
             text,
@@ -217,7 +228,11 @@ fn schedule(inputs: &FieldInputs) -> Markup {
     let zones: Vec<_> = ["UTC"].into_iter().chain(zones.iter().map(String::as_str)).map(|zone| (zone, zone)).collect();
     html! { div.schedule.fields {
         div.cards { @for (mode, label, description) in MODES {
-            label { input type="radio" name=(name) value=(mode) checked[parts[0] == mode] disabled[*is_disabled]; b { (label) } span.hint { (description) } }
+            label {
+                input type="radio" name=(name) value=(mode) checked[parts[0] == mode] disabled[*is_disabled];
+                b { (label) }
+                span.hint { (description) }
+            }
         } }
         div.row {
             label { "Date" input type="date" max="9999-12-31" name=(name) value=(parts[1]) disabled[*is_disabled]; }

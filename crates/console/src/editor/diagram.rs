@@ -39,7 +39,7 @@ pub(super) fn render(form: &DocumentForm<'_>, statistics: &[pb::Figures]) -> Mar
     let open = form.editor.page.get("step");
     let adding = form.editor.page.get("add");
     html! { svg.picture width=(width) height=(height) viewBox={ "-4 0 " (width) " " (height) } role="group" aria-label="Steps of the journey" {
-        @for (place, (card, spot)) in cards.iter().zip(&layout.boxes).enumerate() {
+        @for (index, (card, spot)) in cards.iter().zip(&layout.boxes).enumerate() {
             @let note = match statistics.iter().find(|row| card.opens.as_ref() == Some(&row.step) && row.waiting > 0) {
                 _ if card.problems > 0 => count_with_noun(card.problems as u64, "problem"),
                 row => row.map(|row| format!("{} here now", number(row.waiting))).unwrap_or_default(),
@@ -50,7 +50,7 @@ pub(super) fn render(form: &DocumentForm<'_>, statistics: &[pb::Figures]) -> Mar
                     (box_contents(card.kind, &card.title, &card.line, &note))
                 }
             }
-            @for (edge, x) in ports(place, &ends, &layout.edges) {
+            @for (edge, x) in ports(index, &ends, &layout.edges) {
                 @let (at, label) = names[edge];
                 @let y = top(*spot) + BOX_HEIGHT;
                 path.edge d=(curve(x, &layout.edges[edge])) {}
@@ -117,7 +117,7 @@ fn ports(from: usize, ends: &[(usize, usize)], routes: &[Vec<GridPoint>]) -> Vec
     edges
         .into_iter()
         .zip(0..)
-        .map(|(edge, place)| (edge, routes[edge][0].x - BOX_WIDTH / 2 + pitch / 2 + place * pitch))
+        .map(|(edge, port)| (edge, routes[edge][0].x - BOX_WIDTH / 2 + pitch / 2 + port * pitch))
         .collect()
 }
 

@@ -145,7 +145,10 @@ impl EditorDraft {
 
     /// Whether `name` is a template that was made for the draft's journey.
     pub(super) fn is_named_for_journey(&self, name: &str) -> bool {
-        matches!((split_name(&self.main), split_name(name)), (("Journey", journey), ("Template", id)) if id.starts_with(journey))
+        matches!(
+            (split_name(&self.main), split_name(name)),
+            (("Journey", journey), ("Template", id)) if id.starts_with(journey)
+        )
     }
 
     pub(super) fn published(&self, name: &str) -> Option<&pb::Definition> {

@@ -149,8 +149,8 @@ impl Editor {
     pub(super) fn list_of_findings(&self) -> Markup {
         html! { ul { @for finding in &self.check.findings { li.item {
             span class={ "pill " (finding.tone()) } { (finding.noun()) } " "
-            @let place = html! { bdi { (finding.file) } " " code { bdi { (finding.path) } } };
-            @if self.draft.text(&finding.file).is_some() { a href=(self.field_url(finding)) { (place) } } @else { (place) }
+            @let location = html! { bdi { (finding.file) } " " code { bdi { (finding.path) } } };
+            @if self.draft.text(&finding.file).is_some() { a href=(self.field_url(finding)) { (location) } } @else { (location) }
             p { (prose(&finding.message)) }
         } } } }
     }

@@ -134,7 +134,11 @@ impl DocumentForm<'_> {
     /// Buttons for alternatives, each with its label and whether it is the current one.
     pub(super) fn switch<'l>(&self, choices: impl IntoIterator<Item = (&'l str, bool, EditorCommand)>) -> Markup {
         html! { span.switch { @for (label, is_on, command) in choices {
-            button type=[is_on.then_some("button")] name="do" value=(self.encode(&command)) aria-pressed=(is_on) disabled[!self.editor.may_edit] { (label) }
+            button type=[is_on.then_some("button")] name="do" value=(self.encode(&command)) aria-pressed=(is_on)
+                disabled[!self.editor.may_edit]
+            {
+                (label)
+            }
         } } }
     }
 
@@ -151,7 +155,14 @@ impl DocumentForm<'_> {
         let names = self.get(at).and_then(Value::as_object).into_iter().flat_map(|fields| fields.keys());
         let others: Vec<_> =
             names.filter(|name| !shown.split(' ').any(|known| known == *name)).map(|name| spaced(name)).collect();
-        html! { @if !others.is_empty() { p.hint { a href=(self.editor.address(&self.file, "yaml")) { "Also set in YAML" } ": " bdi { (others.join(", ")) } } } }
+        html! {
+            @if !others.is_empty() {
+                p.hint {
+                    a href=(self.editor.address(&self.file, "yaml")) { "Also set in YAML" }
+                    ": " bdi { (others.join(", ")) }
+                }
+            }
+        }
     }
 
     pub(super) fn only_yaml(&self, at: &str) -> Markup {
@@ -183,7 +194,11 @@ impl DocumentForm<'_> {
         let is_disabled = !self.editor.may_edit;
         html! { div.field id=(id) {
             span.label { (label) }
-            @if let Some(parts) = parts { div.inputs { (inputs(&FieldInputs { name, parts, is_disabled, problems })) } } @else { (self.only_yaml(at)) }
+            @if let Some(parts) = parts {
+                div.inputs { (inputs(&FieldInputs { name, parts, is_disabled, problems })) }
+            } @else {
+                (self.only_yaml(at))
+            }
             div id={ (id) "-problems" } { @for finding in findings {
                 p class={ "finding " (finding.tone()) } { @if codec == FieldCodec::Yaml { "Line " (finding.line) ": " } (prose(&finding.message)) }
             } }
@@ -207,10 +222,14 @@ impl FieldInputs {
     /// Renders a drop-down list. The current value is always among the options.
     pub(super) fn select(&self, part: usize, label: &str, options: &[(&str, &str)]) -> Markup {
         let chosen = &self.parts[part];
-        html! { select name=(self.name) aria-label=(label) disabled[self.is_disabled] aria-invalid=(self.problems.is_some()) aria-describedby=[&self.problems] {
-            @for (value, text) in options { option value=(value) selected[value == chosen] { (text) } }
-            @if options.iter().all(|(value, _)| value != chosen) { option value=(chosen) selected { (chosen) } }
-        } }
+        html! {
+            select name=(self.name) aria-label=(label) disabled[self.is_disabled]
+                aria-invalid=(self.problems.is_some()) aria-describedby=[&self.problems]
+            {
+                @for (value, text) in options { option value=(value) selected[value == chosen] { (text) } }
+                @if options.iter().all(|(value, _)| value != chosen) { option value=(chosen) selected { (chosen) } }
+            }
+        }
     }
 }
 

@@ -62,7 +62,13 @@ pub(super) fn entry(form: &DocumentForm<'_>) -> Markup {
     html! { section.sheet.fields {
         h2 { "How customers enter" }
         @if has("key") || has("where") { p.hint { "To choose another way to enter, first remove the key and the filters." } }
-        @else { p { (form.switch(triggers.map(|(label, field, value)| (label, has(field), EditorCommand::Set("entry".to_owned(), json!({field: value})))))) } }
+        @else {
+            p {
+                (form.switch(
+                    triggers.map(|(label, field, value)| (label, has(field), EditorCommand::Set("entry".to_owned(), json!({field: value})))),
+                ))
+            }
+        }
         @if has("event") { (event(form, "entry", FieldCodec::Required, "Event")) }
         @if has("event") || has("key") {
             (form.text(FieldCodec::Optional, "entry.key", "Key"))
@@ -70,13 +76,19 @@ pub(super) fn entry(form: &DocumentForm<'_>) -> Markup {
         }
         @if let Some(change) = FieldCodec::Membership.to_inputs(form.get("entry.segment")) {
             (form.field(FieldCodec::Membership, "entry.segment", "When a customer", |inputs| html! {
-                (inputs.select(0, "Change", &[("enters", "joins"), ("exits", "leaves")])) (inputs.select(1, "Segment", &form.options("Segment", "Choose…")))
+                (inputs.select(0, "Change", &[("enters", "joins"), ("exits", "leaves")]))
+                (inputs.select(1, "Segment", &form.options("Segment", "Choose…")))
             }))
             div.acts {
                 (form.button(&EditorCommand::Create("entry.segment".to_owned(), "Segment".to_owned(), json!({&change[0]: ""})), "New segment"))
                 (form.link("Segment", &change[1], "Edit segment"))
             }
-            (form.select(FieldCodec::Optional, "entry.existing", "Customers who are already in it", &[("", "do not enter"), ("enter", "enter on publishing")]))
+            (form.select(
+                FieldCodec::Optional,
+                "entry.existing",
+                "Customers who are already in it",
+                &[("", "do not enter"), ("enter", "enter on publishing")],
+            ))
         }
         @if has("schedule") {
             @if has("schedule.cron") { (form.text(FieldCodec::Required, "entry.schedule.cron", "Minute, hour, day, month and weekday (cron)")) }
@@ -95,14 +107,21 @@ pub(super) fn event(form: &DocumentForm<'_>, at: &str, codec: FieldCodec, label:
     html! { div.fields {
         (form.name(codec, &format!("{at}.event"), label, "events"))
         @if form.get(&format!("{at}.event")).is_some() {
-            @if at != "entry" && form.get("entry.key").is_some() { (form.select(FieldCodec::Optional, &format!("{at}.match"), "Applies to", &matches)) }
+            @if at != "entry" && form.get("entry.key").is_some() {
+                (form.select(FieldCodec::Optional, &format!("{at}.match"), "Applies to", &matches))
+            }
             (rules::builder(form, &format!("{at}.where"), RuleSubject::Event))
         }
     } }
 }
 
 pub(super) fn permission(form: &DocumentForm<'_>) -> Markup {
-    html! { div.row { (form.reference(FieldCodec::Optional, "topic", "Topic", "Topic")) (form.reference(FieldCodec::Optional, "purpose", "Needs consent to", "Purpose")) } }
+    html! {
+        div.row {
+            (form.reference(FieldCodec::Optional, "topic", "Topic", "Topic"))
+            (form.reference(FieldCodec::Optional, "purpose", "Needs consent to", "Purpose"))
+        }
+    }
 }
 
 pub(super) fn goal(form: &DocumentForm<'_>) -> Markup {
@@ -114,7 +133,12 @@ pub(super) fn goal(form: &DocumentForm<'_>) -> Markup {
             } }
         @else { p { (form.button(&EditorCommand::MeasureRevenue, "Measure revenue")) }
             (event(form, "goal", FieldCodec::Optional, "Goal event"))
-            div { @if form.get("goal.event").is_some() { (form.name(FieldCodec::PropertyName, "goal.value", "Property with its value", "properties")) } } }
+            div {
+                @if form.get("goal.event").is_some() {
+                    (form.name(FieldCodec::PropertyName, "goal.value", "Property with its value", "properties"))
+                }
+            }
+        }
         div.row { (form.duration("goal.within", "Counts within")) (form.text(FieldCodec::Percent, "holdout.share", "Hold out, in %")) }
         p.hint { "Customers who are held out get nothing, which shows what the messages cause." }
         (form.unshown_fields("goal", "event where match within revenue value"))
@@ -129,11 +153,20 @@ pub(super) fn settings(form: &DocumentForm<'_>) -> Markup {
             section.sheet.fields {
                 h2 { "Messages" }
                     (form.text(FieldCodec::Optional, "name", "Name"))
-                div.row { (form.select(FieldCodec::Required, "category", "Category", &categories)) (form.text(FieldCodec::Optional, "owner", "Owner")) }
+                div.row {
+                    (form.select(FieldCodec::Required, "category", "Category", &categories))
+                    (form.text(FieldCodec::Optional, "owner", "Owner"))
+                }
                 (permission(form))
                 (form.text(FieldCodec::Optional, "why", "Why recipients get them"))
-                div.row { (form.text(FieldCodec::Number, "priority", "Priority, from 0 to 100")) (form.text(FieldCodec::List, "policies", "Further policies")) }
-                (form.unshown_fields("", "kind id name category owner topic purpose why priority policies goal holdout audience reentry valid exit entry steps"))
+                div.row {
+                    (form.text(FieldCodec::Number, "priority", "Priority, from 0 to 100"))
+                    (form.text(FieldCodec::List, "policies", "Further policies"))
+                }
+                (form.unshown_fields(
+                    "",
+                    "kind id name category owner topic purpose why priority policies goal holdout audience reentry valid exit entry steps",
+                ))
             }
             section.sheet.fields { h2 { "Goal" } (goal(form)) }
         }
@@ -142,10 +175,18 @@ pub(super) fn settings(form: &DocumentForm<'_>) -> Markup {
                 h2 { "Who can enter" }
                 (rules::builder(form, "audience", RuleSubject::Customer))
                 div.row {
-                    (form.select(FieldCodec::Optional, "reentry.policy", "A customer can enter", &[("", "again after leaving"), ("never", "only once")]))
+                    (form.select(
+                        FieldCodec::Optional,
+                        "reentry.policy",
+                        "A customer can enter",
+                        &[("", "again after leaving"), ("never", "only once")],
+                    ))
                     (form.duration("reentry.min_interval", "At most once in"))
                 }
-                div.row { (form.text(FieldCodec::Optional, "valid.from", "From (YYYY-MM-DD)")) (form.text(FieldCodec::Optional, "valid.until", "Before (YYYY-MM-DD)")) }
+                div.row {
+                    (form.text(FieldCodec::Optional, "valid.from", "From (YYYY-MM-DD)"))
+                    (form.text(FieldCodec::Optional, "valid.until", "Before (YYYY-MM-DD)"))
+                }
             }
             section.sheet.fields {
                 h2 { "Leave early" }
@@ -172,7 +213,10 @@ pub(super) async fn simulation(api: &ConsoleApi, form: &DocumentForm<'_>) -> Mar
     html! {
         section.sheet.fields {
             (sample.input("view.as", "Simulate with"))
-            p.hint { "This replays the customer’s history as if the journey had always been like this, and continues for " (SIMULATED_DAYS) " days. Nothing is sent." }
+            p.hint {
+                "This replays the customer’s history as if the journey had always been like this, and continues for "
+                (SIMULATED_DAYS) " days. Nothing is sent."
+            }
         }
         (result)
     }

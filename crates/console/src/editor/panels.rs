@@ -131,9 +131,18 @@ impl AudienceEstimate {
 
     fn progress(&self, page: &PageUrl) -> Markup {
         html! { @if !self.audience.next_page_token.is_empty() {
-            p.hint { (if self.audience.searched_shards == 0 { "A rough guess from the first " } else { "Estimated from " }) (number(self.evaluated)) " of " (count_with_noun(self.customers, "customer")) "." }
+            p.hint {
+                (if self.audience.searched_shards == 0 { "A rough guess from the first " } else { "Estimated from " })
+                (number(self.evaluated)) " of " (count_with_noun(self.customers, "customer")) "."
+            }
             progress value=(self.evaluated) max=(self.customers) aria-label="Customers counted" {}
-            p { a data-shards=(self.audience.searched_shards) rel="next" href=(page.clone().with("from", &self.audience.next_page_token)) { "Count exactly" } }
+            p {
+                a data-shards=(self.audience.searched_shards) rel="next"
+                    href=(page.clone().with("from", &self.audience.next_page_token))
+                {
+                    "Count exactly"
+                }
+            }
         } }
     }
 }
@@ -151,7 +160,14 @@ async fn size(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<M
     Ok(html! {
         p { b.large { (estimate.number(total(sent))) } " " span.soft { (percent(total(sent), estimate.evaluated)) " of customers" } }
         (estimate.progress(page))
-        @if is_change { dl.onward { dt { "Would join" } dd { (estimate.number(count("joins"))) } dt { "Would leave" } dd { (estimate.number(count("leaves"))) } } }
+        @if is_change {
+            dl.onward {
+                dt { "Would join" }
+                dd { (estimate.number(count("joins"))) }
+                dt { "Would leave" }
+                dd { (estimate.number(count("leaves"))) }
+            }
+        }
         @if !sample.is_empty() { h3.onward { "Sample members" } }
         ul.plain { @for customer in sample.iter().flatten() { li { (customer_link(&customer.customer_id, &customer.name)) } } }
     })
@@ -176,12 +192,15 @@ async fn recipients(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Re
         (estimate.progress(page))
         (audience::missing_values(&estimate.audience, |count| estimate.number(count)))
         p.count { span { "In the audience" } b.num { (estimate.number(all)) } }
-        @for (place, count) in left_out.iter().enumerate() {
+        @for (index, count) in left_out.iter().enumerate() {
             details {
-                summary.count { span { (reason(&count.name)) } span.num { (format!("−{}", estimate.number(count.count)).replace("−≈\u{a0}", "≈\u{a0}−")) } }
+                summary.count {
+                    span { (reason(&count.name)) }
+                    span.num { (format!("−{}", estimate.number(count.count)).replace("−≈\u{a0}", "≈\u{a0}−")) }
+                }
                 ul.some { @for id in &count.customer_ids { li { (customer_link(id, "")) } } }
             }
-            progress value=(all - total(&left_out[..=place])) max=(all) aria-label="Remaining recipients" {}
+            progress value=(all - total(&left_out[..=index])) max=(all) aria-label="Remaining recipients" {}
         }
         p.count { b { "Will get it" } b.num { (estimate.number(reached)) } }
         @for count in held { p.count.soft { span { "would wait: " (reason(&count.name)) } span.num { (estimate.number(count.count)) } } }

@@ -110,7 +110,11 @@ pub(super) async fn sheet(api: &ConsoleApi, editor: &Editor, params: PageUrl) ->
         div.apart {
             h2 { "Preview" }
             span.switch { @for (screen, label) in [("", "Desktop"), ("phone", "Phone"), ("text", "Plain text")] {
-                a href={ (page.clone().with("screen", screen)) "#preview" } aria-current=[(page.get("screen") == screen).then_some("true")] { (label) }
+                a href={ (page.clone().with("screen", screen)) "#preview" }
+                    aria-current=[(page.get("screen") == screen).then_some("true")]
+                {
+                    (label)
+                }
             } }
         }
         div.row {
@@ -201,15 +205,27 @@ pub(super) fn message(preview: &pb::TemplatePreview, params: &PageUrl, screen: &
         div.envelope.phone[screen == "phone"] {
             div {
                 b { bdi { (preview.subject) } }
-                p.hint { @if !preview.from.is_empty() { bdi { (preview.from) } " · " } "to " bdi { (if preview.to.is_empty() { "no address" } else { &preview.to }) } }
+                p.hint {
+                    @if !preview.from.is_empty() { bdi { (preview.from) } " · " }
+                    "to " bdi { (if preview.to.is_empty() { "no address" } else { &preview.to }) }
+                }
                 @for (name, value) in extra_lines(preview.extras.as_ref()) { p.hint { (name) ": " bdi { (value) } } }
             }
-            @if preview.html.is_empty() || screen == "text" { p.typed dir="auto" { (preview.text) } } @else { iframe sandbox src=(params) title="Preview of the email" {} }
+            @if preview.html.is_empty() || screen == "text" {
+                p.typed dir="auto" { (preview.text) }
+            } @else {
+                iframe sandbox src=(params) title="Preview of the email" {}
+            }
         }
         @if let Some(sms) = &preview.sms { p.hint {
             "As an SMS: " (count_with_noun(sms.parts.into(), "part")) " in " (sms.encoding) "."
             @if !sms.non_gsm_characters.is_empty() { " These characters more than halve what fits into a part: " bdi { (sms.non_gsm_characters) } }
         } }
-        @for hole in &preview.holes { p.finding.bad { b { "This customer would not get it: " } code { bdi { (hole.variable) } } " " (prose(&hole.reason)) " (" (hole.part) ")" } }
+        @for hole in &preview.holes {
+            p.finding.bad {
+                b { "This customer would not get it: " } code { bdi { (hole.variable) } } " " (prose(&hole.reason)) " ("
+                (hole.part) ")"
+            }
+        }
     }
 }

@@ -38,7 +38,15 @@ pub(super) async fn show(api: &ConsoleApi, editor: &Editor) -> Markup {
     html! { div.with-side {
         div {
             section.sheet {
-                h2 { @if is_ready { "Before it goes out" } @else if editor.check.has_problems() { "Fix these problems before you publish" } @else { "Nothing has changed" } }
+                h2 {
+                    @if is_ready {
+                        "Before it goes out"
+                    } @else if editor.check.has_problems() {
+                        "Fix these problems before you publish"
+                    } @else {
+                        "Nothing has changed"
+                    }
+                }
                 @if let Some(time) = draft.text(&draft.main).and_then(broadcast::time) {
                     p.lead { (broadcast::describe_publish_effect(api, &draft.main, &time, changes).await) }
                 }
@@ -90,8 +98,15 @@ async fn deleted<'d>(api: &ConsoleApi, draft: &'d EditorDraft) -> Result<Vec<&'d
 fn decision(editor: &Editor, overtaken_by: Option<u64>, deleted: &[&str]) -> Markup {
     html! { section.sheet.fields {
         h2 { "Publish" }
-        @if let Some(version) = overtaken_by { label.tick { input type="checkbox" name="seen" value=(version); "Overwrite the newer published changes" } }
-        @if !deleted.is_empty() { label.tick { input type="checkbox" name="restore" value="1"; span { "Restore what was cancelled, archived or deleted: " bdi { (deleted.join(", ")) } } } }
+        @if let Some(version) = overtaken_by {
+            label.tick { input type="checkbox" name="seen" value=(version); "Overwrite the newer published changes" }
+        }
+        @if !deleted.is_empty() {
+            label.tick {
+                input type="checkbox" name="restore" value="1";
+                span { "Restore what was cancelled, archived or deleted: " bdi { (deleted.join(", ")) } }
+            }
+        }
         label { "Note for the reviewer" textarea name="reason" rows="3" maxlength="4000" {} }
         div.acts {
             button.primary name="do" value="propose" { "Ask for approval" }

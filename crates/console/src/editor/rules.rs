@@ -54,7 +54,13 @@ pub(super) fn builder(form: &DocumentForm<'_>, at: &str, about: RuleSubject) -> 
             Some(None) => (condition(form, at, about)),
             Some(Some(word)) => {
                 @let list = format!("{at}.{word}");
-                p { "Match " (form.switch(["all", "any"].map(|other| (other, other == word, EditorCommand::Rename(list.clone(), other.to_owned()))))) " of these" }
+                p {
+                    "Match "
+                    (form.switch(
+                        ["all", "any"].map(|other| (other, other == word, EditorCommand::Rename(list.clone(), other.to_owned()))),
+                    ))
+                    " of these"
+                }
                 @for index in 0..form.count(&list) { (condition(form, &format!("{list}[{index}]"), about)) }
                 @if form.count(&list) == 0 { p.hint { (if word == "all" { "Every" } else { "No" }) " customer matches until you add a condition." } }
             },

@@ -36,7 +36,10 @@ fn brand(form: &DocumentForm<'_>) -> Markup {
         };
     html! {
         (form.text(FieldCodec::Required, "name", "Company name"))
-        div.row { (form.text(FieldCodec::Optional, "sender_name", "Sender’s name")) (form.text(FieldCodec::Optional, "sender_address", "Sender’s address")) }
+        div.row {
+            (form.text(FieldCodec::Optional, "sender_name", "Sender’s name"))
+            (form.text(FieldCodec::Optional, "sender_address", "Sender’s address"))
+        }
         (form.image(FieldCodec::Optional, "logo", "URL of the logo"))
         div.row {
             (colour("colour", "Buttons and headings"))
@@ -45,7 +48,10 @@ fn brand(form: &DocumentForm<'_>) -> Markup {
         }
         p.hint { "Baton darkens or lightens a colour where text would be hard to read." }
         (form.text(FieldCodec::Optional, "address", "Postal address"))
-        div.row { (form.text(FieldCodec::Optional, "imprint_url", "Link to the legal notice")) (form.text(FieldCodec::Optional, "privacy_url", "Link to the privacy policy")) }
+        div.row {
+            (form.text(FieldCodec::Optional, "imprint_url", "Link to the legal notice"))
+            (form.text(FieldCodec::Optional, "privacy_url", "Link to the privacy policy"))
+        }
         (form.select(FieldCodec::Optional, "language", "Default language", &[("", "English"), ("de", "German"), ("fr", "French"), ("es", "Spanish")]))
         (form.unshown_fields("", "kind id name sender_name sender_address logo colour background typeface address imprint_url privacy_url language"))
     }
@@ -84,7 +90,11 @@ fn channel(form: &DocumentForm<'_>) -> Markup {
     ];
     html! {
         (form.select(FieldCodec::Required, "type", "Type", &types))
-        div { @if form.tree["type"] == "chat" || form.get("trait").is_some() { (form.name(FieldCodec::Optional, "trait", "Trait with the chat id", "traits")) } }
+        div {
+            @if form.tree["type"] == "chat" || form.get("trait").is_some() {
+                (form.name(FieldCodec::Optional, "trait", "Trait with the chat id", "traits"))
+            }
+        }
         (form.text(FieldCodec::List, "providers", "Providers, if not those of the configuration"))
         div.row {
             (form.text(FieldCodec::Number, "cost", "Cost"))
@@ -130,7 +140,12 @@ fn check(form: &DocumentForm<'_>, at: &str) -> Markup {
             div.row {
                 (form.text(FieldCodec::Number, &format!("{cap}.limit"), "Most marketing messages"))
                 (form.select(FieldCodec::Required, &format!("{cap}.window"), "Within", &windows))
-                (form.select(FieldCodec::Required, &format!("{cap}.scope"), "Counted", &[("global", "All together"), ("channel", "For each channel")]))
+                (form.select(
+                    FieldCodec::Required,
+                    &format!("{cap}.scope"),
+                    "Counted",
+                    &[("global", "All together"), ("channel", "For each channel")],
+                ))
             }
             (form.unshown_fields(&cap, "limit window scope"))
         } @else if form.get(&hours).is_some() {

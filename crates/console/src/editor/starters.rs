@@ -229,9 +229,9 @@ pub(super) fn fill(draft: &mut EditorDraft, starter: &str) -> Result<(), NotEdit
             .filter(|(at, _)| edit::find(&tree, &path(at)).is_some())
             .map(|(at, value)| (at.to_owned(), value)),
     );
-    for (place, index) in broadcast::messages(&tree).enumerate() {
+    for (position, index) in broadcast::messages(&tree).enumerate() {
         let text =
-            documents.get(place + 1).map_or(blank("Template"), |document| document.text.trim_start_matches("---\n"));
+            documents.get(position + 1).map_or(blank("Template"), |document| document.text.trim_start_matches("---\n"));
         // A broadcast has starters of both kinds. The plain emails of a journey get the brand, if there is one.
         let is_branded = !draft.is_broadcast()
             && draft.published("Brand/default").is_some()

@@ -54,7 +54,12 @@ pub(super) fn describe(step: &Value) -> String {
 pub(super) fn chooser(form: &DocumentForm<'_>, edge: &str) -> Markup {
     html! { section.sheet {
         h2 { "Add a step" }
-        @for (kind, _, label, description) in KINDS { div.item { (form.button(&EditorCommand::AddStep(edge.to_owned(), kind.to_owned()), label)) p.hint { (description) } } }
+        @for (kind, _, label, description) in KINDS {
+            div.item {
+                (form.button(&EditorCommand::AddStep(edge.to_owned(), kind.to_owned()), label))
+                p.hint { (description) }
+            }
+        }
     } }
 }
 
@@ -65,14 +70,20 @@ pub(super) fn add(draft: &mut EditorDraft, file: &str, edge: &str, kind: &str) -
     let long_id = format!("{}-{id}", split_name(file).1);
     let body = match kind {
         "message" => {
-            json!({"template": draft.add("Template", &long_id, starters::blank("Template"))?, "channel": starters::default_reference(draft, "Channel")})
+            json!({
+                "template": draft.add("Template", &long_id, starters::blank("Template"))?,
+                "channel": starters::default_reference(draft, "Channel"),
+            })
         }
         "delay" => json!({"for": "1d"}),
         "wait_for" => json!({"event": "", "timeout": "3d"}),
         "time_window" => json!({"from": "09:00", "to": "17:00"}),
         "branch" => json!({"cases": [{"when": {"all": []}, "then": ""}], "else": ""}),
         "split" => {
-            json!({"experiment": long_id, "variants": [{"id": "a", "weight": 0.5, "then": ""}, {"id": "b", "weight": 0.5, "then": ""}]})
+            json!({
+                "experiment": long_id,
+                "variants": [{"id": "a", "weight": 0.5, "then": ""}, {"id": "b", "weight": 0.5, "then": ""}],
+            })
         }
         "list" => json!({"add": ""}),
         "escalate" => json!({"to": "", "pause": "non_transactional"}),
@@ -147,18 +158,32 @@ fn kind_fields(form: &DocumentForm<'_>, here: &str, step: &Value) -> Markup {
         "split" => {
             @let variants = body["variants"].as_array().map_or(&[][..], Vec::as_slice);
             @for (index, variant) in variants.iter().enumerate() { div.row {
-                (form.text(FieldCodec::Percent, &at(&format!("variants[{index}].weight")), &format!("Share of {} in %", graph::id(variant).to_uppercase())))
+                (form.text(
+                    FieldCodec::Percent,
+                    &at(&format!("variants[{index}].weight")),
+                    &format!("Share of {} in %", graph::id(variant).to_uppercase()),
+                ))
                 @if variants.len() > 2 { (form.remove(&at(&format!("variants[{index}]")), "Remove this variant")) }
             } }
             @let id = ('a'..='z').map(String::from).find(|id| variants.iter().all(|variant| graph::id(variant) != id));
-            p { (form.button(&EditorCommand::Append(at("variants"), json!({"id": id, "weight": 0, "then": body["variants"][0]["then"]})), "Add a variant")) }
+            p {
+                (form.button(
+                    &EditorCommand::Append(at("variants"), json!({"id": id, "weight": 0, "then": body["variants"][0]["then"]})),
+                    "Add a variant",
+                ))
+            }
             p.hint { "Variants are compared by the goal in the journey’s settings." }
             (form.unshown_fields(&whole, "experiment variants"))
         },
         "list" if body.get("add").is_some() => (form.text(FieldCodec::Required, &at("add"), "List")),
         "escalate" => {
             (form.text(FieldCodec::Required, &at("to"), "Team"))
-            (form.select(FieldCodec::Optional, &at("pause"), "Meanwhile", &[("non_transactional", "Send only transactional messages"), ("", "Keep sending")]))
+            (form.select(
+                FieldCodec::Optional,
+                &at("pause"),
+                "Meanwhile",
+                &[("non_transactional", "Send only transactional messages"), ("", "Keep sending")],
+            ))
         },
         "approval" => { (form.text(FieldCodec::Required, &at("who"), "Person or team")) (form.duration(&at("timeout"), "Wait at most")) },
         "exit" => (form.text(FieldCodec::Required, &if body.is_object() { at("reason") } else { whole.clone() }, "Reason")),

@@ -104,7 +104,10 @@ pub(crate) fn save_error_page(problem: &ConsoleError, body: &[u8]) -> Response {
         div #notice { div.note.alarm.bad role="alert" {
             p { b { "Your last change is not saved: " } (problem.message_html()) "." }
             @match status {
-                StatusCode::UNAUTHORIZED => p { a href=(PageUrl::new("overview")) target="_blank" { "Log in in a new tab" } ", and then return to this one." },
+                StatusCode::UNAUTHORIZED => p {
+                    a href=(PageUrl::new("overview")) target="_blank" { "Log in in a new tab" }
+                    ", and then return to this one."
+                },
                 _ if status.is_server_error() => {},
                 _ => p { "Copy what you want to keep, and then " a data-leaves href=(back) { "load the saved draft" } "." },
             }

@@ -21,9 +21,12 @@ pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Ma
         .with("language", language(form))
         .with("block", &blocks::open_index(form).to_string());
     let (preview, users) = futures::join!(preview::sheet(api, form.editor, of), used_by(api, &form.file));
-    Ok(
-        html! { div.halves.composer { div { (form.editor.shared_template_notice(&form.file).unwrap_or_default()) (fields(form)) (users?) } div { (preview) } } },
-    )
+    Ok(html! {
+        div.halves.composer {
+            div { (form.editor.shared_template_notice(&form.file).unwrap_or_default()) (fields(form)) (users?) }
+            div { (preview) }
+        }
+    })
 }
 
 pub(super) fn fields(form: &DocumentForm<'_>) -> Markup {
@@ -37,8 +40,12 @@ pub(super) fn fields(form: &DocumentForm<'_>) -> Markup {
             div.apart {
                 h2 { "Content" }
                 span.switch { @for (code, to_check) in [("", Vec::new())].into_iter().chain(translations::to_check(&form.tree)) {
-                    a href=(form.editor.page.clone().with("language", code)) aria-current=[(code == chosen).then_some("true")] { (if code.is_empty() { "Default language" } else { code })
-                        @if !to_check.is_empty() { " " span.pill.wait { (to_check.len()) " to check" } } }
+                    a href=(form.editor.page.clone().with("language", code))
+                        aria-current=[(code == chosen).then_some("true")]
+                    {
+                        (if code.is_empty() { "Default language" } else { code })
+                        @if !to_check.is_empty() { " " span.pill.wait { (to_check.len()) " to check" } }
+                    }
                 } }
             }
             (form.text(FieldCodec::Optional, &at("subject"), "Subject"))
@@ -66,7 +73,11 @@ pub(super) fn fields(form: &DocumentForm<'_>) -> Markup {
             h2 { "Variables" }
             @for name in names("vars").filter(|name| !name.contains(['.', '['])) {
                 @let at = format!("vars.{name}.default");
-                (form.text(if form.get(&at).is_some_and(Value::is_number) { FieldCodec::Number } else { FieldCodec::Optional }, &at, &format!("Default for {name}")))
+                (form.text(
+                    if form.get(&at).is_some_and(Value::is_number) { FieldCodec::Number } else { FieldCodec::Optional },
+                    &at,
+                    &format!("Default for {name}"),
+                ))
             }
         } }
     }
@@ -143,7 +154,9 @@ pub(super) fn values(form: &DocumentForm<'_>) -> Markup {
         summary.button { "Insert a value" }
         div {
             label { "If it is missing, write" input maxlength="100"; }
-                    @for (name, _) in traits.take(VALUES_MAX) { button type="button" data-insert={ "{{ customer." (name) " | default: \"\" }}" } { (name) } }
+                    @for (name, _) in traits.take(VALUES_MAX) {
+                        button type="button" data-insert={ "{{ customer." (name) " | default: \"\" }}" } { (name) }
+                    }
             button type="button" data-insert="{{ unsubscribe_url }}" { "Unsubscribe link" }
         }
     } } }

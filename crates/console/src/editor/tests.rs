@@ -253,24 +253,35 @@ proptest! {
         let after = saved(&before, &[field]);
         prop_assert_eq!(edit::get(&after, &path(&at)), expected);
         let lines: Vec<_> = before.lines().map(str::trim).collect();
-        for change in TextDiff::from_lines(&before, &after).ops().iter().filter(|change| change.tag() != DiffTag::Equal) {
+        let diff = TextDiff::from_lines(&before, &after);
+        for change in diff.ops().iter().filter(|change| change.tag() != DiffTag::Equal) {
             for line in change.old_range() {
                 let owner = lines[..=line].iter().rev().find_map(|line| line.strip_prefix("# ")).unwrap();
-                prop_assert!(owner.starts_with(&at) || at.starts_with(owner) && lines[line].ends_with("{}"), "{owner} changed with {at}:\n{after}");
+                prop_assert!(
+                    owner.starts_with(&at) || at.starts_with(owner) && lines[line].ends_with("{}"),
+                    "{owner} changed with {at}:\n{after}"
+                );
             }
         }
-        prop_assert!(lines.iter().filter(|line| line.starts_with('#')).all(|comment| after.lines().any(|line| line.trim() == *comment)));
+        let mut comments = lines.iter().filter(|line| line.starts_with('#'));
+        prop_assert!(comments.all(|comment| after.lines().any(|line| line.trim() == *comment)));
     }
 
     #[test]
     fn what_is_typed_into_a_comparison_can_be_shown_again(name in "[a-z .'-]{0,6}", operator: Index, value in STRINGS) {
-        let written = FieldCodec::Trait.parse_inputs(&[name, operator.get(&OPERATORS).0.to_owned(), value], &NameSuggestions::default());
+        let parts = [name, operator.get(&OPERATORS).0.to_owned(), value];
+        let written = FieldCodec::Trait.parse_inputs(&parts, &NameSuggestions::default());
         prop_assert!(FieldCodec::Trait.to_inputs(written.as_ref()).is_some(), "{written:?}");
     }
 
     #[test]
-    fn a_new_step_changes_one_edge_and_deleting_it_restores_that(document: Index, edge: Index, kind in "delay|wait_for|branch|split") {
-        let journeys: Vec<_> = DOCUMENTS.iter().filter(|text| text.contains("steps:") && !text.contains(" &")).collect();
+    fn a_new_step_changes_one_edge_and_deleting_it_restores_that(
+        document: Index,
+        edge: Index,
+        kind in "delay|wait_for|branch|split"
+    ) {
+        let journeys: Vec<_> =
+            DOCUMENTS.iter().filter(|text| text.contains("steps:") && !text.contains(" &")).collect();
         let text = document.get(&journeys);
         let edges = graph::edges(&tree(text));
         prop_assume!(!edges.is_empty());
@@ -279,8 +290,10 @@ proptest! {
         let mut expected = connections(text);
         let id = step::add(&mut draft, FILE, &edge.at, &kind).unwrap_or_else(|error| panic!("{error}\n{text}"));
         let after = draft.text(FILE).unwrap();
-        let target = expected.insert((graph::id(&tree(text)["steps"][edge.from]).to_owned(), edge.label.clone()), Some(id.clone())).unwrap();
-        expected.extend(connections(after).into_keys().filter(|(step, _)| *step == id).map(|outcome| (outcome, target.clone())));
+        let source = (graph::id(&tree(text)["steps"][edge.from]).to_owned(), edge.label.clone());
+        let target = expected.insert(source, Some(id.clone())).unwrap();
+        let outcomes = connections(after).into_keys().filter(|(step, _)| *step == id);
+        expected.extend(outcomes.map(|outcome| (outcome, target.clone())));
         prop_assert_eq!(connections(after), expected, "{}", after);
         let index = graph::steps(&tree(after)).iter().position(|step| graph::id(step) == id).unwrap();
         prop_assert_eq!(connections(&graph::delete(after, index).unwrap()), connections(text));

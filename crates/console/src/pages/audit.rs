@@ -42,7 +42,9 @@ pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Resu
             button { "Show" }
         }
         div.sheet {
-            @if log.entries.is_empty() && log.next_page_token.is_empty() { div.empty { h2 { "No changes up to that time" } p { "Choose a later time." } } }
+            @if log.entries.is_empty() && log.next_page_token.is_empty() {
+                div.empty { h2 { "No changes up to that time" } p { "Choose a later time." } }
+            }
             ul { @for entry in &log.entries { (changes::entry(entry, true)) } }
             @if !log.next_page_token.is_empty() { p.onward { a.button href=(page.clone().with("from", &log.next_page_token)) { "Earlier" } } }
         }

@@ -95,7 +95,12 @@ fn node(node: &admin::Node, shards: &[admin::Shard], moving: &[&admin::Operation
             @if !node.duty.is_empty() { p { bdi { (node.duty) } } }
         }
         ul.shards { @for shard in shards {
-            @if let Some((class, word)) = role(shard) { li class={ "shard " (class) } title={ "shard " (shard.id) ": " (word) ", " (bytes(shard.bytes)) } { (shard.id) span.unseen { " " (word) } } }
+            @if let Some((class, word)) = role(shard) {
+                li class={ "shard " (class) } title={ "shard " (shard.id) ": " (word) ", " (bytes(shard.bytes)) } {
+                    (shard.id)
+                    span.unseen { " " (word) }
+                }
+            }
             @else { li.shard aria-hidden="true" {} }
         } }
     } }

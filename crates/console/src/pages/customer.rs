@@ -61,7 +61,13 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             (suspension_notice(context, &customer, &clock))
             @if let Some(message) = contact::failures(view.messages).into_iter().find(|message| message.category != "marketing") {
                 div.note.bad {
-                    p { b { "The message " bdi { (message.template) } " of " (clock.full(message.decide_time)) " did not arrive. " } (message_status::pill(message)) }
+                    p {
+                        b {
+                            "The message " bdi { (message.template) } " of " (clock.full(message.decide_time))
+                            " did not arrive. "
+                        }
+                        (message_status::pill(message))
+                    }
                     a href=(PageUrl::contact(id)) { "Check the address" }
                 }
             }
@@ -70,7 +76,9 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             section #life data-region aria-label="Timeline" {
                 p.switches {
                     @if !page.get("before").is_empty() { a href=(here.clone().with("before", "")) { "Newest" } }
-                    a href=(here.clone().with("all", if shows_all { "" } else { "1" })) { (if shows_all { "Show less" } else { "Show every step and attempt" }) }
+                    a href=(here.clone().with("all", if shows_all { "" } else { "1" })) {
+                        (if shows_all { "Show less" } else { "Show every step and attempt" })
+                    }
                     a href=(PageUrl::new("messages").with("customer", id)) { "All messages" }
                 }
                 (view.render(&timeline.entries))

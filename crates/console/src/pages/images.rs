@@ -36,7 +36,12 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                 div.item.fields {
                     p { b { bdi { (image.file_name) } } span.soft { " · " (bytes(image.bytes)) " · " (TimeFormatter::UTC.full(image.upload_time)) } }
                     a href=(image.url) { (image.url) }
-                    (context.confirmed(FormAction::DeleteImage, &[("id", &image.id)], "Delete", &html! { p { "Emails that were already sent lose this image." } }))
+                    (context.confirmed(
+                        FormAction::DeleteImage,
+                        &[("id", &image.id)],
+                        "Delete",
+                        &html! { p { "Emails that were already sent lose this image." } },
+                    ))
                 }
             }
         }

@@ -72,14 +72,14 @@ pub(crate) async fn submit(
     if !visitor.may_call(METHOD) {
         return Err(ConsoleError::new(StatusCode::FORBIDDEN, view::NOT_ALLOWED));
     }
-    let place = IMPORT_PERMITS.acquire().await;
+    let permit = IMPORT_PERMITS.acquire().await;
     let upload = UploadForm::read(caller, visitor, body, BYTES_MAX, TOO_LARGE).await?;
     let (progress, comments) = mpsc::channel(1);
     let visitor = visitor.clone();
     let page = tokio::task::spawn_blocking(move || {
         let content =
             Handle::current().block_on(process(&visitor, &upload, progress)).unwrap_or_else(|problem| problem.alert());
-        drop(place);
+        drop(permit);
         frame::page(
             StatusCode::OK,
             &visitor,

@@ -66,14 +66,23 @@ pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Resu
     let segments = segments?;
     let proposals = proposals.unwrap_or_default();
     let select = |name: &str, label: &str, options: &[(&str, &str)]| {
-        html! { label { (label) select name=(name) { @for (value, text) in options { option value=(value) selected[*value == page.get(name)] { (text) } } } } }
+        html! {
+            label {
+                (label)
+                select name=(name) {
+                    @for (value, text) in options { option value=(value) selected[*value == page.get(name)] { (text) } }
+                }
+            }
+        }
     };
     let export = page.fields().fold(PageUrl::new("insights.csv"), |export, (name, value)| export.with(name, value));
     let body = html! {
         form.filters action=(PageUrl::new("insights")) {
             (select("days", "Period", &PERIODS))
             label { "Or from" input type="date" name="from" value=(page.get("from")); }
-            label { "Until" input type="date" name="until" value=(page.get("until")); } (select("credit", "Credit", &ATTRIBUTION_MODELS)) (filter_select(page, "segment", "Customers", id_options(&segments)))
+            label { "Until" input type="date" name="until" value=(page.get("until")); }
+            (select("credit", "Credit", &ATTRIBUTION_MODELS))
+            (filter_select(page, "segment", "Customers", id_options(&segments)))
             button { "Show" } a.button href=(export) download { "Export CSV" }
         }
         @if insights.journeys.is_empty() {
@@ -101,7 +110,9 @@ pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Resu
             }
             @if !insights.channels.is_empty() { section.sheet { h2 { "By channel" } (channels(&insights.channels, &insights.currency)) } }
             @if !insights.months.is_empty() { section.sheet { h2 { "By month" } (months(page, &insights)) } }
-            @if !insights.days.is_empty() && page.get("until").is_empty() { section.sheet { h2 { "Credited value by week" } (weeks(&insights, days)) } }
+            @if !insights.days.is_empty() && page.get("until").is_empty() {
+                section.sheet { h2 { "Credited value by week" } (weeks(&insights, days)) }
+            }
         }
     };
     let about = "Credited value followed a message. Caused value is the lift over a hold-out.";
@@ -152,8 +163,12 @@ fn budget(budget: &pb::BudgetUse, insights: &pb::Insights) -> Markup {
         budget.end_time.map(|end| budget.used * to_f64((end.seconds - start.seconds).unsigned_abs()) / elapsed);
     let is_short = budget.waiting > 0 || projected.is_some_and(|projected| projected > budget.amount);
     html! { div.item {
-        p.apart { a href=(PageUrl::journey(&budget.journey)) { bdi { (budget.journey) } } span { b { (money(budget.used)) } " of " (money(budget.amount)) span.soft { " · " (budget.period) } } }
-        progress.full[is_short] value=(budget.used) max=(budget.amount.max(f64::MIN_POSITIVE)) aria-label={ "Used part of the budget of " (budget.journey) } {}
+        p.apart {
+            a href=(PageUrl::journey(&budget.journey)) { bdi { (budget.journey) } }
+            span { b { (money(budget.used)) } " of " (money(budget.amount)) span.soft { " · " (budget.period) } }
+        }
+        progress.full[is_short] value=(budget.used) max=(budget.amount.max(f64::MIN_POSITIVE))
+            aria-label={ "Used part of the budget of " (budget.journey) } {}
         p.soft {
             @if budget.waiting > 0 { "Used up: " (count_with_noun(budget.waiting, "message")) " waiting" }
             @else if let Some(projected) = projected { "On course for about " (money(projected)) @if is_short { ", so messages would have to wait" } }
@@ -207,12 +222,19 @@ fn weeks(insights: &pb::Insights, days: u32) -> Markup {
     let most = weeks.iter().map(|(_, value)| *value).fold(1.0, f64::max);
     let rows = html! { @for (day, value) in &weeks { tr { td { (day) } td.num { (money(*value)) } } } };
     html! {
-        svg.weeks viewBox={ "0 0 " (count * 10) " 100" } preserveAspectRatio="none" role="img" aria-label={ "Credited value in each of " (count) " weeks, at most " (money(most)) } {
-            @for (place, (day, value)) in weeks.iter().enumerate() {
+        svg.weeks viewBox={ "0 0 " (count * 10) " 100" } preserveAspectRatio="none" role="img"
+            aria-label={ "Credited value in each of " (count) " weeks, at most " (money(most)) }
+        {
+            @for (index, (day, value)) in weeks.iter().enumerate() {
                 @let height = (value / most * 100.0).round().max(1.0);
-                rect.credited x=(place * 10 + 1) y=(100.0 - height) width="8" height=(height) { title { "Week to " (day) ": " (money(*value)) } }
+                rect.credited x=(index * 10 + 1) y=(100.0 - height) width="8" height=(height) {
+                    title { "Week to " (day) ": " (money(*value)) }
+                }
             }
         }
-        details.before { summary { "As a table" } (table_with_numbers(&["Week to", &in_currency("Credited value", &insights.currency)], 1..2, &rows)) }
+        details.before {
+            summary { "As a table" }
+            (table_with_numbers(&["Week to", &in_currency("Credited value", &insights.currency)], 1..2, &rows))
+        }
     }
 }

@@ -41,7 +41,12 @@ pub(super) async fn show(PageContext { visitor, .. }: PageContext<'_>) -> Result
         }
         section {
             h2 { "Sources" }
-            @if !missing_nodes.is_empty() { p.note.wait { (count_with_noun(missing_nodes.len() as u64, "node")) " did not respond, so the counts are incomplete." } }
+            @if !missing_nodes.is_empty() {
+                p.note.wait {
+                    (count_with_noun(missing_nodes.len() as u64, "node"))
+                    " did not respond, so the counts are incomplete."
+                }
+            }
             @if sources.is_empty() { p.sheet.soft { "No source is published. Events that are sent to the API need none." } }
             @for one in &sources { (source(one)) }
             h2 { "Syncs" }
@@ -68,8 +73,17 @@ fn provider(provider: &pb::ProviderStatus) -> Markup {
             h3 { bdi { (provider.name) } " " bdi.hint { (provider.channels.join(", ")) } }
             (state(provider.failing_since_time.is_some(), provider.attempts, provider.failures))
         }
-        @if provider.failing_since_time.is_some() { p.finding.bad { "Its attempts have failed since " (TimeFormatter::UTC.full(provider.failing_since_time)) "." } }
-        (headline_row(&[(number(provider.attempts), "attempts"), (number(provider.failures), "failed"), (number(provider.waiting), &queue), latency(provider.latency_ms)]))
+        @if provider.failing_since_time.is_some() {
+            p.finding.bad {
+                "Its attempts have failed since " (TimeFormatter::UTC.full(provider.failing_since_time)) "."
+            }
+        }
+        (headline_row(&[
+            (number(provider.attempts), "attempts"),
+            (number(provider.failures), "failed"),
+            (number(provider.waiting), &queue),
+            latency(provider.latency_ms),
+        ]))
         @for error in &provider.errors { p.hint { (TimeFormatter::UTC.full(error.time)) " · " (spaced(&error.outcome)) " " bdi { (error.answer) } } }
     } }
 }

@@ -134,7 +134,9 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                 section.sheet {
                     div.apart {
                         h2 { "Steps" }
-                        a href=(view.page.clone().with("view", if is_list { "" } else { "list" })) { (if is_list { "Show as a picture" } else { "Show as a list" }) }
+                        a href=(view.page.clone().with("view", if is_list { "" } else { "list" })) {
+                            (if is_list { "Show as a picture" } else { "Show as a list" })
+                        }
                     }
                     div #steps.wide data-region { @if is_list { (list::render(&view)) } @else { (diagram::render(&view)) } }
                 }
@@ -145,7 +147,8 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     };
     let text = broadcast_text(api, &journey).await;
     let about = html! { p.soft {
-        (state(&journey, sending.as_ref())) " " (journey.category) " · version " (journey.version) @if !journey.owner.is_empty() { " · " bdi { (journey.owner) } }
+        (state(&journey, sending.as_ref())) " " (journey.category) " · version " (journey.version)
+        @if !journey.owner.is_empty() { " · " bdi { (journey.owner) } }
         @if let Some(line) = broadcast_line(&text) { " · " bdi { (line) } }
     } };
     let documents = api.documents("Journey").await?;
@@ -233,7 +236,9 @@ fn render_controls(context: PageContext<'_>, journey: &pb::Journey, sending: Opt
         }
         div.acts {
             @if journey.state != "deleted" {
-                a.button href=(PageUrl::editor(kind(journey), &journey.id)) { (if context.visitor.may_call(FormAction::CreateDraft.method()) { "Edit" } else { "View document" }) }
+                a.button href=(PageUrl::editor(kind(journey), &journey.id)) {
+                    (if context.visitor.may_call(FormAction::CreateDraft.method()) { "Edit" } else { "View document" })
+                }
             } @else { (context.button(FormAction::CreateDraft, &[("journey", &journey.id)], "Restore as a draft")) }
             a.button href=(PageUrl::new("versions").with("id", &journey.id)) { "Versions" }
             @let name = html! { label { "Name of the copy" input name="name" required maxlength=(NAME_CHARS_MAX); } };

@@ -61,8 +61,20 @@ pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Resu
         @let text = texts.get(index).map_or("", String::as_str);
         @let all = by_id.get(&journey.id).copied().unwrap_or(&nothing);
         tr {
-            td { a href=(PageUrl::journey(&journey.id)) { b { bdi { (display_name(&documents, "Journey", &journey.id)) } } } br; span.soft { bdi { (broadcast_line(text).as_ref().unwrap_or(&journey.entry)) } @if !journey.owner.is_empty() { " · " bdi { (journey.owner) } } } }
-            td { (state(journey, sending.iter().find(|it| it.id == journey.id))) @if all.stuck > 0 { " " span.pill.bad { (number(all.stuck)) " stuck" } } }
+            td {
+                a href=(PageUrl::journey(&journey.id)) {
+                    b { bdi { (display_name(&documents, "Journey", &journey.id)) } }
+                }
+                br;
+                span.soft {
+                    bdi { (broadcast_line(text).as_ref().unwrap_or(&journey.entry)) }
+                    @if !journey.owner.is_empty() { " · " bdi { (journey.owner) } }
+                }
+            }
+            td {
+                (state(journey, sending.iter().find(|it| it.id == journey.id)))
+                @if all.stuck > 0 { " " span.pill.bad { (number(all.stuck)) " stuck" } }
+            }
             td.num { (number(all.entered)) }
             td.num { (number(all.waiting)) }
             td.num { (number(all.sent)) }
@@ -78,7 +90,11 @@ pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Resu
             @if listed.is_empty() {
                 (library::empty(kind))
             } @else {
-                (table_with_numbers(&[kind, "State", "Entered", "Waiting", "Sent", "Conversion", &format!("Entries in {TREND_DAYS} days")], 2..6, &rows))
+                (table_with_numbers(
+                    &[kind, "State", "Entered", "Waiting", "Sent", "Conversion", &format!("Entries in {TREND_DAYS} days")],
+                    2..6,
+                    &rows,
+                ))
             }
         }
         @if !archived.is_empty() { details.sheet {
@@ -96,5 +112,12 @@ async fn pending_proposals(api: &ConsoleApi, kind: &str, listed: &[pb::Journey])
     let of_kind = format!(" the {} ", kind.to_lowercase());
     let is_listed = |name: &String| listed.iter().any(|journey| name.strip_prefix("Journey/") == Some(&journey.id));
     open.retain(|it| it.finding.is_none() && (it.title.contains(&of_kind) || it.documents.iter().any(is_listed)));
-    html! { @if !open.is_empty() { section #pending.sheet { h2 { "Waiting for approval" } @for proposal in &open { (proposals::summary(proposal)) } } } }
+    html! {
+        @if !open.is_empty() {
+            section #pending.sheet {
+                h2 { "Waiting for approval" }
+                @for proposal in &open { (proposals::summary(proposal)) }
+            }
+        }
+    }
 }

@@ -27,7 +27,10 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
         @for trial in &trials { section.sheet { h2 { (experiments::title(trial)) } (experiments::results(trial)) } }
         @if models.is_empty() && trials.is_empty() { section.sheet { div.empty {
             h2 { "Nothing is being learned" }
-            p { "Add " code { "learn" } " to a split, " code { "send_time" } " to a message, " code { "predicts" } " to a score, or " code { "trial" } " to a policy." }
+            p {
+                "Add " code { "learn" } " to a split, " code { "send_time" } " to a message, " code { "predicts" }
+                " to a score, or " code { "trial" } " to a policy."
+            }
         } } }
     };
     Ok(ConsolePage::new(NavSection::Learning, "Learning", body)
@@ -142,11 +145,11 @@ fn quality(all: &[pb::FitQuality]) -> Markup {
 }
 
 fn history(context: PageContext<'_>, model: &pb::Model) -> Markup {
-    let rows = html! { @for (place, fit) in model.fits.iter().enumerate() { tr {
+    let rows = html! { @for (index, fit) in model.fits.iter().enumerate() { tr {
         td { "Fit " (fit.number) }
         td { (TimeFormatter::UTC.full(fit.publish_time)) }
         td.num { (number(fit.observations)) }
-        td { @if place > 0 { (context.button(FormAction::RestoreFit, &[("id", &model.id), ("number", &fit.number.to_string())], "Restore")) } }
+        td { @if index > 0 { (context.button(FormAction::RestoreFit, &[("id", &model.id), ("number", &fit.number.to_string())], "Restore")) } }
     } } };
     table_with_numbers(&["Fit", "Published", "Observations", "Action"], 2..3, &rows)
 }

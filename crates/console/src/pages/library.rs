@@ -29,7 +29,11 @@ pub(super) async fn show(PageContext { visitor, page: address }: PageContext<'_>
         sizes = api.customers().list_segments(pb::ListSegmentsRequest::default()).await?.into_inner().segments;
     }
     let rows = html! { @for document in documents?.iter().filter(|document| NavSection::for_kind(&document.kind) == section) { tr {
-        td { a href=(PageUrl::editor(&document.kind, &document.id)) { b { bdi { (if document.name.is_empty() { &document.id } else { &document.name }) } } } }
+        td {
+            a href=(PageUrl::editor(&document.kind, &document.id)) {
+                b { bdi { (if document.name.is_empty() { &document.id } else { &document.name }) } }
+            }
+        }
         td { @match sizes.iter().find(|size| size.id == document.id) {
             Some(size) => { (count_with_noun(size.members, "member")) @if size.building { " " span.pill.now { "building" } } },
             None if section == NavSection::Policies => (document.kind),
@@ -59,7 +63,12 @@ pub(super) fn page(visitor: &ConsoleVisitor, kind: &str, body: Markup) -> Consol
 }
 
 pub(super) fn empty(kind: &str) -> Markup {
-    html! { div.empty { h2 { "No " (NavSection::for_kind(kind).label().unwrap_or_default().to_lowercase()) " yet" } p { "They appear here once they are published." } } }
+    html! {
+        div.empty {
+            h2 { "No " (NavSection::for_kind(kind).label().unwrap_or_default().to_lowercase()) " yet" }
+            p { "They appear here once they are published." }
+        }
+    }
 }
 
 /// Renders the drafts of a section, if the user may see them.
@@ -73,9 +82,18 @@ pub(super) async fn drafts(visitor: &ConsoleVisitor, section: NavSection) -> Mar
             return html! { p.note.wait { "Drafts are currently unavailable: " (ConsoleError::from(status).message_html()) } };
         }
     };
-    let rows = html! { @for draft in &drafts { @if let Some((kind, id)) = draft.name.split_once('/').filter(|(kind, _)| NavSection::for_kind(kind) == section) {
-        p.record { a href=(PageUrl::editor(kind, id)) { b { bdi { (if draft.title.is_empty() { id } else { &draft.title }) } } } span.soft { bdi { (draft.editor) } " · " (TimeFormatter::UTC.full(draft.update_time)) } }
-    } } };
+    let rows = html! {
+        @for draft in &drafts {
+            @if let Some((kind, id)) = draft.name.split_once('/').filter(|(kind, _)| NavSection::for_kind(kind) == section) {
+                p.record {
+                    a href=(PageUrl::editor(kind, id)) {
+                        b { bdi { (if draft.title.is_empty() { id } else { &draft.title }) } }
+                    }
+                    span.soft { bdi { (draft.editor) } " · " (TimeFormatter::UTC.full(draft.update_time)) }
+                }
+            }
+        }
+    };
     html! { @if !rows.0.is_empty() { section #drafts.sheet { h2 { "Drafts" } (rows) } } }
 }
 

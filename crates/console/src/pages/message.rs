@@ -52,7 +52,12 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             aside #facts data-region aria-label="Details" { @if let Some(message) = message { (render_details(message, &others, &clock)) } }
         }
     };
-    let about = html! { p.soft { @if let Some(message) = message { (message_status::pill(message)) " " } "to " (customer_link(&customer_id, &customer.name)) " · times in " (customer.zone) } };
+    let about = html! {
+        p.soft {
+            @if let Some(message) = message { (message_status::pill(message)) " " }
+            "to " (customer_link(&customer_id, &customer.name)) " · times in " (customer.zone)
+        }
+    };
     let title =
         message.map_or_else(|| "Message".to_owned(), |message| format!("{} by {}", message.template, message.channel));
     Ok(ConsolePage { subtitle: about, is_live: true, ..ConsolePage::new(NavSection::Messages, &title, body) })
@@ -81,7 +86,9 @@ fn action_forms(context: PageContext<'_>, message: &pb::Message, others: &[pb::M
                 },
                 _ => {},
             }
-            @if matches!(message_status::name_and_tone(message).0, "bounced" | "undelivered" | "failed") { a.button href=(PageUrl::contact(&message.customer_id)) { "Check the address" } }
+            @if matches!(message_status::name_and_tone(message).0, "bounced" | "undelivered" | "failed") {
+                a.button href=(PageUrl::contact(&message.customer_id)) { "Check the address" }
+            }
         }
     }
 }
@@ -106,7 +113,10 @@ fn text(page: &PageUrl, content: Result<&pb::MessageContent, &Status>) -> Markup
         @if !content.html.is_empty() { iframe sandbox src=(mail) title="HTML email, with remote images blocked" {} }
         @if !content.text.is_empty() { p.letter.typed dir="auto" { (content.text) } }
         @if let Some(held) = &content.held {
-            p.onward { "Provider template " code { (held.name) } " in " (held.language) @for parameter in &held.parameters { " · " bdi { (parameter) } } }
+            p.onward {
+                "Provider template " code { (held.name) } " in " (held.language)
+                @for parameter in &held.parameters { " · " bdi { (parameter) } }
+            }
         }
         (fields(&object(content.data.as_ref(), &content.data_json)))
     }
@@ -147,7 +157,10 @@ fn render_details(message: &pb::Message, others: &[pb::Message], clock: &TimeFor
                 h2 { "Attempts" }
                 @for attempt in &message.attempts {
                     div.item {
-                        p.apart { span { (spaced(&attempt.outcome)) @if attempt.times > 1 { ", " (attempt.times) " times" } } span.soft { (clock.full(attempt.time)) } }
+                        p.apart {
+                            span { (spaced(&attempt.outcome)) @if attempt.times > 1 { ", " (attempt.times) " times" } }
+                            span.soft { (clock.full(attempt.time)) }
+                        }
                         p.soft { bdi { (attempt.provider) } " " bdi { (attempt.answer) } }
                     }
                 }

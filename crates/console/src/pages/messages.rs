@@ -75,7 +75,9 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             @if !is_failure { (filter_select(page, "state", "State", states.chain(message_status::REPORTS))) }
             (filter_select(page, "journey", "Journey", id_options(&journeys)))
             (filter_select(page, "channel", "Channel", id_options(&channels)))
-            @if !is_failure && customer.is_empty() { label { "Before (UTC)" input type="datetime-local" name="before" value=[page.get("before").get(..16)]; } }
+            @if !is_failure && customer.is_empty() {
+                label { "Before (UTC)" input type="datetime-local" name="before" value=[page.get("before").get(..16)]; }
+            }
             label { "Customer id" input name="customer" value=(customer); }
             button { "Show" }
         }
@@ -161,7 +163,12 @@ fn row(context: PageContext<'_>, message: &pb::Message, name: &str) -> Markup {
                 @if message.state == "render_error" && message.retried_as.is_empty() {
                     (context.with_reason(FormAction::Retry, &about, "Retry", &html! {}))
                 }
-                @if message.state == "dead" { div.acts { (context.with_reason(FormAction::Retry, &about, "Retry", &html! {})) (context.button(FormAction::Drop, &about, "Drop")) } }
+                @if message.state == "dead" {
+                    div.acts {
+                        (context.with_reason(FormAction::Retry, &about, "Retry", &html! {}))
+                        (context.button(FormAction::Drop, &about, "Drop"))
+                    }
+                }
             }
             td.soft { (TimeFormatter::UTC.full(message.decide_time)) }
         }

@@ -42,14 +42,24 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
         div #figures data-region { (headline_row(&headlines)) }
         div.with-side {
             div #lately data-region {
-                @if health.cluster.definitions_version == 0 || now.as_ref().is_ok_and(|now| now.customers == 0) { (first_steps(health.cluster.definitions_version > 0)) }
+                @if health.cluster.definitions_version == 0 || now.as_ref().is_ok_and(|now| now.customers == 0) {
+                    (first_steps(health.cluster.definitions_version > 0))
+                }
                 @else if let Ok(lately) = &lately { (charts(lately, is_today)) }
             }
-            aside #waiting data-region aria-label="Pending work" { @if let Ok(now) = &now { (todo_list(now, &proposals.unwrap_or_default())) (deferred_messages(&now.rows)) } }
+            aside #waiting data-region aria-label="Pending work" {
+                @if let Ok(now) = &now {
+                    (todo_list(now, &proposals.unwrap_or_default())) (deferred_messages(&now.rows))
+                }
+            }
         }
     };
     let about = html! { p.soft {
-        (health.pill()) " " a href=(PageUrl::new("cluster")) { (count_with_noun(health.cluster.nodes.len() as u64, "node")) ", " (count_with_noun(health.cluster.shards.len() as u64, "shard")) }
+        (health.pill()) " "
+        a href=(PageUrl::new("cluster")) {
+            (count_with_noun(health.cluster.nodes.len() as u64, "node")) ", "
+            (count_with_noun(health.cluster.shards.len() as u64, "shard"))
+        }
         " · documents at version " (health.cluster.definitions_version)
     } };
     let is_new = now.is_ok_and(|now| !super::start::has_sent(&now));
@@ -63,10 +73,18 @@ fn charts(stats: &pb::StatsResponse, is_today: bool) -> Markup {
     let (shown, other) = if is_today { ("Today", days.as_str()) } else { (days.as_str(), "Today") };
     let unknown: u64 = stats.rows.iter().map(|row| row.unknown).sum();
     html! { section.sheet {
-        div.apart { h2 { (shown) " (" (stats.zone) ")" } a href=(PageUrl::new("overview").with("today", if is_today { "" } else { "1" })) { (other) } }
+        div.apart {
+            h2 { (shown) " (" (stats.zone) ")" }
+            a href=(PageUrl::new("overview").with("today", if is_today { "" } else { "1" })) { (other) }
+        }
         (axis.chart("entered a journey", &stats.rows, |row| row.entered))
         (axis.chart("messages sent", &stats.rows, |row| row.sent))
-        @if unknown > 0 { p.count { a href=(PageUrl::new("messages").with("state", "unknown")) { "Messages with an unknown outcome" } span.num { (number(unknown)) } } }
+        @if unknown > 0 {
+            p.count {
+                a href=(PageUrl::new("messages").with("state", "unknown")) { "Messages with an unknown outcome" }
+                span.num { (number(unknown)) }
+            }
+        }
         (axis.chart("goals reached", &stats.rows, |row| row.goals))
     } }
 }

@@ -27,24 +27,56 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
 
 fn render_plan(context: PageContext<'_>, plan: &admin::Plan) -> Markup {
     let change = |[now, after]: [String; 2]| html! { td.num { (now) @if after != now { " → " b { (after) } } } };
-    let rows = html! { @for node in &plan.nodes { tr { td { "Node " (node.node) } @for values in baton_wire::plan::figures(node) { (change(values)) } } } };
+    let rows = html! {
+        @for node in &plan.nodes {
+            tr { td { "Node " (node.node) } @for values in baton_wire::plan::figures(node) { (change(values)) } }
+        }
+    };
     html! {
         @for stuck in &plan.stuck { p.note.bad {
             "Shard " (stuck.shard) " cannot leave node " (stuck.node) " because no other node can host it. Add a node."
         } }
         div.with-side {
             section.sheet {
-                @if plan.moves.is_empty() && plan.leads.is_empty() { div.empty { h2 { "Nothing to do" } p { "Replicas and leaders are already as balanced as possible." } } } @else {
+                @if plan.moves.is_empty() && plan.leads.is_empty() {
+                    div.empty {
+                        h2 { "Nothing to do" }
+                        p { "Replicas and leaders are already as balanced as possible." }
+                    }
+                } @else {
                     h2 { "Steps" }
                     ul.plain {
-                        @for one in &plan.moves { li.apart {
-                            span { "Shard " (one.shard) @if one.from == 0 { " gets a replica on" } @else { " moves from node " (one.from) " to" } " node " (one.to) }
-                            span.soft { (one.reason) " · " (bytes(one.bytes)) }
-                        } }
-                        @for one in &plan.leads { li.apart { span { "Node " (one.node) " becomes leader of shard " (one.shard) } span.soft { (one.reason) } } }
+                        @for one in &plan.moves {
+                            li.apart {
+                                span {
+                                    "Shard " (one.shard)
+                                    @if one.from == 0 {
+                                        " gets a replica on"
+                                    } @else {
+                                        " moves from node " (one.from) " to"
+                                    }
+                                    " node " (one.to)
+                                }
+                                span.soft { (one.reason) " · " (bytes(one.bytes)) }
+                            }
+                        }
+                        @for one in &plan.leads {
+                            li.apart {
+                                span { "Node " (one.node) " becomes leader of shard " (one.shard) }
+                                span.soft { (one.reason) }
+                            }
+                        }
                     }
-                    @if plan.duration_seconds > 0 { p.soft { "The moves take at least " (format_duration(plan.duration_seconds)) "." } }
-                    div.onward { (context.form(FormAction::ApplyPlan, &[("id", &plan.version.to_string())], &html! { button.primary { "Apply" } })) }
+                    @if plan.duration_seconds > 0 {
+                        p.soft { "The moves take at least " (format_duration(plan.duration_seconds)) "." }
+                    }
+                    div.onward {
+                        (context.form(
+                            FormAction::ApplyPlan,
+                            &[("id", &plan.version.to_string())],
+                            &html! { button.primary { "Apply" } },
+                        ))
+                    }
                 }
             }
             aside.sheet aria-label="Nodes" { (table_with_numbers(&["Node", "Replicas", "Leaders", "GiB", "Disk %", "Load %"], 1..6, &rows)) }

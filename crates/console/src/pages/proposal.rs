@@ -162,7 +162,11 @@ fn review(context: PageContext<'_>, proposal: &pb::Proposal, details: &pb::Propo
         @if can_approve && is_late(details) { label.tick { input type="checkbox" name="late" value="1"; "Approve although its time has passed" } }
         @if can_approve { button.primary formaction=(PageUrl::new(FormAction::ApproveProposal.name())) { "Approve and publish" } }
         div.acts {
-            @if is_editable(proposal) { button formaction=(PageUrl::new(FormAction::CreateDraft.name())) name="proposal" value=(id) { "Edit as a draft" } }
+            @if is_editable(proposal) {
+                button formaction=(PageUrl::new(FormAction::CreateDraft.name())) name="proposal" value=(id) {
+                    "Edit as a draft"
+                }
+            }
             button { @if proposal.is_note { "Dismiss" } @else { "Reject" } }
         }
         @if can_approve { p.soft { "Publishes exactly what you see." } }
@@ -173,7 +177,12 @@ fn review(context: PageContext<'_>, proposal: &pb::Proposal, details: &pb::Propo
         @for error in &details.errors { p.note.bad { code { (error.path) } " " (prose(&error.message)) } }
         @for warning in &details.warning_details { p.note.wait { (prose(&warning.message)) } }
         @for warning in details.warnings.iter().skip(details.warning_details.len()) { p.note.wait { (prose(warning)) } }
-        @for other in &details.competing { p.note.wait { a href=(address(*other)) { "Proposal " (other) } " changes the same document, and would be outdated." } }
+        @for other in &details.competing {
+            p.note.wait {
+                a href=(address(*other)) { "Proposal " (other) }
+                " changes the same document, and would be outdated."
+            }
+        }
         (context.form(FormAction::RejectProposal, &[("id", &id)], &inputs))
         (context.unless_allowed(FormAction::ApproveProposal, "You need the author role to approve or reject a proposal."))
     }

@@ -153,7 +153,11 @@ fn sender(brand: &Value) -> Markup {
     html! {
         div.row {
             label { "Sender’s name" input name="sender_name" value=[name] required maxlength="100"; }
-            label { "Sender’s address" input type="email" name="sender_address" pattern=r".+@.+\..+" value=[brand["sender_address"].as_str()] required; }
+            label {
+                "Sender’s address"
+                input type="email" name="sender_address" pattern=r".+@.+\..+" value=[brand["sender_address"].as_str()]
+                    required;
+            }
         }
         p.hint { "Your provider must allow this address." }
     }

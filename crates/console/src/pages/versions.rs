@@ -39,8 +39,8 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     let (journey, stats) = futures::join!(api.journey(id, 0), api.stats(by_version));
     let journey = journey?;
     let nothing = pb::Figures::default();
-    let chosen = |name, place: usize| {
-        Some(page.number(name)).filter(|version| *version > 0).or(journey.versions.get(place).map(|one| one.version))
+    let chosen = |name, index: usize| {
+        Some(page.number(name)).filter(|version| *version > 0).or(journey.versions.get(index).map(|one| one.version))
     };
     let comparison = if let (Some(old), Some(new)) = (chosen("old", 1), chosen("new", 0)) {
         let (before, after) = futures::try_join!(api.document("Journey", id, old), api.document("Journey", id, new))?;
@@ -48,7 +48,14 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             form.filters action=(PageUrl::new("versions")) {
                 input type="hidden" name="id" value=(id);
                 @for (name, label, version) in [("old", "Left", old), ("new", "Right", new)] {
-                    label { (label) select name=(name) { @for one in &journey.versions { option value=(one.version) selected[one.version == version] { "version " (one.version) } } } }
+                    label {
+                        (label)
+                        select name=(name) {
+                            @for one in &journey.versions {
+                                option value=(one.version) selected[one.version == version] { "version " (one.version) }
+                            }
+                        }
+                    }
                 }
                 button { "Compare" }
             }
@@ -73,7 +80,12 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     } };
     let templates = journey.steps.iter().map(|step| step.template.as_str()).filter(|id| !id.is_empty()).collect();
     let history = history(context, "Journey", id, templates).await?;
-    let body = html! { (availability_notice(&stats)) div.sheet { (table_with_numbers(&HEADING, 2..HEADING.len(), &rows)) } div.sheet { (comparison) } (history) };
+    let body = html! {
+        (availability_notice(&stats))
+        div.sheet { (table_with_numbers(&HEADING, 2..HEADING.len(), &rows)) }
+        div.sheet { (comparison) }
+        (history)
+    };
     let about = html! { p.soft {
         "Activity in " a href=(PageUrl::journey(id)) { bdi { (id) } }
         " is counted under the version that the enrolment was following at the time."

@@ -29,8 +29,9 @@ const JOIN_RETRY_DELAY: Duration = Duration::from_millis(250);
 const ROUNDS_PER_LOG_LINE: u32 = 40;
 
 /// Advice for when the join token of a deleted cluster keeps a node from initialising a new one.
-const STALE_TOKEN_ADVICE: &str = "If that cluster no longer exists, delete cluster.join_token and cluster.id (in join.env, .env or \
-                                  a Kubernetes secret), restart this node and run `baton cluster init`";
+const STALE_TOKEN_ADVICE: &str = "If that cluster no longer exists, delete cluster.join_token and cluster.id (in \
+                                  join.env, .env or a Kubernetes secret), restart this node and run `baton cluster \
+                                  init`";
 
 /// How often the first seed checks whether all other seeds belong to no cluster.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -165,7 +166,9 @@ pub async fn join(
     let joined = tokio::select! {
         joined = join_through_seeds(&peers, cluster_config, &request) => joined?,
         never = address_proof::serve_probes(listener, &nonce, &request.peer_address) => match never {},
-        () = wait_until_all_new(&peers, &seeds[1..]), if cluster_config.bootstrap && seeds[0] == request.peer_address => {
+        () = wait_until_all_new(&peers, &seeds[1..]),
+            if cluster_config.bootstrap && seeds[0] == request.peer_address =>
+        {
             tracing::warn!("no seed belongs to a cluster: initialising a new one (cluster.bootstrap)");
             let nodes = u32::try_from(seeds.len()).unwrap_or(u32::MAX);
             let init = BootstrapRequest { nodes, cluster: None, by: "bootstrap".to_owned() };

@@ -89,7 +89,10 @@ impl SuppressionList {
                     {
                         copies.push(copy);
                     } else {
-                        tracing::warn!(send = %delivery.send_id, "a copy is left out, because its address is suppressed");
+                        tracing::warn!(
+                            send = %delivery.send_id,
+                            "a copy is left out, because its address is suppressed"
+                        );
                     }
                 }
             }

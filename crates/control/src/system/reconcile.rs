@@ -151,13 +151,13 @@ impl SystemGroup {
         let replaced = topology.nodes.values().filter(|node| topology.replacement_of(node).is_some());
         let layout = topology.layout().without(&replaced.map(|node| node.node).collect());
         let placed = plan(&ClusterLayout { shards: unplaced, ..layout }).after;
-        let mut place = |node| {
+        let mut replica_on = |node| {
             cluster.next_replica += 1;
             PlacedReplica { replica: ReplicaId(cluster.next_replica - 1), node }
         };
         let shards = placed.shards.into_iter();
-        let shards =
-            shards.map(|(shard, nodes)| ShardRecord { shard, replicas: nodes.into_iter().map(&mut place).collect() });
+        let shards = shards
+            .map(|(shard, nodes)| ShardRecord { shard, replicas: nodes.into_iter().map(&mut replica_on).collect() });
         let shards: Vec<ShardRecord> = shards.collect();
         let mut writes = vec![cluster_write(&cluster)];
         writes.extend(shards.iter().map(shard_write));

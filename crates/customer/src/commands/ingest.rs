@@ -147,7 +147,8 @@ fn not_started_warning(journey: &JourneyId, records: &[DecisionRecord], timing: 
 /// opt-out overrules.
 fn no_effect_warning(turn: &Turn<'_>, event: &Event, provenance: &Provenance) -> Option<EventWarning> {
     if provenance.is_guest() {
-        let message = "the address is not that of the customer who signed in under this anonymous id, so it is used only for the guest's transactional messages: reset the anonymous id at sign-out";
+        let message = "the address is not that of the customer who signed in under this anonymous id, so it is used \
+                       only for the guest's transactional messages: reset the anonymous id at sign-out";
         return Some(EventWarning::new("guest", "traits", message.to_owned()));
     }
     let preference = profile::statement_of(event, turn.at).ok()??.value;

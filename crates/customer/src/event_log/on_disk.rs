@@ -281,7 +281,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn entries_survive_encoding_and_removal(events in vec((1..u64::from(u32::MAX), any::<i32>(), any::<u32>(), any::<bool>()), 0..80), shift in 0..16u32, until in 0..100usize) {
+        fn entries_survive_encoding_and_removal(
+            events in vec((1..u64::from(u32::MAX), any::<i32>(), any::<u32>(), any::<bool>()), 0..80),
+            shift in 0..16u32,
+            until in 0..100usize
+        ) {
             let mut on_disk = EventsOnDisk::default();
             let mut number = 0;
             let mut expected = Vec::new();
@@ -316,7 +320,9 @@ mod tests {
             assert_eq!(summaries(&on_disk.iter().collect::<Vec<_>>()), summaries(&expected));
             let weight = expected.iter().map(|event| EventSummary::from(event).weight()).sum();
             assert_eq!((on_disk.len(), on_disk.weight()), (expected.len(), weight));
-            assert!(expected.iter().all(|event| on_disk.contains_hash(event.message_id_hash)) && !on_disk.contains_hash(0));
+            assert!(
+                expected.iter().all(|event| on_disk.contains_hash(event.message_id_hash)) && !on_disk.contains_hash(0)
+            );
             assert_eq!(on_disk.chunks.is_empty(), expected.is_empty());
         }
     }

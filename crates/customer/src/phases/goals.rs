@@ -63,7 +63,11 @@ impl<'s> GoalSignal<'s> {
         let at = self.occurred_at(turn);
 
         // The order that opens a window is not in it, so neither is its refund.
-        let is_trigger = matches!(self, Self::Refund(order, _) if (order.received_at <= since || at == since) && !turn.current.index.triggered_by(order).is_empty());
+        let is_trigger = matches!(
+            self,
+            Self::Refund(order, _)
+                if (order.received_at <= since || at == since) && !turn.current.index.triggered_by(order).is_empty()
+        );
         !is_trigger && since.as_second() <= at.as_second() && at <= until && earliest_end(turn) <= until
     }
 

@@ -153,8 +153,10 @@ pub(super) fn next_sweep(turn: &Turn<'_>, removed: &ExpiredRows) -> Option<Times
 
 /// Whether the retention timer is all that happened in this decision.
 fn is_sweep_only(turn: &Turn<'_>) -> bool {
-    matches!(turn.output.rows.as_slice(), [row] if matches!(row.input, HistoryInput::Timer { timer: TimerKey::Retention, .. }))
-        && turn.output.records.is_empty()
+    matches!(
+        turn.output.rows.as_slice(),
+        [row] if matches!(row.input, HistoryInput::Timer { timer: TimerKey::Retention, .. })
+    ) && turn.output.records.is_empty()
 }
 
 /// Marks where this decision's rows begin, if the newest mark is at least `SPACING` old. It also marks the end of that

@@ -76,7 +76,8 @@ pub(super) fn apply(profile: &mut Profile, event: &Event, at: Timestamp) {
         && let Some(token) = removed_token(event)
         // When a customer registers a token, a removal with the same time goes to its previous owner. If that owner was
         // merged into this customer, the removal arrives here, and must not undo the registration.
-        && (merged_from(&event.context).is_none() || profile.devices.get(token.as_str()).is_none_or(|it| it.seen_at != at))
+        && (merged_from(&event.context).is_none()
+            || profile.devices.get(token.as_str()).is_none_or(|it| it.seen_at != at))
     {
         remove(profile, &token, at);
     }

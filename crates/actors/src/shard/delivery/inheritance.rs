@@ -207,7 +207,12 @@ impl ShardActor {
                 }
                 // The outcome is lost, so the send is attempted again.
                 Err(error) => {
-                    tracing::error!(shard = %self.shard, %send, %error, "the outcome of a delivery attempt could not be read");
+                    tracing::error!(
+                        shard = %self.shard,
+                        %send,
+                        %error,
+                        "the outcome of a delivery attempt could not be read"
+                    );
                 }
             }
         }

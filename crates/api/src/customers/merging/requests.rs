@@ -80,7 +80,11 @@ impl Merger {
     }
 
     fn report_delay(&self, request: &CrossCustomerRequest, status: &Status) {
-        tracing::debug!(customer = %request.customer.pseudonym(), reason = status.message(), "a merge step will be retried");
+        tracing::debug!(
+            customer = %request.customer.pseudonym(),
+            reason = status.message(),
+            "a merge step will be retried"
+        );
         if self.service.clock.now().duration_since(request.since()) >= REPORTED_AFTER {
             let is_erased = matches!(request.task, CrossCustomerTask::Forget { .. });
             let what = if is_erased { "the erasure of an alias" } else { "a merge" };

@@ -74,7 +74,12 @@ fn report(ProviderStatusReport { message, status, at, detail, .. }: &ProviderSta
 
 fn reply(reply: &InboundReply) -> Value {
     json!({
-        "from": reply.from.as_str(), "text": reply.text, "subject": reply.subject, "at": reply.at.map(|at| at.to_string()),
-        "keyword": reply.keyword.map(ReplyKeyword::name), "confirmed": reply.is_confirmed, "automatic": reply.is_automatic,
+        "from": reply.from.as_str(),
+        "text": reply.text,
+        "subject": reply.subject,
+        "at": reply.at.map(|at| at.to_string()),
+        "keyword": reply.keyword.map(ReplyKeyword::name),
+        "confirmed": reply.is_confirmed,
+        "automatic": reply.is_automatic,
     })
 }

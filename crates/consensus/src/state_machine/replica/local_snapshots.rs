@@ -16,7 +16,11 @@ impl StoredReplica {
             }
             match found.read().map_err(Into::into).and_then(|data| self.install(Some(found.last_log_id), data)) {
                 Ok(()) => {
-                    tracing::warn!(%group, last = %found.last_log_id, "the records were restored from a local snapshot");
+                    tracing::warn!(
+                        %group,
+                        last = %found.last_log_id,
+                        "the records were restored from a local snapshot"
+                    );
                     return Ok(true);
                 }
                 Err(error) => {

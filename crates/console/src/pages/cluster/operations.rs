@@ -42,7 +42,9 @@ pub(super) fn render(
                 "No replicas have been moved yet. When a node joins, the balancer moves replicas to it."
             },
             Ok(_) => ul {
-                @for operation in all().filter(|one| !is_finished(one)).chain(all().rev().filter(|one| is_finished(one)).take(FINISHED_SHOWN_MAX)) { (line(context, operation)) }
+                @for operation in all().filter(|one| !is_finished(one)).chain(all().rev().filter(|one| is_finished(one)).take(FINISHED_SHOWN_MAX)) {
+                    (line(context, operation))
+                }
             },
         }
         @if let Some(pause) = cluster.balancer.as_ref().and_then(|balancer| balancer.paused.as_ref()) {
@@ -80,13 +82,17 @@ fn line(context: PageContext<'_>, operation: &admin::Operation) -> Markup {
             progress value=(sent_bytes) max=(total_bytes.max(&1)) aria-label="Data transferred" {}
             p.soft {
                 (bytes(*sent_bytes)) " of " (bytes(*total_bytes))
-                @if let Some(left) = total_bytes.saturating_sub(*sent_bytes).checked_div(*bytes_per_second) { " · " (bytes(*bytes_per_second)) "/s · " (format_duration(left)) " left" }
+                @if let Some(left) = total_bytes.saturating_sub(*sent_bytes).checked_div(*bytes_per_second) {
+                    " · " (bytes(*bytes_per_second)) "/s · " (format_duration(left)) " left"
+                }
             }
         } @else if let Some(stage) = stage { progress value=(stage) max=(states.len()) aria-label="Stages completed" {} }
         @if !waits_for.is_empty() { p { (if stage.is_some() { "Waiting for: " } else { "" }) (prose(waits_for)) } }
         div.apart {
             p.soft { "Started by " bdi { (by) } " on " (TimeFormatter::UTC.full(operation.begun_at)) }
-            @if !cancelling && stage.is_some_and(|stage| stage < commit_stage) { (context.button(FormAction::CancelOperation, &[("id", &id.to_string())], "Cancel")) }
+            @if !cancelling && stage.is_some_and(|stage| stage < commit_stage) {
+                (context.button(FormAction::CancelOperation, &[("id", &id.to_string())], "Cancel"))
+            }
         }
     } }
 }

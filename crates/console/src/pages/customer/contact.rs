@@ -145,7 +145,10 @@ fn shared_address(visitor: &ConsoleVisitor, form: &PageUrl, others: &[String]) -
     let body = html! { section.sheet.fields {
         p { "Nothing has changed yet. " b { bdi { (form.get("value")) } } " belongs to:" }
         ul.plain { @for other in others { li { (customer_link(other, "")) } } }
-        p { "If they are the same person, merge them instead. Otherwise one person would get the other’s messages. This customer’s opt-outs would stay with the address, even if you change it back." }
+        p {
+            "If they are the same person, merge them instead. Otherwise one person would get the other’s messages. \
+             This customer’s opt-outs would stay with the address, even if you change it back."
+        }
         (PageContext { visitor, page: &back }.form(FormAction::CorrectAddress, &fields, &buttons))
     } };
     ConsolePage::new(NavSection::Customers, "Another customer has this address", body)
@@ -238,9 +241,17 @@ impl ContactPage<'_> {
             @if let Some((message, action)) = missed.and_then(|message| Some((message, remedy(message)?))) {
                 input type="hidden" name="id" value=(message.id);
                 @let age = self.customer.time.unwrap_or_default().seconds - message.decide_time.unwrap_or_default().seconds;
-                label.tick { input type="checkbox" name="again" value=(action.name()) checked[age <= RECENT_SECONDS]; span { "Send " bdi { (message.template) } " of " (self.clock.full(message.decide_time)) " again" } }
+                label.tick {
+                    input type="checkbox" name="again" value=(action.name()) checked[age <= RECENT_SECONDS];
+                    span { "Send " bdi { (message.template) } " of " (self.clock.full(message.decide_time)) " again" }
+                }
             }
-            @if entries.iter().any(|entry| entry.cause != "bounce") { p.note.wait { "The opt-outs above will also apply to the new " (label) ". A complaint will stop only marketing there." } }
+            @if entries.iter().any(|entry| entry.cause != "bounce") {
+                p.note.wait {
+                    "The opt-outs above will also apply to the new " (label)
+                    ". A complaint will stop only marketing there."
+                }
+            }
             p.hint { "If your own systems send the old " (label) " again, it replaces this one." }
         };
         let lifting = html! { p.hint { "Lift it only if the address works again. Repeated bounces harm the delivery of all your messages." } };
@@ -248,15 +259,20 @@ impl ContactPage<'_> {
             div {
                 @if address.is_empty() { p.soft { "No " (label) } } @else { p { b { bdi { (address) } } } }
                 @for entry in &entries { p.hint {
-                    span.pill.bad { (entry.cause) } " " (entry.channel_type) ", " bdi { (entry.scope) } " · " (self.clock.full(entry.time)) " " bdi { (entry.detail) }
+                    span.pill.bad { (entry.cause) } " "
+                    (entry.channel_type) ", " bdi { (entry.scope) } " · " (self.clock.full(entry.time)) " "
+                    bdi { (entry.detail) }
                     @if !matches!(entry.cause.as_str(), "bounce" | "manual") { " · Only the customer can undo this." }
                 } }
                 @for entry in &former_opt_outs { p.hint {
                     span.pill.bad { (entry.cause) } " at the former address " bdi { (entry.address) } " · " (self.clock.full(entry.time))
-                    " · It stops " bdi { (if entry.scope == "everything" { "marketing" } else { &entry.scope }) } ", unless the customer has subscribed again since."
+                    " · It stops " bdi { (if entry.scope == "everything" { "marketing" } else { &entry.scope }) }
+                    ", unless the customer has subscribed again since."
                 } }
             }
-            @if entries.iter().any(|entry| entry.cause == "bounce") { (self.action_form(FormAction::LiftSuppression, &[("value", &address)], "Lift the bounce", &lifting)) }
+            @if entries.iter().any(|entry| entry.cause == "bounce") {
+                (self.action_form(FormAction::LiftSuppression, &[("value", &address)], "Lift the bounce", &lifting))
+            }
             (self.action_form(FormAction::CorrectAddress, &[("what", name)], &format!("Correct the {label}"), &inputs))
         } })
     }
@@ -264,7 +280,10 @@ impl ContactPage<'_> {
     fn failure(&self, message: &pb::Message) -> Markup {
         html! { div.record {
             div {
-                p { a href=(PageUrl::message(&message.customer_id, &message.id)) { b { bdi { (message.template) } } } " " (message_status::pill(message)) }
+                p {
+                    a href=(PageUrl::message(&message.customer_id, &message.id)) { b { bdi { (message.template) } } }
+                    " " (message_status::pill(message))
+                }
                 p.hint { bdi { (message.channel) } " · " (self.clock.full(message.decide_time)) " " (message_status::reason(message)) }
             }
             @if let Some(action) = remedy(message) { (self.action_form(action, &[("id", &message.id)], "Send again", &html! {})) }
@@ -282,11 +301,26 @@ impl ContactPage<'_> {
                     p { b { bdi { (name) } } " " span.pill.good[is_on] { (state) } }
                     p.hint { @if let Some(stated) = stated { (self.clock.full(stated.time)) " " bdi { (stated.source) } } @else { "By default" } }
                 }
-                @if is_on { (self.action_form(FormAction::Unsubscribe, &[("what", what), ("value", id)], if what == "topic" { "Unsubscribe" } else { "Withdraw" }, &final_word)) }
+                @if is_on {
+                    (self.action_form(
+                        FormAction::Unsubscribe,
+                        &[("what", what), ("value", id)],
+                        if what == "topic" { "Unsubscribe" } else { "Withdraw" },
+                        &final_word,
+                    ))
+                }
             } }
         };
         html! { section #subscriptions.sheet {
-            div.record { h2 { "Subscriptions and consent" } (self.action_form(FormAction::Unsubscribe, &[("what", "topic"), ("value", ALL_TOPICS)], "Unsubscribe from all marketing", &everything)) }
+            div.record {
+                h2 { "Subscriptions and consent" }
+                (self.action_form(
+                    FormAction::Unsubscribe,
+                    &[("what", "topic"), ("value", ALL_TOPICS)],
+                    "Unsubscribe from all marketing",
+                    &everything,
+                ))
+            }
             @if topics.is_empty() && self.customer.consents.is_empty() { p.soft { "There are no topics, and no consent is recorded." } }
             @for topic in topics {
                 @let [id, default] = ["id", "default"].map(|field| topic[field].as_str().unwrap_or_default());
@@ -294,7 +328,15 @@ impl ContactPage<'_> {
                 @let stated = applying.max_by_key(|stated| (stated.time.map(|at| (at.seconds, at.nanos)), stated.value == "unsubscribed"));
                 (row("topic", id, topic["name"].as_str().unwrap_or(id), stated.map_or(default, |stated| &stated.value), stated))
             }
-            @for consent in &self.customer.consents { (row("purpose", &consent.subject, &format!("Consent to {}", consent.subject), &consent.value, Some(consent))) }
+            @for consent in &self.customer.consents {
+                (row(
+                    "purpose",
+                    &consent.subject,
+                    &format!("Consent to {}", consent.subject),
+                    &consent.value,
+                    Some(consent),
+                ))
+            }
         } }
     }
 

@@ -45,7 +45,12 @@ pub(super) fn show(
                     h2 { "Profile" }
                     @if traits.is_empty() { p.soft { "No traits yet. Send an identify event to set them." } }
                     (fields(&traits))
-                    @if !customer.segments.is_empty() { p.onward { "Segments: " @for one in &customer.segments { (explain_link(id, "segment", &one.segment)) " " } } }
+                    @if !customer.segments.is_empty() {
+                        p.onward {
+                            "Segments: "
+                            @for one in &customer.segments { (explain_link(id, "segment", &one.segment)) " " }
+                        }
+                    }
                 }
             }
             (explain_forms(id, journey_ids, segment_ids))
@@ -83,7 +88,14 @@ fn journeys(context: PageContext<'_>, customer: &pb::Customer, clock: &TimeForma
         @for one in &customer.enrolments {
             div.item {
                 p { b { (explain_link(id, "journey", &one.journey)) } " " code.soft { bdi { (one.key) } } }
-                p.soft { "At step " bdi { (one.step) } @if one.deadline.is_some() { " until " (clock.full(one.deadline)) } @else { " since " (clock.full(one.step_time)) } }
+                p.soft {
+                    "At step " bdi { (one.step) }
+                    @if one.deadline.is_some() {
+                        " until " (clock.full(one.deadline))
+                    } @else {
+                        " since " (clock.full(one.step_time))
+                    }
+                }
                 (context.with_reason(FormAction::EndJourney, &[("customer", id), ("id", &one.journey), ("key", &one.key)], "End journey", &html! {}))
             }
         }
@@ -98,8 +110,18 @@ pub(crate) fn pending_messages(customer: &pb::Customer, clock: &TimeFormatter) -
                 h2 { "Pending messages" }
                 @for message in &customer.pending_messages {
                     div.item {
-                        p { a href=(PageUrl::message(&customer.customer_id, &message.id)) { bdi { (message.channel) } " " bdi { (message.template) } } " " (message_status::pill(message)) }
-                        p.soft { (message_status::reason(message)) @if message.state == "deferred" && message.state_time.is_some() { ", until " (clock.full(message.state_time)) } }
+                        p {
+                            a href=(PageUrl::message(&customer.customer_id, &message.id)) {
+                                bdi { (message.channel) } " " bdi { (message.template) }
+                            }
+                            " " (message_status::pill(message))
+                        }
+                        p.soft {
+                            (message_status::reason(message))
+                            @if message.state == "deferred" && message.state_time.is_some() {
+                                ", until " (clock.full(message.state_time))
+                            }
+                        }
                     }
                 }
             }

@@ -133,11 +133,19 @@ impl TimelineView<'_> {
         };
         let text = html! {
             b { bdi { (first.channel) } } " " bdi { (known.map_or(&first.step, |message| &message.template)) } " "
-            @if let Some(message) = known { (message_status::pill(message)) " " span.soft { (reason(message)) } } @else { span.pill { (message_status::label(&first.fate)) } }
+            @if let Some(message) = known {
+                (message_status::pill(message)) " "
+                span.soft { (reason(message)) }
+            } @else {
+                span.pill { (message_status::label(&first.fate)) }
+            }
         };
         let more = html! {
             (checks::list(checks))
-            p.onward { a href=(PageUrl::message(self.customer, &first.send)) { "Open the message" } " from " (explain_link(self.customer, "journey", &first.journey)) }
+            p.onward {
+                a href=(PageUrl::message(self.customer, &first.send)) { "Open the message" }
+                " from " (explain_link(self.customer, "journey", &first.journey))
+            }
         };
         TimelineLine {
             id,

@@ -97,7 +97,9 @@ pub(super) fn choices(
                     div.row { @for (value, status) in &import.values {
                         label {
                             span { "“" bdi { (value) } "” means" }
-                            select name=(input_name("value", value)) aria-invalid=(status.is_none()) { (options(status.map_or("", ContactStatus::name), statuses.clone())) }
+                            select name=(input_name("value", value)) aria-invalid=(status.is_none()) {
+                                (options(status.map_or("", ContactStatus::name), statuses.clone()))
+                            }
                         }
                     } }
                 }
@@ -132,7 +134,9 @@ pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_ru
             }
             div.acts {
                 @if is_dry_run {
-                    button.primary name="do" value="import" { "Import " (count_with_noun(report.created + report.updated + report.unchanged, "customer")) }
+                    button.primary name="do" value="import" {
+                        "Import " (count_with_noun(report.created + report.updated + report.unchanged, "customer"))
+                    }
                 } @else {
                     a.button.primary href="/console" { "Continue" }
                 }
@@ -145,9 +149,16 @@ pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_ru
         }
         section.sheet.fields {
             h2 { (if is_dry_run { "What changes" } else { "What has changed" }) }
-            p { (count_with_noun(report.created, "new customer")) ", " (number(report.updated)) " updated and " (number(report.unchanged)) " unchanged." }
+            p {
+                (count_with_noun(report.created, "new customer")) ", " (number(report.updated)) " updated and "
+                (number(report.unchanged)) " unchanged."
+            }
             p { "No journey starts, every opt-out stays, and empty cells erase nothing." }
-            @if report.lifts_kept > 0 { p.finding.wait { "Lifted in Baton, and not recorded again: " (count_with_noun(report.lifts_kept, "opt-out")) "." } }
+            @if report.lifts_kept > 0 {
+                p.finding.wait {
+                    "Lifted in Baton, and not recorded again: " (count_with_noun(report.lifts_kept, "opt-out")) "."
+                }
+            }
             @for note in import.notes() { p.finding.wait { (note) } }
         }
     }

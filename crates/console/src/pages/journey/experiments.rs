@@ -21,7 +21,9 @@ pub(super) fn render(context: PageContext<'_>, journey: &pb::Journey, experiment
     let has_split = journey.steps.iter().any(|step| step.kind == "split");
     html! {
         @for experiment in experiments { section.sheet { h2 { (title(experiment)) } (results(experiment)) (roll_out(context, journey, experiment)) } }
-        @if journey.holdout > 0.0 && journey.goal.is_empty() { p.note.now { "To compare with the hold-out, give the journey a " code { "goal" } "." } }
+        @if journey.holdout > 0.0 && journey.goal.is_empty() {
+            p.note.now { "To compare with the hold-out, give the journey a " code { "goal" } "." }
+        }
         @else if has_split && experiments.is_empty() { p.note.now { "To compare variants, give the journey a " code { "goal" } "." } }
     }
 }
@@ -64,8 +66,19 @@ fn roll_out(context: PageContext<'_>, journey: &pb::Journey, experiment: &pb::Ex
     let suggested = better.or(experiment.arms.iter().find(|arm| arm.finding.is_empty()));
     let inputs = html! {
         @if better.is_none() { p.note.wait { "No variant is significantly better than the control." } }
-        label { "Winner" select name="variant" { @for arm in &experiment.arms { option value=(arm.name) selected[suggested == Some(arm)] { (arm.name) } } } }
-        label { "Keep measuring" select name="keep" { option value="" { "no: everyone gets the winner" } option value="0.1" { "yes: 10 % keep the control" } } }
+        label {
+            "Winner"
+            select name="variant" {
+                @for arm in &experiment.arms { option value=(arm.name) selected[suggested == Some(arm)] { (arm.name) } }
+            }
+        }
+        label {
+            "Keep measuring"
+            select name="keep" {
+                option value="" { "no: everyone gets the winner" }
+                option value="0.1" { "yes: 10 % keep the control" }
+            }
+        }
     };
     html! { @if !experiment.split.is_empty() && experiment.segment.is_empty() && journey.state != "deleted" {
         div.onward { (context.confirmed(FormAction::RollOut, &[("id", &journey.id), ("experiment", &experiment.split)], "Roll out", &inputs)) }
@@ -81,7 +94,12 @@ fn row(experiment: &pb::Experiment, arm: &pb::ExperimentArm, has_value: bool) ->
         td.num { (lift(arm).unwrap_or_default()) }
         @if has_value {
             td.num { (decimal(arm.value / to_f64(arm.units.max(1)), 2)) }
-            td.num { @if let Some((lift, margin)) = arm.value_lift.zip(arm.value_margin) { @if lift > 0.0 { "+" } (decimal(lift, 2)) " ± " (decimal(margin, 2)) } }
+            td.num {
+                @if let Some((lift, margin)) = arm.value_lift.zip(arm.value_margin) {
+                    @if lift > 0.0 { "+" }
+                    (decimal(lift, 2)) " ± " (decimal(margin, 2))
+                }
+            }
                 td.num { (net_lift(experiment, arm)) }
         }
         td { span class={ "pill " (tone) } title=[meaning] { (word) } }

@@ -19,13 +19,19 @@ pub(super) fn render(view: &JourneyView<'_>) -> Markup {
                 span {
                     @if !when.is_empty() { bdi { (when) } " " }
                     @match steps.iter().position(|other| other.id == to) {
-                        Some(there) => { (if there <= index { "↑ back to " } else { "→ " }) a href={ "#step" (there) } { bdi { (name(&steps[there])) } } },
+                        Some(there) => {
+                            (if there <= index { "↑ back to " } else { "→ " })
+                            a href={ "#step" (there) } { bdi { (name(&steps[there])) } }
+                        },
                         None => "→ the end",
                     }
                 }
                 span.num.soft { (number(view.transition_count(&step.id, to))) }
             } }
-            @for end in view.ended_early(step) { li.apart { span { "exited here: " bdi { (spaced(&end.name)) } } span.num.soft { (number(end.count)) } } } }
+            @for end in view.ended_early(step) {
+                li.apart { span { "exited here: " bdi { (spaced(&end.name)) } } span.num.soft { (number(end.count)) } }
+            }
+        }
         }
     } } }
 }

@@ -48,10 +48,21 @@ pub(super) async fn detail(api: &ConsoleApi, view: &JourneyView<'_>, step: &pb::
             dl.onward {
                 dt { "entered" } dd.num { (number(row.entered)) }
                 @if is_message { dt { "decided" } dd.num { (number(row.decided)) } dt { "sent" } dd.num { (number(row.sent)) } }
-                @for (what, count) in reported { @if count > 0 { dt { (what) } dd.num { span.soft { (percent(count, row.sent)) " · " } (number(count)) } } }
+                @for (what, count) in reported {
+                    @if count > 0 {
+                        dt { (what) }
+                        dd.num { span.soft { (percent(count, row.sent)) " · " } (number(count)) }
+                    }
+                }
                 @for (what, count) in now { @if count > 0 { dt { (what) } dd.num { (number(count)) } } }
             }
-            @if is_message { p.onward { a.button href=(PageUrl::new("audience").with("journey", journey).with("step", &step.id)) { "Who would get this?" } } }
+            @if is_message {
+                p.onward {
+                    a.button href=(PageUrl::new("audience").with("journey", journey).with("step", &step.id)) {
+                        "Who would get this?"
+                    }
+                }
+            }
         }
         (preview)
         (counts("Not sent, by reason", journey, reasons(&row.not_sent)))
@@ -80,7 +91,10 @@ async fn message_preview(api: &ConsoleApi, journey: &pb::Journey, step: &pb::Jou
             let pb::TemplatePreview { subject, text, .. } = preview.into_inner();
             html! {
                 div.letter dir="auto" { @if !subject.is_empty() { p { b { (subject) } } } p.typed { (text) } }
-                p.soft { "As it would be sent to " a href=(PageUrl::customer(&customer_id)) { bdi { (customer_id) } } " today." }
+                p.soft {
+                    "As it would be sent to " a href=(PageUrl::customer(&customer_id)) { bdi { (customer_id) } }
+                    " today."
+                }
             }
         });
     }
@@ -91,5 +105,10 @@ async fn message_preview(api: &ConsoleApi, journey: &pb::Journey, step: &pb::Jou
             .ok()
             .map(|template| html! { p.letter.typed { code { (template.text) } } });
     }
-    html! { section.sheet { h2 { "Template " a href=(PageUrl::editor("Template", &step.template)) { bdi { (step.template) } } } @if let Some(shown) = shown { (shown) } } }
+    html! {
+        section.sheet {
+            h2 { "Template " a href=(PageUrl::editor("Template", &step.template)) { bdi { (step.template) } } }
+            @if let Some(shown) = shown { (shown) }
+        }
+    }
 }

@@ -64,6 +64,13 @@ fn editor(number: usize, name: &str, text: &str) -> Markup {
     html! { div.file {
         input type="hidden" name={ "name" (number) } value=(name);
         // Browsers drop the first line end of a text area.
-        label { span { bdi { (name) } } textarea name={ "text" (number) } rows=(text.lines().count().clamp(14, 30)) spellcheck="false" wrap="off" dir="ltr" { "\n" (text) } }
+        label {
+            span { bdi { (name) } }
+            textarea name={ "text" (number) } rows=(text.lines().count().clamp(14, 30)) spellcheck="false" wrap="off"
+                dir="ltr"
+            {
+                "\n" (text)
+            }
+        }
     } }
 }

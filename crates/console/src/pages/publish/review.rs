@@ -78,7 +78,9 @@ pub(super) async fn render(api: &ConsoleApi, draft: &YamlDraft) -> Result<Markup
         section.sheet { h2 { "Immediate effect on customers" } (effect_on_customers(preview.as_ref(), &changes)) }
         @for change in &changes { section.sheet {
             h2 { bdi { (change.name) } @if change.published.is_none() { " " span.pill.good { "new" } } }
-            @if let Some(published) = &change.published { (side_by_side(&format!("Version {}", published.version), &published.text, "Your draft", &change.text)) }
+            @if let Some(published) = &change.published {
+                (side_by_side(&format!("Version {}", published.version), &published.text, "Your draft", &change.text))
+            }
         } }
         div.acts.decisive {
             @if let Some(newest) = newer.iter().map(|published| published.version).max() {
@@ -101,7 +103,12 @@ pub(crate) async fn concurrent_changes(api: &ConsoleApi, published: &pb::Definit
             bdi { (published.kind) "/" (published.id) } " on " (TimeFormatter::UTC.full(published.publish_time))
             ". Publishing your draft will undo any of those changes that it does not include."
         }
-        (side_by_side("When you started editing", then.as_ref().map_or("", |then| &then.text), &format!("Version {}", published.version), &published.text))
+        (side_by_side(
+            "When you started editing",
+            then.as_ref().map_or("", |then| &then.text),
+            &format!("Version {}", published.version),
+            &published.text,
+        ))
     } }
 }
 

@@ -239,9 +239,12 @@ impl TopologyUpdate {
 /// Checks that the parent's nodes, on which the children are created, are reachable and have room for a copy.
 fn check_nodes(ShardRecord { shard, replicas }: &ShardRecord, observed: &ObservedState) -> Result<(), String> {
     replicas.iter().try_for_each(|placed| observed.may_receive(placed.node, *shard)).map_err(|error| match error {
-        MoveTargetError::Unreachable(node) => format!("node {node} has a replica of shard {shard}, and is down: bring it back first"),
+        MoveTargetError::Unreachable(node) => {
+            format!("node {node} has a replica of shard {shard}, and is down: bring it back first")
+        }
         MoveTargetError::NoSpace(node, bytes) => format!(
-            "node {node} has too little disk space for a copy of shard {shard}: it needs {} MiB more than `storage.free_min_mib`",
+            "node {node} has too little disk space for a copy of shard {shard}: it needs {} MiB more than \
+             `storage.free_min_mib`",
             (bytes >> 20) + 1
         ),
     })

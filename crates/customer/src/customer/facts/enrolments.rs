@@ -119,7 +119,12 @@ fn variants<'a>(
     after: &'a Enrolments,
 ) -> Vec<&'a EnrolmentVariant> {
     let has_left = |split: &StepId| {
-        let is_match = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::StepLeft { enrolled, step, .. } if enrolled.enrolment == id && step == split);
+        let is_match = |record: &DecisionRecord| {
+            matches!(
+                &record.verdict,
+                DecisionOutcome::StepLeft { enrolled, step, .. } if enrolled.enrolment == id && step == split
+            )
+        };
         // A pause may have kept the enrolment at the split.
         let was_there = before.live.get(&id).is_some_and(|live| live.position.step == *split);
         records.iter().any(is_match)
@@ -144,13 +149,23 @@ fn final_step<'r>(id: EnrolmentId, records: &'r [DecisionRecord], last_step: Opt
 
 /// Whether the goal was already counted. Meeting `goal` and then leaving by a goal exit is one conversion.
 fn has_reached_goal(id: EnrolmentId, records: &[DecisionRecord], before: &Enrolments) -> bool {
-    let is_match = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::GoalReached { enrolled, .. } if enrolled.enrolment == id);
+    let is_match = |record: &DecisionRecord| {
+        matches!(
+            &record.verdict,
+            DecisionOutcome::GoalReached { enrolled, .. } if enrolled.enrolment == id
+        )
+    };
     before.live.get(&id).is_some_and(|live| live.goal_reached) || records.iter().any(is_match)
 }
 
 /// When an enrolment came to the step that it is on after those records, unless that was in this decision.
 fn waiting_since(id: EnrolmentId, records: &[DecisionRecord], before: &Enrolments) -> Option<jiff::Timestamp> {
-    let moves = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::StepLeft { enrolled, .. } if enrolled.enrolment == id);
+    let moves = |record: &DecisionRecord| {
+        matches!(
+            &record.verdict,
+            DecisionOutcome::StepLeft { enrolled, .. } if enrolled.enrolment == id
+        )
+    };
     before.live.get(&id).filter(|_| !records.iter().any(moves)).map(|live| live.position.entered_at)
 }
 

@@ -189,7 +189,12 @@ fn an_enrolment_ends_when_its_exit_or_wait_loses_its_value() {
         ));
         fixture.apply(track_event("go", "Go", []));
         let records = fixture.apply(huge_event("huge", "Huge")).records;
-        let has_ended = |verdict: &DecisionOutcome| matches!(verdict, DecisionOutcome::Exited { reason, .. } if reason == "step_budget");
+        let has_ended = |verdict: &DecisionOutcome| {
+            matches!(
+                verdict,
+                DecisionOutcome::Exited { reason, .. } if reason == "step_budget"
+            )
+        };
         assert!(records.iter().any(|record| has_ended(&record.verdict)), "{rest}: {records:?}");
     }
 }
@@ -229,7 +234,12 @@ fn many_expensive_rules_do_not_starve_a_cheap_one() {
     let mut documents = String::new();
     for number in 0..100 {
         let filter = "'event.properties.list.all(a, event.properties.list.all(b, b >= 0))'";
-        writeln!(documents, "---\n{{kind: Journey, id: a{number}, category: service, entry: {{event: Paid, where: {filter}}}, steps: [{MESSAGE_STEP}]}}").unwrap();
+        writeln!(
+            documents,
+            "---\n{{kind: Journey, id: a{number}, category: service, entry: {{event: Paid, where: {filter}}}, steps: \
+             [{MESSAGE_STEP}]}}"
+        )
+        .unwrap();
     }
     let decision = Fixture::with_base(&documents).apply(huge_event("paid", "Paid"));
     assert_eq!((decision.too_expensive.len(), decision.outbox.len()), (100, 1));
@@ -327,7 +337,12 @@ fn many_documents() -> String {
     }
     for number in 0..200 {
         let rule = format!("{{aggregate: {{event: Viewed, property: total, fn: sum, is: {{gt: {number}00000}}}}}}");
-        writeln!(documents, "---\n{{kind: Journey, id: j{number}, category: service, entry: {{event: Viewed, where: {rule}}}, steps: [{MESSAGE_STEP}]}}").unwrap();
+        writeln!(
+            documents,
+            "---\n{{kind: Journey, id: j{number}, category: service, entry: {{event: Viewed, where: {rule}}}, steps: \
+             [{MESSAGE_STEP}]}}"
+        )
+        .unwrap();
     }
     documents
 }

@@ -127,7 +127,8 @@ proptest! {
     #[test]
     fn numeric_correlation_keys_keep_every_digit(id in any::<i64>()) {
         let mut fixture = new_fixture();
-        fixture.library.insert(Arc::new(publish(&DOCUMENTS.replace("audience: customer.traits.plan == 'pro'\n", ""), 3)));
+        let without_audience = DOCUMENTS.replace("audience: customer.traits.plan == 'pro'\n", "");
+        fixture.library.insert(Arc::new(publish(&without_audience, 3)));
         let next = id.checked_add(1).unwrap_or(0);
         fixture.update_cart("m-2", &[("id", Value::Int(id)), ("total", Value::Int(30))]);
         fixture.update_cart("m-3", &[("id", Value::Int(next)), ("total", Value::Int(30))]);

@@ -136,7 +136,9 @@ proptest! {
             fixture.now += SignedDuration::from_secs(1);
             let event = UPDATES[updates[number]].event(number, occurred_at(number));
             let decision = fixture.apply(CustomerCommand::Ingest(Box::new(event)));
-            prop_assert!(matches!(decision.response, CommandResponse::Ingest(IngestVerdict::Accepted | IngestVerdict::Warned(_))));
+            prop_assert!(
+                matches!(decision.response, CommandResponse::Ingest(IngestVerdict::Accepted | IngestVerdict::Warned(_)))
+            );
         }
         prop_assert_eq!(profile_values(fixture.customer.sections().profile), expected);
     }

@@ -158,7 +158,12 @@ fn enrolment_data_is_recovered_from_a_truncated_history() {
     let mut recording = RecordingFixture::new();
     let bills = [20, 30, 40].map(|total| recording.complete_order(total));
     // Simulate retention: drop the trait that the entry rule requires, and the first enrolment's inputs.
-    let has_id = |row: &HistoryRow, id: &str| matches!(&row.input, HistoryInput::Event { event, .. } if event.message_id.as_str() == id);
+    let has_id = |row: &HistoryRow, id: &str| {
+        matches!(
+            &row.input,
+            HistoryInput::Event { event, .. } if event.message_id.as_str() == id
+        )
+    };
     let second = recording.inputs.iter().position(|row| has_id(row, "o30")).unwrap();
     recording.inputs.drain(..second);
     let total =

@@ -94,7 +94,8 @@ fn the_oldest_send_expires_when_the_ledger_is_full() {
 
 #[test]
 fn the_state_of_a_send_outlives_its_contents() {
-    let cap = "---\n{kind: Policy, id: cap, applies_to: all, checks: [{frequency_cap: {scope: global, limit: 1, window: rolling 450d, count: [service]}}]}";
+    let cap = "---\n{kind: Policy, id: cap, applies_to: all, checks: [{frequency_cap: {scope: global, limit: 1, \
+               window: rolling 450d, count: [service]}}]}";
     for (documents, kept_days) in [("", 400), (cap, 450)] {
         let mut fixture = with_messages(documents);
         fixture.settings.history_retention = days(7);

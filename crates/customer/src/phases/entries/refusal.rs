@@ -39,8 +39,10 @@ pub(super) fn admit(
     checks: &mut Vec<CheckRecord>,
 ) -> Result<AdmittedEntry, Reason> {
     debug_assert!(journey.id.as_str() != PANICKING_JOURNEY, "an injected failure");
-    if matches!(&journey.entry.on, EntryTrigger::Segment { segment, .. } if turn.state.segments.undecided.contains(segment))
-    {
+    if matches!(
+        &journey.entry.on,
+        EntryTrigger::Segment { segment, .. } if turn.state.segments.undecided.contains(segment)
+    ) {
         return Err(Reason::new(ReasonCode::EntryWhere, "the segment has no value"));
     }
     if !journey.valid.contains(turn.at, &turn.zone_for(journey)) {

@@ -77,7 +77,10 @@ impl Simulation {
             let is_of_owner = |other: &&usize| self.owners[**other] == owner;
             assert!(call.events[..at].iter().all(|before| before < event), "{:?} is not in order", call.events);
             let later = self.cluster.acknowledged.iter().filter(is_of_owner).max();
-            assert!(later.is_none_or(|told| told < event), "event {event} is sent although {later:?} was accepted");
+            assert!(
+                later.is_none_or(|accepted| accepted < event),
+                "event {event} is sent although {later:?} was accepted"
+            );
         }
     }
 
@@ -132,7 +135,11 @@ proptest! {
     }
 
     #[test]
-    fn ingest_ends_by_the_deadline_if_the_cluster_never_recovers(seed: u64, events in 0_usize..400, customers in 1_usize..40) {
+    fn ingest_ends_by_the_deadline_if_the_cluster_never_recovers(
+        seed: u64,
+        events in 0_usize..400,
+        customers in 1_usize..40
+    ) {
         Simulation::new(seed, events, customers).check(FaultMode::Allowed, false);
     }
 
