@@ -15,23 +15,24 @@ pub(super) fn render(view: &JourneyView<'_>) -> Markup {
                 span.num { (number(view.step_stats(&step.id).entered)) " entered" }
             }
             p.soft { bdi { (view.step_summary(step)) } }
-            ul { @for (to, when) in successors(step) { li.apart {
-                span {
-                    @if !when.is_empty() { bdi { (when) } " " }
-                    @match steps.iter().position(|other| other.id == to) {
-                        Some(there) => {
-                            (if there <= index { "↑ back to " } else { "→ " })
-                            a href={ "#step" (there) } { bdi { (name(&steps[there])) } }
-                        },
-                        None => "→ the end",
+            ul {
+                @for (to, when) in successors(step) { li.apart {
+                    span {
+                        @if !when.is_empty() { bdi { (when) } " " }
+                        @match steps.iter().position(|other| other.id == to) {
+                            Some(there) => {
+                                (if there <= index { "↑ back to " } else { "→ " })
+                                a href={ "#step" (there) } { bdi { (name(&steps[there])) } }
+                            },
+                            None => "→ the end",
+                        }
                     }
+                    span.num.soft { (number(view.transition_count(&step.id, to))) }
+                } }
+                @for end in view.ended_early(step) {
+                    li.apart { span { "exited here: " bdi { (spaced(&end.name)) } } span.num.soft { (number(end.count)) } }
                 }
-                span.num.soft { (number(view.transition_count(&step.id, to))) }
-            } }
-            @for end in view.ended_early(step) {
-                li.apart { span { "exited here: " bdi { (spaced(&end.name)) } } span.num.soft { (number(end.count)) } }
             }
-        }
         }
     } } }
 }
