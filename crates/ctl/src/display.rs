@@ -34,6 +34,6 @@ pub fn document_error(error: &pb::DocumentError) -> String {
 /// Formats a template that is stored at the provider, like `order_shipped in en_US, {{1}} Ada, {{2}} A-7`.
 pub(crate) fn format_provider_template(held: &pb::HeldTemplate) -> String {
     let pb::HeldTemplate { name, language, parameters } = held;
-    let places = (1..).zip(parameters).map(|(place, text)| format!(", {{{{{place}}}}} {text}"));
-    std::iter::once(format!("{name} in {language}")).chain(places).collect()
+    let placeholders = (1..).zip(parameters).map(|(number, text)| format!(", {{{{{number}}}}} {text}"));
+    std::iter::once(format!("{name} in {language}")).chain(placeholders).collect()
 }

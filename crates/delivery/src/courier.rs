@@ -164,7 +164,10 @@ impl ProviderAdmission for NodeAdmission {
                     detail: reason.clone(),
                 });
                 if let Err(error) = parts.record_bad_address(bounce, token).await {
-                    tracing::warn!(%error, "cannot suppress a bounced address; the bounce applies only to this customer");
+                    tracing::warn!(
+                        %error,
+                        "cannot suppress a bounced address; the bounce applies only to this customer"
+                    );
                 }
             }
             Ok(attempted)

@@ -135,11 +135,11 @@ impl ProviderHealth {
                 provider,
                 paused.iter().any(|(name, failing)| name == provider && failing.is_account_problem),
             );
-            let answers = self.metrics.recipes.set_unmatched(provider, total);
-            if answers > 0 {
+            let responses = self.metrics.recipes.set_unmatched(provider, total);
+            if responses > 0 {
                 tracing::warn!(
                     provider,
-                    answers,
+                    answers = responses,
                     "a provider's recipe does not recognise a response; see `baton message list`"
                 );
             }

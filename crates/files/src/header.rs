@@ -117,11 +117,11 @@ mod tests {
 
     fn check(rows: &[&str], sources: &[&str], expected: &str) {
         let rows = rows.iter().zip(1..).map(|(row, line)| (line, row.split(',').map(str::to_owned).collect()));
-        let told = match find(rows, sources).unwrap().into_header(sources) {
+        let actual = match find(rows, sources).unwrap().into_header(sources) {
             Ok(header) => format!("{}: {:?}", header.line, header.column_indexes),
             Err(error) => error.to_string(),
         };
-        assert_eq!(told, expected);
+        assert_eq!(actual, expected);
     }
 
     #[test]

@@ -104,7 +104,7 @@ impl ByteSource {
 
     /// Detects UTF-16 without a byte-order mark, in which every other byte of ASCII text is 0.
     fn detect_utf16(&self) -> Option<&'static Encoding> {
-        let is_zero = |place: usize| self.head.get(place).is_some_and(|byte| *byte == 0);
+        let is_zero = |index: usize| self.head.get(index).is_some_and(|byte| *byte == 0);
         match [0, 1, 2, 3].map(is_zero) {
             [false, true, false, true] => Some(UTF_16LE),
             [true, false, true, false] => Some(UTF_16BE),

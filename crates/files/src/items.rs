@@ -47,7 +47,7 @@ impl FileImport {
         };
         let columns = &mut import.options.columns;
         let named = header.column_indexes.clone();
-        for (place, name) in header.names.iter().enumerate().filter(|(place, _)| !named.contains(place)) {
+        for (index, name) in header.names.iter().enumerate().filter(|(index, _)| !named.contains(index)) {
             let words = name.split(|one: char| !one.is_alphanumeric()).filter(|word| !word.is_empty());
             let field = words.collect::<Vec<_>>().join("_").to_lowercase();
             if let Some(other) = columns[1..].iter().find(|known| known.field() == field) {
@@ -58,7 +58,7 @@ impl FileImport {
             }
             if !field.is_empty() {
                 columns.push(ColumnMapping::for_column(field, name));
-                header.column_indexes.push(place);
+                header.column_indexes.push(index);
             }
         }
         Ok(import)
@@ -103,8 +103,8 @@ impl FileImport {
                 (cells, object)
             }
         };
-        let read = |(place, (mapping, cell))| {
-            self.read(mapping, cell, &|| self.column_evidence(place)).map(Option::unwrap_or_default)
+        let read = |(index, (mapping, cell))| {
+            self.read(mapping, cell, &|| self.column_evidence(index)).map(Option::unwrap_or_default)
         };
         let values: Result<_, _> = columns.iter().zip(&cells).enumerate().map(read).collect();
         Ok((values.map_err(|fault| ImportRowError::new(line, fault))?, others))

@@ -65,8 +65,8 @@ fn parse_error(text: &RawJsonValue, error: &serde_json::Error) -> ImportRowError
             format!("expected an object such as {{\"userId\": \"ada\"}}, found `{begin}`"),
         );
     }
-    let place = format!(" at line {} ", error.line());
+    let position = format!(" at line {} ", error.line());
     let lines = u64::try_from(error.line()).unwrap_or(1).saturating_sub(1);
     let line = text.line + if text.is_line { 0 } else { lines };
-    ImportRowError::new(line, error.to_string().replace(&place, " at "))
+    ImportRowError::new(line, error.to_string().replace(&position, " at "))
 }

@@ -29,7 +29,7 @@ impl OccurrenceCounter {
         let list = u16::from_be_bytes([bytes[0], bytes[1]]);
         let rest = [bytes[2], bytes[3], bytes[4], bytes[5], bytes[6]];
         let known = &mut self.lists[usize::from(list)];
-        let Err(place) = known.binary_search(&rest) else {
+        let Err(index) = known.binary_search(&rest) else {
             let count = self.repeated.entry((list, rest)).or_insert(1);
             *count += 1;
             return *count;
@@ -38,7 +38,7 @@ impl OccurrenceCounter {
         if known.len() == known.capacity() {
             known.reserve_exact(known.len() / 8 + 4);
         }
-        known.insert(place, rest);
+        known.insert(index, rest);
         1
     }
 }

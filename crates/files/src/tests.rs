@@ -167,7 +167,7 @@ fn a_workbook_has_dates_and_sheets() {
     assert_eq!(error, "sheet `Notes`, line 1: column `customer` not found; the header has hello");
 
     let events = read(&[], Some("Orders")).unwrap().into_iter().map(|row| row.unwrap());
-    let told = events.map(|ImportedEvent { line, event, .. }| {
+    let summaries = events.map(|ImportedEvent { line, event, .. }| {
         let data = json::as_set(&event);
         format!(
             "{line} {} {} {} {}",
@@ -175,7 +175,7 @@ fn a_workbook_has_dates_and_sheets() {
         )
     });
     assert_eq!(
-        told.collect::<Vec<_>>(),
+        summaries.collect::<Vec<_>>(),
         [
             "4 70001 2026-03-01T09:00:00Z 12.5 \"1990-12-24\"",
             "5 k2 2026-07-01T08:30:15Z 1042 null",
@@ -376,10 +376,10 @@ fn progress_file_restores_the_position() {
     let mut progress = ProgressFile::open(&path, "orders.jsonl").unwrap();
     assert_eq!(progress.position(), FilePosition::default());
     let counts = ImportCounts { accepted: 497, rejected: 3, ..ImportCounts::default() };
-    let place = FilePosition { line: 502, rows: 500, content_hash: 7 };
-    progress.advance(place, counts).unwrap();
+    let position = FilePosition { line: 502, rows: 500, content_hash: 7 };
+    progress.advance(position, counts).unwrap();
     let reopened = ProgressFile::open(&path, "orders.jsonl").unwrap();
-    assert_eq!((reopened.position(), reopened.counts()), (place, counts));
+    assert_eq!((reopened.position(), reopened.counts()), (position, counts));
     let other = ProgressFile::open(&path, "other.jsonl").unwrap_err().to_string();
     assert!(other.ends_with("belongs to the import of orders.jsonl: pass a different file to --resume, or delete it"));
     std::fs::write(
@@ -399,7 +399,7 @@ fn progress_file_restores_the_position() {
 
 #[test]
 fn file_position_depends_on_content() {
-    let place = |text: &str, rows: usize| {
+    let position = |text: &str, rows: usize| {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.jsonl");
         std::fs::write(&path, text).unwrap();
@@ -408,8 +408,8 @@ fn file_position_depends_on_content() {
         events.by_ref().take(rows).for_each(drop);
         events.position()
     };
-    let monday = place("{\"userId\":\"a\"}\n{\"userId\":\"b\"}\n", 2);
-    assert!(monday.is_after_same_rows(&place("{\"userId\":\"a\"}\r\n{\"userId\":\"b\"}\r\n{\"userId\":\"c\"}", 2)));
-    assert!(!monday.is_after_same_rows(&place("{\"userId\":\"a\"}\n{\"userId\":\"c\"}\n", 2)));
-    assert!(!monday.is_after_same_rows(&place("{\"userId\":\"a\"}\n", 2)));
+    let monday = position("{\"userId\":\"a\"}\n{\"userId\":\"b\"}\n", 2);
+    assert!(monday.is_after_same_rows(&position("{\"userId\":\"a\"}\r\n{\"userId\":\"b\"}\r\n{\"userId\":\"c\"}", 2)));
+    assert!(!monday.is_after_same_rows(&position("{\"userId\":\"a\"}\n{\"userId\":\"c\"}\n", 2)));
+    assert!(!monday.is_after_same_rows(&position("{\"userId\":\"a\"}\n", 2)));
 }

@@ -117,9 +117,12 @@ mod tests {
             let data = RowData::Cells(vec![city.into(), order.into()]);
             doubts.add(&RawRow { line, bytes: 0, data, content_hash: 0, legacy_id: None });
         }
-        let told: Vec<String> = doubts.into_messages().collect();
-        assert_eq!(told.len(), 2);
-        assert!(told[0].starts_with("column `city` has wrongly encoded characters (line 2: `KÃ¶ln`"), "{told:?}");
-        assert!(told[1].starts_with("all long numbers in column `order` end in zeros"), "{told:?}");
+        let messages: Vec<String> = doubts.into_messages().collect();
+        assert_eq!(messages.len(), 2);
+        assert!(
+            messages[0].starts_with("column `city` has wrongly encoded characters (line 2: `KÃ¶ln`"),
+            "{messages:?}"
+        );
+        assert!(messages[1].starts_with("all long numbers in column `order` end in zeros"), "{messages:?}");
     }
 }

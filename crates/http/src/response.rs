@@ -51,8 +51,8 @@ pub(crate) enum IngressError {
 /// retry would be rejected again.
 pub(crate) fn from_results(results: &[EventOutcome]) -> Result<Response, IngressError> {
     let mut rejected = Vec::new();
-    for (index, answer) in results.iter().enumerate() {
-        match answer {
+    for (index, outcome) in results.iter().enumerate() {
+        match outcome {
             EventOutcome::Accepted(_) | EventOutcome::Duplicate => {}
             EventOutcome::Rejected { reason, field } => {
                 let message = one_line(&reason.detail, MESSAGE_CHARS_MAX);
@@ -132,8 +132,8 @@ impl IngressError {
             Self::Webhook(WebhookError::NoSource) => ("no_source", self.to_string()),
             Self::Access(AccessError::NoKey) => (
                 "no_key",
-                "missing write key: send it as a bearer token or as the user name of basic authentication; the Segment \
-                 API also accepts it in `writeKey`"
+                "missing write key: send it as a bearer token or as the user name of basic authentication; \
+                 the Segment API also accepts it in `writeKey`"
                     .to_owned(),
             ),
             _ => (self.reason().unwrap_or("not_yet"), self.to_string()),

@@ -142,7 +142,13 @@ async fn handle(
 ) -> Response {
     match api.receive(&origin, source, request).await {
         Ok(WebhookReceipt { counts: SourceCounts { events, unmatched, set_aside, .. }, set_aside: reasons }) => {
-            let body = json!({"success": true, "events": events, "unmatched": unmatched, "set_aside": set_aside, "reasons": reasons});
+            let body = json!({
+                "success": true,
+                "events": events,
+                "unmatched": unmatched,
+                "set_aside": set_aside,
+                "reasons": reasons,
+            });
             response::json(StatusCode::OK, &body)
         }
         Err(refused) => refused.count_and_respond(&*api.gatekeeper).await,

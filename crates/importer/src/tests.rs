@@ -19,13 +19,13 @@ fn read(name: &str) -> VendorFile {
 /// Returns the errors from publishing the documents.
 fn publish_errors(yaml: &str) -> Vec<String> {
     let source = SourceText::new("t.yaml", yaml);
-    let told = |errors: Vec<baton_journey::DocumentError>| errors.iter().map(ToString::to_string).collect();
+    let describe = |errors: Vec<baton_journey::DocumentError>| errors.iter().map(ToString::to_string).collect();
     let documents = match baton_journey::parse(&source) {
         Ok(documents) => documents,
-        Err(errors) => return told(errors),
+        Err(errors) => return describe(errors),
     };
     let published = baton_journey::publish(&documents, DefinitionsVersion(1), "730d".parse().unwrap());
-    published.map_or_else(told, |_| Vec::new())
+    published.map_or_else(describe, |_| Vec::new())
 }
 
 /// Converts the files, compares the YAML with a golden file, and returns it. `BATON_GOLDEN=write` updates that file.

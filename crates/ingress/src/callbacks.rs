@@ -116,7 +116,7 @@ impl ProviderCallbacks {
             };
             account.challenge(&webhook).map_or_else(
                 || account.parse_webhook(&webhook, now).map(ParsedCallback::WebhookReport),
-                |answer| Ok(ParsedCallback::Challenge(answer)),
+                |response| Ok(ParsedCallback::Challenge(response)),
             )
         });
         read.await.map_err(|error| WebhookError::Unavailable(error.to_string()))?.map_err(|disbelief| match disbelief {

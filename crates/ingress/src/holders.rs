@@ -83,8 +83,8 @@ async fn deliver(
             events
         }
     };
-    let answers = ingest_with_retries(calls, &events.iter().collect::<Vec<_>>()).await;
-    if answers.iter().any(|answer| matches!(answer, EventOutcome::Retry { .. } | EventOutcome::Unknown)) {
+    let outcomes = ingest_with_retries(calls, &events.iter().collect::<Vec<_>>()).await;
+    if outcomes.iter().any(|outcome| matches!(outcome, EventOutcome::Retry { .. } | EventOutcome::Unknown)) {
         return Err(InternalCallError { reason: "cannot update a customer who has this address".to_owned() });
     }
     Ok(())

@@ -41,22 +41,22 @@ impl AnalyticsIntake for LibraryIntake {
         let take = async move {
             let mut outcomes = vec![EventOutcome::Unknown; calls.len()];
             let mut waiting = Vec::new();
-            for (place, call) in calls.into_iter().enumerate() {
+            for (index, call) in calls.into_iter().enumerate() {
                 let customer = call.as_ref().ok().map(|posted| posted.event.customer.clone());
                 match call.and_then(|posted| self.apply_key_trust(&key, posted)) {
-                    Ok(event) => waiting.push((place, event)),
+                    Ok(event) => waiting.push((index, event)),
                     Err(InvalidCall { field, message }) => {
-                        outcomes[place] =
+                        outcomes[index] =
                             EventOutcome::Rejected { reason: Reason::new(ReasonCode::InvalidEvent, message), field };
-                        self.calls.count(&outcomes[place]);
-                        self.record_rejection(&key, &outcomes[place], customer.as_ref());
+                        self.calls.count(&outcomes[index]);
+                        self.record_rejection(&key, &outcomes[index], customer.as_ref());
                     }
                 }
             }
             let events: Vec<&IngestEvent> = waiting.iter().map(|(_, event)| event).collect();
-            for ((place, event), outcome) in waiting.iter().zip(ingest_with_retries(&self.calls, &events).await) {
+            for ((index, event), outcome) in waiting.iter().zip(ingest_with_retries(&self.calls, &events).await) {
                 self.record_rejection(&key, &outcome, Some(&event.customer));
-                outcomes[*place] = outcome;
+                outcomes[*index] = outcome;
             }
             outcomes
         };

@@ -103,8 +103,11 @@ impl PreferenceService for CustomerPreferences {
     }
 
     fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<PendingOptIn>, PreferencesError>> {
-        async move { Ok(self.pending(&link).await?.map(|pending| pending.to_page(self.definitions.newest().current()))) }
-            .boxed()
+        async move {
+            let pending = self.pending(&link).await?;
+            Ok(pending.map(|pending| pending.to_page(self.definitions.newest().current())))
+        }
+        .boxed()
     }
 
     fn confirm(&self, link: String, statement: String) -> BoxFuture<'_, Result<SubmissionOutcome, PreferencesError>> {

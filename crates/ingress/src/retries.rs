@@ -28,15 +28,15 @@ pub(crate) async fn ingest_with_retries(calls: &InternalClient, events: &[&Inges
         let waited = began.elapsed();
         let before = waiting.len();
         let tried: Vec<usize> = waiting.drain(..before.min(InternalClient::EVENTS_MAX)).collect();
-        let sent = tried.iter().map(|place| advance_sent_at(events[*place].clone(), waited)).collect();
-        let answered = calls
+        let sent = tried.iter().map(|index| advance_sent_at(events[*index].clone(), waited)).collect();
+        let results = calls
             .ingest(sent, ParkedEventPolicy::Store, WAIT_MAX.saturating_sub(waited).max(ATTEMPT_TIMEOUT_MIN))
             .await;
-        for (place, outcome) in tried.into_iter().zip(answered).rev() {
+        for (index, outcome) in tried.into_iter().zip(results).rev() {
             if matches!(outcome, EventOutcome::Retry { .. } | EventOutcome::Unknown) {
-                waiting.push_front(place);
+                waiting.push_front(index);
             }
-            outcomes[place] = outcome;
+            outcomes[index] = outcome;
         }
         if waiting.len() == before {
             sleep(RETRY_WAIT).await;
@@ -67,7 +67,7 @@ pub(crate) async fn retry_until<T, E, F: Future<Output = Result<T, E>>>(
     loop {
         match call().await {
             Err(_) if Instant::now() < end => {}
-            answered => return answered,
+            result => return result,
         }
         sleep(RETRY_WAIT).await;
     }

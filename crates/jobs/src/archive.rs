@@ -110,9 +110,9 @@ impl Archiver {
             .location
             .get_or_try_init(|| StoreDirectory::open_or_create(&self.target.address, &self.target.server))
             .await?;
-        let place = location.subdirectory(name);
-        place.prepare()?;
-        Ok(ClusterArchive { location: place })
+        let subdirectory = location.subdirectory(name);
+        subdirectory.prepare()?;
+        Ok(ClusterArchive { location: subdirectory })
     }
 
     /// The newest round that this node knows to be committed.

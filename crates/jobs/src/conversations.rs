@@ -40,7 +40,10 @@ impl ConversationHealth {
                     .extend(served.read_applied(move |records| first_overdue(records, now)).await.unwrap_or_default());
             }
             *crate::lock(&self.0) = overdue.into_iter().min().map(|since| {
-                format!("a conversation has been waiting for an agent since {since:.0}: see `baton conversation list`, also with `--state waiting`")
+                format!(
+                    "a conversation has been waiting for an agent since {since:.0}: see `baton conversation list`, \
+                     also with `--state waiting`"
+                )
             });
         }
     }

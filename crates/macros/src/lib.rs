@@ -47,9 +47,12 @@ fn extract_handler(method: &mut ImplItemFn) -> syn::Result<ImplItemFn> {
     let request_type = &request.ty;
 
     let request_name = &request.pat;
-    let authenticate = callers.iter().map(|caller| quote! {
-        let mut #request_name = #request_name;
-        let #caller = &::baton_rpc::audit_actor::AuditActor::from_request(&mut #request_name).map_err(::baton_rpc::status::RpcError::from)?;
+    let authenticate = callers.iter().map(|caller| {
+        quote! {
+            let mut #request_name = #request_name;
+            let #caller = &::baton_rpc::audit_actor::AuditActor::from_request(&mut #request_name)
+                .map_err(::baton_rpc::status::RpcError::from)?;
+        }
     });
     let statements = &block.stmts;
     let handler = parse_quote! {
@@ -59,7 +62,10 @@ fn extract_handler(method: &mut ImplItemFn) -> syn::Result<ImplItemFn> {
         }
     };
     *method = parse_quote! {
-        fn #name<'service, 'call>(&'service self, request: #request_type) -> ::futures::future::BoxFuture<'call, #result>
+        fn #name<'service, 'call>(
+            &'service self,
+            request: #request_type,
+        ) -> ::futures::future::BoxFuture<'call, #result>
         where
             'service: 'call,
             Self: 'call,

@@ -274,7 +274,10 @@ impl SendState {
     /// Returns whether it was not attempted, because its address had bounced or complained. It can be retried at
     /// another address.
     pub fn is_suppressed(&self) -> bool {
-        matches!(self, Self::Dropped { reason, .. } | Self::Cancelled { reason, .. } if reason.code == ReasonCode::SuppressionList)
+        matches!(
+            self,
+            Self::Dropped { reason, .. } | Self::Cancelled { reason, .. } if reason.code == ReasonCode::SuppressionList
+        )
     }
 
     /// Returns whether the outcome of an attempt may still arrive. A merge of customers defers a send only between

@@ -151,8 +151,10 @@ mod tests {
                         2 => (MemberResponse::Unknown, false),
                         _ => (MemberResponse::Refused, false),
                     };
-                    let request = MemberRequest { response, ..MemberRequest::new(record, wanted, at(now), at(now + WINDOW)) };
-                    record = Some(if response == MemberResponse::Refused { request.refused(record, true) } else { request });
+                    let request =
+                        MemberRequest { response, ..MemberRequest::new(record, wanted, at(now), at(now + WINDOW)) };
+                    let is_refused = response == MemberResponse::Refused;
+                    record = Some(if is_refused { request.refused(record, true) } else { request });
                     applied.extend(arrives.then_some((now + delay, wanted)));
                 }
                 record.take_if(|it| it.is_finished(at(now)));

@@ -99,7 +99,12 @@ impl ListenerConfig {
         let mut connection = match result {
             Some(Ok(connection)) => connection?,
             Some(Err(error)) => {
-                tracing::warn!(caller = from.map(tracing::field::display), port = ?self.protocol, %error, "a TLS handshake failed");
+                tracing::warn!(
+                    caller = from.map(tracing::field::display),
+                    port = ?self.protocol,
+                    %error,
+                    "a TLS handshake failed"
+                );
                 (self.count_closed)("handshake");
                 return None;
             }
@@ -156,7 +161,8 @@ impl Acceptor {
                 (stream, from, permit) = accept(&self.listener, &self.permits) => {
                     let address = Some(from.ip().to_canonical());
                     let is_over_limit = self.permits.available_permits() < OVER_LIMIT_MAX;
-                    let origin = ConnectionOrigin { address, is_over_limit, ..ConnectionOrigin::new(CallerTransport::Plain) };
+                    let origin =
+                        ConnectionOrigin { address, is_over_limit, ..ConnectionOrigin::new(CallerTransport::Plain) };
                     self.handshakes.spawn(self.config.clone().establish(stream, origin, permit));
                 }
             }

@@ -156,9 +156,7 @@ pub enum DefinitionsError {
         reason: String,
     },
     /// A draft was not saved, because it has changed since it was read.
-    #[error("{}", .editor.as_ref().map_or("this draft has since been published, proposed or discarded".to_owned(), |editor| {
-        format!("{editor} has changed this draft in the meantime")
-    }))]
+    #[error("{}", format_draft_change(editor.as_deref()))]
     DraftChanged {
         /// Who saved it last, if it still exists.
         editor: Option<String>,
@@ -218,6 +216,13 @@ pub enum DefinitionsError {
         /// Why it is unavailable.
         reason: String,
     },
+}
+
+fn format_draft_change(editor: Option<&str>) -> String {
+    match editor {
+        Some(editor) => format!("{editor} has changed this draft in the meantime"),
+        None => "this draft has since been published, proposed or discarded".to_owned(),
+    }
 }
 
 /// The most references in an error, which has to fit into a header. The rest are counted.
@@ -281,7 +286,8 @@ pub enum MembershipError {
     WrongToken,
     /// The node is configured for another number of shards.
     #[error(
-        "cluster.shard_count is {configured}, but the cluster was initialised with {actual}: set it to {actual}, or remove it"
+        "cluster.shard_count is {configured}, but the cluster was initialised with {actual}: set it to {actual}, or \
+         remove it"
     )]
     ShardCount {
         /// The node's shard count.

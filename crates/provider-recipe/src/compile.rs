@@ -107,7 +107,7 @@ impl RecipeCompiler<'_> {
         let response_variables: Vec<&str> = RESPONSE_VARIABLES.into_iter().chain(request_variables).collect();
         let path = DocumentPath::root().field("answers");
         let lines = document.answers.iter().enumerate();
-        let answers: Vec<_> =
+        let response_rules: Vec<_> =
             lines.filter_map(|(at, line)| self.response_rule(line, &path.item(at), &response_variables)).collect();
         let variables = names.into_iter().map(str::to_owned).collect();
         let idempotency =
@@ -158,7 +158,7 @@ impl RecipeCompiler<'_> {
             secrets,
             variables,
             request,
-            response_rules: answers,
+            response_rules,
             outcomes,
         })
     }

@@ -17,9 +17,13 @@ pub enum ReplyKeyword {
 const WORDS: [(ReplyKeyword, &[&str]); 3] = [
     (ReplyKeyword::Stop, &[
         "stop", "stopall", "quit", "end", "revoke", "optout", "cancel", "unsubscribe", "unsub", "arret", "arrêt",
-        "stopp", "halt", "abmelden", "baja", "alto", "detener", "cancelar", "parar", "sair", "ferma", "afmelden", "zatrzymaj", "стоп", "остановить",
+        "stopp", "halt", "abmelden", "baja", "alto", "detener", "cancelar", "parar", "sair", "ferma", "afmelden",
+        "zatrzymaj", "стоп", "остановить",
     ]),
-    (ReplyKeyword::Start, &["start", "unstop", "resume", "nonarret", "nonarrêt", "debut", "début", "anmelden", "alta", "iniciar", "aanmelden", "старт"]),
+    (ReplyKeyword::Start, &[
+        "start", "unstop", "resume", "nonarret", "nonarrêt", "debut", "début", "anmelden", "alta", "iniciar",
+        "aanmelden", "старт",
+    ]),
     (ReplyKeyword::Help, &["help", "info", "aide", "hilfe", "ayuda", "ajuda", "aiuto", "hulp", "pomocy", "помощь"]),
 ];
 

@@ -112,12 +112,13 @@ fn strings_are_escaped_in_url_header_and_form() {
 
 #[test]
 fn first_matching_rule_classifies_the_response() {
-    let answers = "answers:
+    let response_rules = "answers:
   - {when: status == 200, accepted: body.id}
   - {when: body.code == 1, refused: body.message}
   - {when: status == 429, throttled: true, after: body.wait}
   - {when: status >= 400, unknown: true}";
-    let account = account(&format!("{HEAD}request: {{post: 'https://a.example'}}\n{answers}"), &[("token", "t")]);
+    let account =
+        account(&format!("{HEAD}request: {{post: 'https://a.example'}}\n{response_rules}"), &[("token", "t")]);
     let verdict = |status, body: &str| {
         let response = HttpResponse { status, headers: Value::Null, body: serde_json::from_str(body).unwrap() };
         account

@@ -89,7 +89,8 @@ impl VerificationMethod {
             "password" | "bearer" => Self::Password,
             "callback" => Self::Callback,
             _ => {
-                let known = "`bearer`, `callback`, `password`, `mailgun`, `meta`, `sendgrid`, `standard_webhooks`, `svix`, `twilio`, `vonage`";
+                let known = "`bearer`, `callback`, `password`, `mailgun`, `meta`, `sendgrid`, `standard_webhooks`, \
+                    `svix`, `twilio`, `vonage`";
                 return Err(format!(
                     "unknown verification method `{name}`: expected one of {known}, `{{hmac: sha256, header: ..}}` or \
                      `{{signature: ed25519, header: ..}}`"

@@ -35,7 +35,8 @@ pub enum EmbeddingsError {
     Status(u16),
     /// The response does not contain one vector per input.
     #[error(
-        "the embeddings endpoint did not answer with one vector for each text: check that `embeddings.url` is OpenAI-compatible, and ends with `/v1`"
+        "the embeddings endpoint did not answer with one vector for each text: check that `embeddings.url` is \
+         OpenAI-compatible, and ends with `/v1`"
     )]
     Malformed,
 }

@@ -222,7 +222,7 @@ impl SmtpProvider {
                 Err(EnvelopeError::Smtp(_, error)) if index > 0 && !is_closed(&error) => {
                     refused_copies.push(format!("; no copy to {recipient}: {}", describe(&error)));
                 }
-                answer => answer?,
+                result => result?,
             }
         }
         self.await_reply(SmtpCommand::Recipient, connection.command(Data)).await.map(|()| refused_copies)
@@ -247,7 +247,7 @@ impl SmtpProvider {
         command: impl Future<Output = Result<Response, SmtpError>>,
     ) -> Result<(), EnvelopeError> {
         match timeout(self.command_timeout, command).await {
-            Ok(answer) => answer.map(drop).map_err(|error| EnvelopeError::Smtp(stage, error)),
+            Ok(result) => result.map(drop).map_err(|error| EnvelopeError::Smtp(stage, error)),
             Err(_) => Err(EnvelopeError::TimedOut),
         }
     }

@@ -117,17 +117,21 @@ impl ExportArgs {
         }
         if gaps.missed > 0 {
             lines.push(format!(
-                "warning: the export lacks {} that retention has removed: see the gaps in `changes`, and export more often",
+                "warning: the export lacks {} that retention has removed: see the gaps in `changes`, and export \
+                 more often",
                 counted(gaps.missed, "row")
             ));
         }
         if gaps.may_lack_customers {
-            let warning = "warning: the export may lack customers who were erased for inactivity since the previous run: \
-                           export more often than `visitor_days` and `silent_days`";
+            let warning = "warning: the export may lack customers who were erased for inactivity since the previous \
+                run: export more often than `visitor_days` and `silent_days`";
             lines.push(warning.to_owned());
         }
         for file in &gaps.lost_files {
-            lines.push(format!("warning: {file} of an interrupted run is missing or damaged: unless you have loaded it, export to a new location"));
+            lines.push(format!(
+                "warning: {file} of an interrupted run is missing or damaged: unless you have loaded it, export to \
+                 a new location"
+            ));
         }
         let exit = if gaps.missed > 0 || !gaps.lost_files.is_empty() || gaps.may_lack_customers {
             CliExit::Incomplete

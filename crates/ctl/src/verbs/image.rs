@@ -29,7 +29,14 @@ pub enum ImageVerb {
         /// ID of the image, which is the end of its URL
         id: String,
         /// Your name, for the audit log
-        #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+        #[arg(
+            long,
+            value_name = "NAME",
+            env = "USER",
+            default_value = "",
+            hide_default_value = true,
+            value_parser = by
+        )]
         by: String,
     },
 }

@@ -138,8 +138,8 @@ pub(super) fn earnings(journeys: &[pb::JourneyInsight]) -> Option<String> {
         "NET VALUE",
         "FINDING",
     ];
-    let legend = "Credited goals followed a message. Caused goals are the lift over a hold-out in each customer's first \
-                  window, with its 95% interval.";
+    let legend = "Credited goals followed a message. Caused goals are the lift over a hold-out in each customer's \
+        first window, with its 95% interval.";
     let notes =
         journeys.iter().flat_map(|one| insight_notes(one).into_iter().map(|note| format!("{}: {note}", one.journey)));
     Some([non_empty_table(heading, rows)?, legend.to_owned()].into_iter().chain(notes).collect::<Vec<_>>().join("\n"))

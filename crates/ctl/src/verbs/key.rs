@@ -36,7 +36,12 @@ pub struct KeyCreateArgs {
     /// Name of the API key in records and the audit log, such as `shop-backend`
     name: String,
     /// Comma-separated roles: ingest, read, proposer, author, approver, operator, privacy, backup or admin
-    #[arg(long = "role", value_name = "ROLE", value_delimiter = ',', required_unless_present_any = ["metrics_only", "browser"])]
+    #[arg(
+        long = "role",
+        value_name = "ROLE",
+        value_delimiter = ',',
+        required_unless_present_any = ["metrics_only", "browser"]
+    )]
     roles: Vec<Role>,
     /// Create a key without roles, which can only read metrics and shard leaders
     #[arg(long, conflicts_with = "roles")]

@@ -63,7 +63,14 @@ pub enum ModelVerb {
         /// Number of the fit, from `baton model show`
         number: u32,
         /// Your name, for the audit log
-        #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
+        #[arg(
+            long,
+            value_name = "NAME",
+            env = "USER",
+            default_value = "",
+            hide_default_value = true,
+            value_parser = by
+        )]
         by: String,
     },
 }
@@ -153,15 +160,18 @@ fn format_labels(given: &pb::ClassifyResponse) -> String {
 fn format_recommendations(picks: &[pb::Recommendation]) -> String {
     let id = |item: Option<&pb::Item>| item.map_or_else(|| "-".to_owned(), |item| item.id.clone());
     let rows = picks.iter().map(|pick| [id(pick.item.as_ref()), pick.reason.clone(), id(pick.because.as_ref())]);
-    let hint = "no learned items: check the fit with `baton model show`, and that the catalog's items pass the recommender's \
-                `where`; numbers in a CSV file need a type, as in `--map stock=stock:number`";
+    let hint = "no learned items: check the fit with `baton model show`, and that the catalog's items pass the \
+        recommender's `where`; numbers in a CSV file need a type, as in `--map stock=stock:number`";
     let hint = picks.iter().all(|pick| pick.reason == "fallback").then(|| hint.to_owned());
     non_empty_table(["ITEM", "REASON", "BECAUSE OF"], rows).into_iter().chain(hint).collect::<Vec<_>>().join("\n")
 }
 
 fn overview(models: &[pb::Model]) -> String {
-    non_empty_table(["MODEL", "STATE"], models.iter().map(|model| [model.id.clone(), model_state(model)])).unwrap_or_else(|| {
-        "nothing is learned: publish a classifier or a recommender, or use `learn` or `guardrails` in a split, `predicts` in a score, or `send_time` or `strategy: affinity` in a message".to_owned()
+    let rows = models.iter().map(|model| [model.id.clone(), model_state(model)]);
+    non_empty_table(["MODEL", "STATE"], rows).unwrap_or_else(|| {
+        "nothing is learned: publish a classifier or a recommender, or use `learn` or `guardrails` in a split, \
+         `predicts` in a score, or `send_time` or `strategy: affinity` in a message"
+            .to_owned()
     })
 }
 

@@ -91,9 +91,9 @@ impl CellTime {
     pub(super) fn instant(&self, order: Option<DayOrder>, zone: Option<&TimeZone>) -> Result<Timestamp, CellTimeError> {
         match self {
             Self::Instant(instant) => Ok(*instant),
-            Self::Local { day, time, zone: place } => {
+            Self::Local { day, time, zone: own_zone } => {
                 let local = DateTime::from_parts(day.date(order)?, time.unwrap_or(Time::midnight()));
-                let zone = place.as_ref().or(zone).ok_or(CellTimeError::MissingZone)?;
+                let zone = own_zone.as_ref().or(zone).ok_or(CellTimeError::MissingZone)?;
                 // At a daylight saving change, a repeated time means its first occurrence, and a skipped time moves
                 // forward.
                 zone.to_timestamp(local).map_err(|_| CellTimeError::InvalidDate)
@@ -215,7 +215,7 @@ impl TimeParts {
         match rest {
             "" => Some(()),
             "am" | "pm" => set_once(&mut self.is_afternoon, rest == "pm"),
-            place => set_once(&mut self.zone, offset::parse_zone(place)?),
+            zone => set_once(&mut self.zone, offset::parse_zone(zone)?),
         }
     }
 

@@ -137,14 +137,20 @@ impl ContactImport {
         let mut notes: Vec<_> = self.files.iter().filter_map(|file| Some(file.vendor()?.1)).collect();
         notes.dedup();
         if !self.has(&ContactField::CustomerId) {
-            notes.push("Without a column of customer ids, a new customer’s id is their address. If your shop sends events, add its ids.");
+            notes.push(
+                "Without a column of customer ids, a new customer’s id is their address. If your shop sends events, \
+                 add its ids.",
+            );
         }
         if self
             .columns()
             .iter()
             .any(|column| column.field == ContactField::trait_for("phone") && !column.examples.is_empty())
         {
-            notes.push("Consent to a purpose covers all channels. Use another purpose for SMS, unless these contacts agreed to that too.");
+            notes.push(
+                "Consent to a purpose covers all channels. Use another purpose for SMS, unless these contacts \
+                 agreed to that too.",
+            );
         }
         notes
     }

@@ -8,14 +8,14 @@ use super::*;
 /// Parses `text` in chunks of `piece` bytes, and formats each record with its line.
 fn read(text: &str, piece: usize) -> Vec<String> {
     let reader = std::io::BufReader::with_capacity(piece, text.as_bytes());
-    let told = |record: Result<CsvRecord, ImportRowError>| match record {
+    let describe = |record: Result<CsvRecord, ImportRowError>| match record {
         Ok(record) => {
-            let cells = (0..record.len()).map(|place| std::str::from_utf8(record.cell(place)).unwrap());
+            let cells = (0..record.len()).map(|index| std::str::from_utf8(record.cell(index)).unwrap());
             format!("{}: {}", record.line, cells.collect::<Vec<_>>().join("|"))
         }
         Err(error) => error.to_string(),
     };
-    CsvReader::new(reader, b',').map(told).collect()
+    CsvReader::new(reader, b',').map(describe).collect()
 }
 
 fn check(text: &str, expected: &[&str]) {

@@ -5,14 +5,14 @@ use super::*;
 /// Splits `text` in chunks of `piece` bytes. Formats each value with its line, and with `|` if it is a whole line.
 fn read(text: &str, piece: usize) -> Vec<String> {
     let reader = std::io::BufReader::with_capacity(piece, text.as_bytes());
-    let told = |text: Result<RawJsonValue, ImportRowError>| match text {
+    let describe = |text: Result<RawJsonValue, ImportRowError>| match text {
         Ok(RawJsonValue { line, bytes, is_line }) => {
             let bytes = String::from_utf8(bytes).unwrap();
             format!("{line} {}{}", bytes.trim(), if is_line { "|" } else { "" })
         }
         Err(error) => error.to_string(),
     };
-    JsonSplitter::new(reader).map(told).collect()
+    JsonSplitter::new(reader).map(describe).collect()
 }
 
 fn check(text: &str, expected: &[&str]) {

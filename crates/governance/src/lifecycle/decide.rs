@@ -162,7 +162,12 @@ impl DecisionRound<'_, '_> {
     /// the queue has any sends.
     fn requeue_unblocked(&mut self) -> bool {
         if std::mem::take(&mut self.any_displaced) {
-            let blocked = |send: &&OutboundMessage| matches!(&send.state, SendState::Deferred { reason, .. } if reason.code == ReasonCode::MinGap);
+            let blocked = |send: &&OutboundMessage| {
+                matches!(
+                    &send.state,
+                    SendState::Deferred { reason, .. } if reason.code == ReasonCode::MinGap
+                )
+            };
             for send in self.ledger.pending().filter(blocked).cloned() {
                 let message = self.context.message(&send);
                 self.queue.push(send, message.as_ref());

@@ -105,8 +105,8 @@ impl TrialDocument {
         }
         for (index, check) in checks.iter().enumerate() {
             if !matches!(check, FrequencyCap(_) | MinGap(_) | Spacing(_) | SuppressWhile(_)) {
-                let message = "a `trial` can waive only `frequency_cap`, `min_gap`, `spacing` and `suppress_while`: move \
-                     this check to another policy";
+                let message = "a `trial` can waive only `frequency_cap`, `min_gap`, `spacing` and `suppress_while`: \
+                    move this check to another policy";
                 report.error(format!("checks[{index}]"), message);
             }
         }

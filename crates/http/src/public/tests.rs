@@ -175,9 +175,9 @@ async fn send_request(address: SocketAddr, path: &str, form: Option<&str>) -> (S
     let head = format!("{method} {path} HTTP/1.1\r\nHost: shop\r\nConnection: close\r\nContent-Length: {}", form.len());
     let request = format!("{head}\r\nContent-Type: application/x-www-form-urlencoded\r\n\r\n{form}");
     stream.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.unwrap();
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
     (head.to_lowercase(), body.to_owned())
 }
 

@@ -153,5 +153,8 @@ fn split(node: &Value, notes: &StepNotes<'_>, target: &impl Fn(&Value) -> String
         let id = id.map_or_else(|| format!("{}", index + 1), ToOwned::to_owned);
         json!({"id": id, "weight": rule::share(percent(child), sum), "then": target(&child["id"])})
     });
-    json!({"experiment": notes.location.replace("journey ", "").replace(", step ", "/"), "variants": variants.collect::<Vec<_>>()})
+    json!({
+        "experiment": notes.location.replace("journey ", "").replace(", step ", "/"),
+        "variants": variants.collect::<Vec<_>>(),
+    })
 }

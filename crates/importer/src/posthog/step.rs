@@ -159,9 +159,10 @@ impl<'a> ActionConverter<'a, '_> {
     fn branch(&self, config: &Value, report: &mut ConversionReport) -> Value {
         let conditions = config["conditions"].as_array().into_iter().flatten().enumerate();
         let cases: Vec<Value> = conditions
-            .map(
-                |(index, condition)| json!({"when": self.when(&condition["filters"], report), "then": self.branch_target(index)}),
-            )
+            .map(|(index, condition)| {
+                let when = self.when(&condition["filters"], report);
+                json!({"when": when, "then": self.branch_target(index)})
+            })
             .collect();
         json!({"cases": cases, "else": self.otherwise()})
     }

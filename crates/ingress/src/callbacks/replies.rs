@@ -74,8 +74,8 @@ impl ProviderCallbacks {
                 authors.retain(|(_, customer)| *customer == writer);
             }
             for (last, customer) in authors {
-                let answered = last.filter(|_| keyword.is_none() && !reply.is_automatic);
-                is_new |= self.ingest_reply(customer, event.clone(), kind, answered).await?;
+                let replied_to = last.filter(|_| keyword.is_none() && !reply.is_automatic);
+                is_new |= self.ingest_reply(customer, event.clone(), kind, replied_to).await?;
             }
             if keyword == Some(ReplyKeyword::Help) && is_new {
                 self.confirm_keyword(provider, known, reply, ReplyKeyword::Help);
@@ -171,11 +171,11 @@ impl ProviderCallbacks {
         tokio::spawn(async move {
             let outcome = courier.attempt(&delivery.channel.clone(), &names, delivery).await.outcome;
             if !matches!(outcome, ProviderOutcome::Accepted { .. }) {
-                let answer = redact_provider_response(outcome.reason());
+                let response = redact_provider_response(outcome.reason());
                 tracing::warn!(
                     provider = names[0],
                     keyword = keyword.name(),
-                    answer,
+                    answer = response,
                     "cannot send the confirmation for a keyword reply"
                 );
             }

@@ -90,9 +90,9 @@ impl CustomerPreferences {
         let customer = self.subscriber(&pending.address.text, pending.message.id).await?;
         let subscriptions =
             retry(|| self.calls.customer(&customer, CALL_TIMEOUT)).await.map_err(unavailable)?.subscriptions;
-        let answered = self.grant(PendingConfirmation { customer, subscriptions, ..pending }, statement).await?;
+        let outcome = self.grant(PendingConfirmation { customer, subscriptions, ..pending }, statement).await?;
         self.set_trait(sign_up, CONFIRMED, CONFIRMED, Value::Bool(true)).await?;
-        Ok(answered)
+        Ok(outcome)
     }
 
     async fn grant(

@@ -60,7 +60,12 @@ impl CustomerPreferences {
                 .remove(0);
         }
         for record in &mut listed.own {
-            let is_on_channel = |scope: &SuppressionScope| matches!(scope, SuppressionScope::Topic(id) if taxonomy.is_topic_on_channel(id.as_str()));
+            let is_on_channel = |scope: &SuppressionScope| {
+                matches!(
+                    scope,
+                    SuppressionScope::Topic(id) if taxonomy.is_topic_on_channel(id.as_str())
+                )
+            };
             record.entries.retain(|entry| entry.cause == SuppressionCause::Unsubscribe && !is_on_channel(&entry.scope));
         }
         let person = CustomerRecipient { id: known.id.as_ref().unwrap_or(&target.customer), profile: &profile };

@@ -121,9 +121,9 @@ impl ChangeReader<'_> {
         at: Option<Timestamp>,
     ) -> pb::Change {
         let FeedQuery { incarnation, recovery, generation, .. } = self.query;
-        let place = if at.is_some() { format!("{:05x}", index + 1) } else { format!("00000-{generation:x}") };
+        let suffix = if at.is_some() { format!("{:05x}", index + 1) } else { format!("00000-{generation:x}") };
         let id = format!(
-            "{:016x}-{:010x}-{:010x}-{place}",
+            "{:016x}-{:010x}-{:010x}-{suffix}",
             xxhash_rust::xxh3::xxh3_64_with_seed(key.as_bytes(), incarnation ^ recovery),
             epoch.0,
             seq.0

@@ -83,7 +83,11 @@ impl ChangeFeed {
     /// Stores the cursor of a consumer that reads the feed itself.
     pub async fn acknowledge(&self, name: &str, cursor: &str) -> Result<(), RpcError> {
         if let Some(provider) = self.consumer(name).await?.settings.provider {
-            return Err(ClusterError::refused(format!("Baton sends the changes of `{name}` to provider `{provider}`: create a consumer without a provider to read them")).into());
+            return Err(ClusterError::refused(format!(
+                "Baton sends the changes of `{name}` to provider `{provider}`: create a consumer without a provider \
+                 to read them"
+            ))
+            .into());
         }
         self.save(name, &self.decrypt(cursor).await?).await
     }

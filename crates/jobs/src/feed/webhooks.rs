@@ -154,7 +154,9 @@ impl WebhookSender {
         };
         tokio::select! {
             saved = saving => saved,
-            sent = try_join_all((0..count).map(|index| self.deliver_partition(index, &cursor, &query))) => sent.map(drop),
+            sent = try_join_all((0..count).map(|index| self.deliver_partition(index, &cursor, &query))) => {
+                sent.map(drop)
+            }
         }
     }
 

@@ -40,7 +40,12 @@ pub(super) fn fit_interval() -> CalendarSpan {
 
 /// The journeys that choose a send time, or a channel by affinity.
 pub(super) fn journeys_using(definitions: &Definitions) -> impl Iterator<Item = &JourneyId> {
-    let uses = |kind: &StepKind| matches!(kind, StepKind::Message(it) if it.send_within.is_some() || it.strategy == ChannelStrategy::Affinity);
+    let uses = |kind: &StepKind| {
+        matches!(
+            kind,
+            StepKind::Message(it) if it.send_within.is_some() || it.strategy == ChannelStrategy::Affinity
+        )
+    };
     let users = definitions.journeys.values().filter(move |journey| journey.steps.iter().any(|step| uses(&step.kind)));
     users.map(|journey| &journey.id)
 }

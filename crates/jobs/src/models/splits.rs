@@ -112,7 +112,12 @@ impl ModelFitter {
                 |it: &pb::Proposal| it.finding.as_ref().map(|finding| (finding.kind.clone(), finding.subject.clone()));
             // The note comes first. After a crash in between, the next check finds the same variant and stops it.
             if proposals.iter().all(|known| subject(known) != subject(&note)) {
-                tracing::warn!(model = %model.id, variant = stop.variant, reason = stop.reason(), "a variant has exceeded a guardrail");
+                tracing::warn!(
+                    model = %model.id,
+                    variant = stop.variant,
+                    reason = stop.reason(),
+                    "a variant has exceeded a guardrail"
+                );
                 if let Err(error) = self.store().propose(note).await {
                     tracing::warn!(%error, "the note about a guardrail cannot be stored");
                 }

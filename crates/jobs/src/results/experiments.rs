@@ -92,7 +92,7 @@ fn period(
 ) -> pb::ExperimentPeriod {
     let arms = |counted: &BTreeMap<DefinitionsVersion, CounterMap>| {
         let arm = |(name, share): &(String, f64)| {
-            let places = stratum.versions.iter().filter_map(|(version, step)| {
+            let totals = stratum.versions.iter().filter_map(|(version, step)| {
                 let units = CounterKey {
                     variant: step.clone().map(|split| VariantRef { split, id: name.clone() }),
                     segment: segment.cloned(),
@@ -102,7 +102,7 @@ fn period(
                 Some(ArmTotals::from_counts(counted.get(version)?, &units))
             });
             let share = if weighting.is_some() { 0.0 } else { *share };
-            to_pb(name.clone(), places.fold(ArmTotals { share, ..ArmTotals::default() }, ArmTotals::plus))
+            to_pb(name.clone(), totals.fold(ArmTotals { share, ..ArmTotals::default() }, ArmTotals::plus))
         };
         stratum.arms.iter().map(arm).collect()
     };
@@ -129,8 +129,8 @@ fn adapted_periods(
 ) -> Vec<pb::ExperimentPeriod> {
     let mut periods = Vec::new();
     for (version, counts) in &participants.all {
-        let places = strata.iter().flat_map(|stratum| stratum.versions.iter().map(move |place| (stratum, place)));
-        let in_force = places.filter(|(_, (since, _))| since <= version).max_by_key(|(_, (since, _))| *since);
+        let versions = strata.iter().flat_map(|stratum| stratum.versions.iter().map(move |entry| (stratum, entry)));
+        let in_force = versions.filter(|(_, (since, _))| since <= version).max_by_key(|(_, (since, _))| *since);
         let Some((stratum, (_, Some(step)))) = in_force else { continue };
         let of_split = counts.keys().filter(|counter| counter.variant.as_ref().is_some_and(|it| it.split == *step));
         let stratum = ExperimentStratum { versions: vec![(*version, Some(step.clone()))], ..stratum.clone() };
@@ -148,7 +148,12 @@ pub fn trial(policy: &PolicyId, trial: &PolicyTrial, participants: &ParticipantC
         ExperimentStratum { arms, has_value: trial.value.is_some(), versions: vec![(DefinitionsVersion(0), None)] };
     let design = trial.design_key();
     let counters = participants.all.values().flat_map(CounterMap::keys);
-    let is_current = |it: &&Arc<AssignmentWeighting>| matches!(&***it, AssignmentWeighting::Trial { design: known, .. } if *known == design);
+    let is_current = |it: &&Arc<AssignmentWeighting>| {
+        matches!(
+            &***it,
+            AssignmentWeighting::Trial { design: known, .. } if *known == design
+        )
+    };
     let weightings: BTreeSet<_> =
         counters.filter_map(|counter| counter.weighting.as_ref()).filter(is_current).collect();
     let mut periods: Vec<_> = weightings.into_iter().map(|it| period(&stratum, None, Some(it), participants)).collect();
@@ -199,12 +204,12 @@ pub fn add(all: &mut [pb::Experiment], mut more: pb::Experiment) {
     } else if fixed(&more) != fixed(known) {
         return;
     }
-    for (place, more) in more.periods.into_iter().enumerate() {
+    for (index, more) in more.periods.into_iter().enumerate() {
         let is_same = |it: &pb::ExperimentPeriod| {
             (it.since_version, it.fit, &it.group) == (more.since_version, more.fit, &more.group)
         };
-        let place = if is_fixed(&more) { Some(place) } else { known.periods.iter().position(is_same) };
-        let Some(period) = place.and_then(|place| known.periods.get_mut(place)) else {
+        let index = if is_fixed(&more) { Some(index) } else { known.periods.iter().position(is_same) };
+        let Some(period) = index.and_then(|index| known.periods.get_mut(index)) else {
             known.periods.push(more);
             continue;
         };
@@ -216,12 +221,12 @@ pub fn add(all: &mut [pb::Experiment], mut more: pb::Experiment) {
 
 /// Sums each arm over the periods.
 pub fn total(experiment: &mut pb::Experiment) {
-    for (place, arm) in experiment.arms.iter_mut().enumerate() {
+    for (index, arm) in experiment.arms.iter_mut().enumerate() {
         let sum = |of: fn(&pb::ExperimentPeriod) -> &[pb::ArmCounts]| {
             experiment
                 .periods
                 .iter()
-                .filter_map(|period| of(period).get(place))
+                .filter_map(|period| of(period).get(index))
                 .map(arm_from_pb)
                 .fold(ArmTotals::default(), ArmTotals::plus)
         };

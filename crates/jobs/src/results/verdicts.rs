@@ -47,9 +47,9 @@ pub(super) fn prepare(
         ..Default::default()
     });
     let stops = split.map(|split| split.stops(split.fit(current))).unwrap_or_default();
-    for (place, arm) in experiment.arms.iter_mut().enumerate() {
+    for (index, arm) in experiment.arms.iter_mut().enumerate() {
         let stopped = stops.iter().any(|stop| stop.variant == arm.name).then_some("stopped");
-        let finding = string_or_empty(stopped.or((place > 0).then_some(&experiment.obstacle)));
+        let finding = string_or_empty(stopped.or((index > 0).then_some(&experiment.obstacle)));
         arm.verdict = Some(pb::Verdict { finding, ..Default::default() });
     }
 }

@@ -97,7 +97,8 @@ impl SyncRunner {
                 && [FAILING, BRAKED].contains(&self.status(list).state.as_str())
         });
         if former.is_empty() {
-            let reason = "no sync of that id has a failing former list: see `baton sync list`, or first delete the sync or change its `list`";
+            let reason = "no sync of that id has a failing former list: see `baton sync list`, or first delete the \
+                sync or change its `list`";
             return Err(ClusterError::refused(reason).into());
         }
         for target in former.keys() {

@@ -53,7 +53,9 @@ mod tests {
 
     #[test]
     fn positions_in_strings_map_to_positions_in_the_file() {
-        let text = "# a comment\n---\nkind: Template\nid: hello\nsubject: \"Hi {{ x }}\"\ntext: |\n  One\n  é {{ y }}\nhtml: \"a\\nb\"\nlanguages:\n  de: {text: Hallo}\nheld: {name: a, language: de, parameters: [ab, 'ab']}\n";
+        let text = "# a comment\n---\nkind: Template\nid: hello\nsubject: \"Hi {{ x }}\"\n\
+            text: |\n  One\n  é {{ y }}\nhtml: \"a\\nb\"\nlanguages:\n  de: {text: Hallo}\n\
+            held: {name: a, language: de, parameters: [ab, 'ab']}\n";
         let documents = parse_all(&[SourceText::new("a.yaml", text)]).unwrap();
         let locate = |field, line, column| match documents[0].position_in_file(field, line, column) {
             Ok(at) => format!("{at}"),

@@ -38,8 +38,8 @@ pub(super) fn compile(goal: &GoalDocument, cx: &mut CompileContext<'_>) -> Optio
             Some(GoalTrigger::Status { status, step: goal.message.clone() })
         }
         _ => {
-            let message = "a goal needs either `event`, optionally with `where` and `match`, or `status`, optionally with \
-                 `message`";
+            let message = "a goal needs either `event`, optionally with `where` and `match`, or `status`, \
+                optionally with `message`";
             cx.error(&path, message);
             None
         }

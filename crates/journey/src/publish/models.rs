@@ -58,8 +58,8 @@ pub(super) fn compile(documents: &[Document], set: &mut Definitions, errors: &mu
             );
         }
         if !ids.insert(&document.id) || document.id.contains('/') {
-            let message = "each model needs an id of its own: choose one without `/` that is not `engagement`, and that no \
-                other score, classifier or recommender has";
+            let message = "each model needs an id of its own: choose one without `/` that is not `engagement`, and \
+                that no other score, classifier or recommender has";
             reporter.add(&DocumentPath::root().field("id"), message);
         }
     }

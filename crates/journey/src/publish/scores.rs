@@ -136,8 +136,9 @@ fn signals(body: &ScoreDocument, names: &RuleNames<'_>, reporter: &mut DocumentR
             };
             let Some(rule) = compiled else { continue };
             if is_learned && !reads_only_the_past(rule.reads()) {
-                let message = "with `predicts`, a signal can only read events and messages, because Baton does not keep \
-                    earlier traits, segments or consents: move this condition to the segment that reads the score";
+                let message = "with `predicts`, a signal can only read events and messages, because Baton does not \
+                    keep earlier traits, segments or consents: move this condition to the segment that reads the \
+                    score";
                 reporter.add(&path.field("when"), message);
             }
             let name = name.unwrap_or_else(|| rule.name().chars().take(WORD_BYTES_MAX / 4).collect());

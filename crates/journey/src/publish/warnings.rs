@@ -53,8 +53,8 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
                 }
             }
             DocumentBody::Score(body) if next.fits.contains_key(body.id.as_str()) && next.is_unfitted(&body.id) => {
-                let message = "the fit does not apply to these `predicts` and `signals`, so the score's segments are not \
-                               updated until you fit it again";
+                let message = "the fit does not apply to these `predicts` and `signals`, so the score's segments \
+                    are not updated until you fit it again";
                 reporter.add_coded(DiagnosticCode::UnfittedScore, &DocumentPath::root().field("signals"), message);
             }
             DocumentBody::Channel(body)
@@ -105,7 +105,10 @@ fn bypassed_revenue(journey: &Journey, set: &Definitions, path: &DocumentPath, r
 fn has_cost(journey: &Journey, set: &Definitions) -> bool {
     let is_priced = |channel| set.taxonomy.channels.get(channel).is_some_and(|channel| channel.cost > Money::ZERO);
     journey.steps.iter().any(|step| {
-        matches!(&step.kind, StepKind::Message(message) if message.cost > Money::ZERO || message.channels.iter().any(is_priced))
+        matches!(
+            &step.kind,
+            StepKind::Message(message) if message.cost > Money::ZERO || message.channels.iter().any(is_priced)
+        )
     })
 }
 
@@ -138,7 +141,8 @@ fn experiments_without_verdict(journey: &Journey, reporter: &mut DocumentReporte
     let no_window = |what: &str| {
         let advice = if journey.goal.is_some() { "add `within` to the `goal`" } else { "add a `goal` with `within`" };
         format!(
-            "{what} gets no verdict, because its groups are not observed for the same time: {advice}, such as `within: 14d`"
+            "{what} gets no verdict, because its groups are not observed for the same time: {advice}, such as \
+             `within: 14d`"
         )
     };
     for experiment in journey.experiments().iter().filter(|it| it.obstacle == Some(VerdictObstacle::LateMessages)) {

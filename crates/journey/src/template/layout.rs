@@ -104,7 +104,13 @@ impl<'b> EmailLayout<'b> {
     pub(crate) fn finish(mut self, content: &mut TemplateContent) {
         self.begin("blocks".to_owned());
         self.push("<mj-section background-color=\"#ffffff\" padding=\"8px\"></mj-section>\n", "");
-        self.push(&format!("<mj-section padding=\"8px 0\"><mj-column><mj-text align=\"center\" font-size=\"13px\" color=\"{FOOTER_COLOUR}\">"), "");
+        self.push(
+            &format!(
+                "<mj-section padding=\"8px 0\"><mj-column>\
+                 <mj-text align=\"center\" font-size=\"13px\" color=\"{FOOTER_COLOUR}\">"
+            ),
+            "",
+        );
         for line in self.brand.address.iter().flat_map(|address| address.lines()).map(literal) {
             self.push(&(escape_plain_text(&line) + "<br />"), &(line + "\n"));
         }

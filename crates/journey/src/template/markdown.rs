@@ -4,8 +4,8 @@
 use pulldown_cmark::{Event, LinkType, Parser, Tag, TagEnd};
 
 pub(crate) const INVALID_LINK: &str = "expected a link that begins with `https://`, `mailto:`, `tel:` or a value";
-const UNSUPPORTED: &str = "a text can have paragraphs, bold, italic, links and lists: use another block for a heading, an image or \
-    a line, and put `\\` before a character that is meant literally";
+const UNSUPPORTED: &str = "a text can have paragraphs, bold, italic, links and lists: use another block for a \
+    heading, an image or a line, and put `\\` before a character that is meant literally";
 
 /// Surrounds the index of a value while the rest is parsed. Markdown treats this private-use character like a letter.
 const MARK: char = '\u{f8f0}';

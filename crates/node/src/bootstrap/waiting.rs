@@ -42,7 +42,11 @@ pub(super) async fn wait_for_init(config: &Config, guard: &Arc<NodeGatekeeper>) 
         init_handler(config.clone(), initialised),
         guard.server_access(config),
     )?;
-    tracing::info!(target: LOG_TARGET, grpc = %config.node.grpc, "this node is not part of a cluster: waiting for `baton cluster init`");
+    tracing::info!(
+        target: LOG_TARGET,
+        grpc = %config.node.grpc,
+        "this node is not part of a cluster: waiting for `baton cluster init`"
+    );
     let mut seen = new_identity.clone();
     let until_initialised = Box::pin(async move {
         // The wait also ends if the server has stopped.

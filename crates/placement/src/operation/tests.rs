@@ -129,7 +129,10 @@ proptest! {
                 }
             }
             prop_assert!(group.voters.len() >= 3);
-            prop_assert!(!moves || operation.state < MoveState::Joint || group.leader != OLD.node, "the old replica must not lead while it is removed");
+            prop_assert!(
+                !moves || operation.state < MoveState::Joint || group.leader != OLD.node,
+                "the old replica must not lead while it is removed"
+            );
         }
     }
 }

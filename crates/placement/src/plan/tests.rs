@@ -82,7 +82,11 @@ proptest! {
     fn plans_are_safe_balanced_and_stable(before in any_cluster()) {
         let plan = plan(&before);
         let after = &plan.after;
-        prop_assert_eq!(leaders_and_replicas(&apply_plan(&before, &plan)), leaders_and_replicas(after), "the moves produce the planned layout");
+        prop_assert_eq!(
+            leaders_and_replicas(&apply_plan(&before, &plan)),
+            leaders_and_replicas(after),
+            "the moves produce the planned layout"
+        );
 
         let open: Vec<NodeId> = after.eligible_nodes().collect();
         let zones = after.zone_count(&open);
@@ -91,7 +95,11 @@ proptest! {
             prop_assert_eq!(different.len(), nodes.len(), "shard {} has a node twice", shard);
             prop_assert!(nodes.len() >= REPLICAS.min(open.len()), "shard {} has too few replicas", shard);
             if nodes.iter().all(|node| after.is_eligible(*node)) {
-                prop_assert!(after.zone_count(nodes) >= zones.min(nodes.len()), "shard {} could be in more zones", shard);
+                prop_assert!(
+                    after.zone_count(nodes) >= zones.min(nodes.len()),
+                    "shard {} could be in more zones",
+                    shard
+                );
             }
             let was = before.shards[shard].iter().filter(|node| nodes.contains(node)).count();
             let moves = plan.moves.iter().filter(|change| change.shard == *shard).count();
@@ -116,7 +124,9 @@ proptest! {
     fn leaving_nodes_are_emptied_if_there_is_room(before in any_cluster()) {
         let plan = plan(&before);
         let open = before.eligible_nodes().count();
-        let closed: usize = plan.after.replica_counts().iter().filter(|(node, _)| !before.is_eligible(**node)).map(|(_, count)| count).sum();
+        let counts = plan.after.replica_counts();
+        let closed: usize =
+            counts.iter().filter(|(node, _)| !before.is_eligible(**node)).map(|(_, count)| count).sum();
         prop_assert_eq!(closed, plan.stuck.len());
         if open >= REPLICAS {
             prop_assert_eq!(closed, 0, "{:?}", plan.stuck);

@@ -99,7 +99,8 @@ impl RecipeCompiler<'_> {
             _ => {
                 return self.report(
                     &path,
-                    "applies only to `email`, `sms`, `whatsapp` and `voice`, where customers can be found by address: remove it",
+                    "applies only to `email`, `sms`, `whatsapp` and `voice`, where customers can be found by \
+                     address: remove it",
                 );
             }
         };

@@ -101,7 +101,12 @@ fn temporary_failure_is_not_a_bounce() {
     let sendgrid = |status| json!({"event": "bounce", "type": "bounce", "status": status, "baton": "r"});
     let mailgun = |code| {
         let status = json!({"enhanced-code": code});
-        json!({"event-data": {"event": "failed", "reason": "bounce", "delivery-status": status, "user-variables": {"baton": "r"}}})
+        json!({"event-data": {
+            "event": "failed",
+            "reason": "bounce",
+            "delivery-status": status,
+            "user-variables": {"baton": "r"},
+        }})
     };
     for (name, body, expected) in [
         ("twilio", json!({"MessageStatus": "undelivered", "ErrorCode": "30005"}), Undelivered),
@@ -123,12 +128,21 @@ fn email_recipes_mark_automatic_replies() {
         for (name, body) in [
             (
                 "postmark",
-                json!({"FromFull": {"Email": "a@b"}, "TextBody": "stop", "Headers": [{"Name": "Auto-Submitted", "Value": value}]}),
+                json!({
+                    "FromFull": {"Email": "a@b"},
+                    "TextBody": "stop",
+                    "Headers": [{"Name": "Auto-Submitted", "Value": value}],
+                }),
             ),
             ("mailgun", json!({"sender": "a@b", "from": "a@b", "body-plain": "stop", "message-headers": pairs})),
             (
                 "sendgrid",
-                json!({"envelope": "{}", "from": "a@b", "text": "stop", "headers": format!("Auto-Submitted: {value}\n")}),
+                json!({
+                    "envelope": "{}",
+                    "from": "a@b",
+                    "text": "stop",
+                    "headers": format!("Auto-Submitted: {value}\n"),
+                }),
             ),
         ] {
             let reply = parse_webhook(name, &body).replies.remove(0);

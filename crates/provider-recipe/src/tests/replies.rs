@@ -13,7 +13,8 @@ fn read(outcomes: &str, body: &serde_json::Value) -> WebhookReport {
 
 #[test]
 fn replies_inherit_each_unless_the_body_is_a_reply() {
-    let outcomes = "each: body.data, id: item.id, events: [{when: has(item.status), is: delivered}], replies: {from: item.from, text: item.text}";
+    let outcomes = "each: body.data, id: item.id, events: [{when: has(item.status), is: delivered}], replies: \
+        {from: item.from, text: item.text}";
     let texts = |body| {
         let parsed = read(outcomes, &body);
         (parsed.replies.into_iter().map(|reply| reply.text).collect::<Vec<_>>().join(" "), parsed.ignored)

@@ -43,7 +43,8 @@ fn published_signatures_verify_only_with_their_body() {
     let secret = |secret| [("webhook_secret", secret)];
     let form = "To=%2B18005551212&CallSid=CA1234567890ABCDE&Caller=%2B14158675310&Digits=1234&From=%2B14158675310";
     check("twilio", &[], &[("x-twilio-signature", "L/OH5YylLD5NRKLltdqwSvS0BnU=")], form);
-    let key = "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE83T4O/n84iotIvIW4mdBgQ/7dAfSmpqIM8kF9mN1flpVKS3GRqe62gw+2fNNRaINXvVpiglSI8eNEc6wEA3F+g==";
+    let key = "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE83T4O/n84iotIvIW4mdBgQ/\
+        7dAfSmpqIM8kF9mN1flpVKS3GRqe62gw+2fNNRaINXvVpiglSI8eNEc6wEA3F+g==";
     let signature = "MEUCIGHQVtGj+Y3LkG9fLcxf3qfI10QysgDWmMOVmxG0u6ZUAiEAyBiXDWzM+uOe5W0JuG+luQAbPIqHh89M15TluLtEZtM=";
     let headers = [
         ("x-twilio-email-event-webhook-signature", signature),
@@ -60,8 +61,9 @@ fn published_signatures_verify_only_with_their_body() {
     let form = "timestamp=1403645220&token=5egbgr1vjgqxtrnp65xfznchgdccwh5d6i09vijqi3whgowmn6\
         &signature=9cfc5c41582e51246e73c88d34db3af0a3a2692a76fbab81492842f000256d33";
     check("mailgun", &secret(concat!("key", "-3ax6xnjp29jd6fds4gc373sgvjxteol0")), &[], form);
-    let form = "msisdn=14843472194&message-timestamp=2013-11-21+15:27:30&messageId=020000001B0FE827&text=Test+again&timestamp=1385047698\
-        &to=13239877404&type=text&sig=DDB8397C2B90AAC7F3882D306475C9A5058C92322EEF43C92B298B6E0FC0D330";
+    let form = "msisdn=14843472194&message-timestamp=2013-11-21+15:27:30&messageId=020000001B0FE827\
+        &text=Test+again&timestamp=1385047698&to=13239877404&type=text\
+        &sig=DDB8397C2B90AAC7F3882D306475C9A5058C92322EEF43C92B298B6E0FC0D330";
     check("vonage", &secret("my_secret_key_for_testing"), &[], form);
     let headers = [
         ("svix-id", "msg_loFOjxBNrRLzqYUf"),
@@ -78,7 +80,8 @@ fn published_signatures_verify_only_with_their_body() {
 
 #[test]
 fn ed25519_signature_is_bound_to_key_body_and_time() {
-    let outcomes = "{verify: {signature: ed25519, over: '{timestamp}|{body}', header: X-Sig, timestamp: X-Time, encoding: base64}}";
+    let outcomes = "{verify: {signature: ed25519, over: '{timestamp}|{body}', header: X-Sig, timestamp: X-Time, \
+        encoding: base64}}";
     let pair = |seed| Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap();
     let key = BASE64_STANDARD.encode(pair(1).public_key());
     let is_believed = |seed, time: &str, body| {

@@ -76,7 +76,7 @@ impl SecretRedactor {
             }
             ProviderOutcome::Unknown { reason } => ProviderOutcome::Unknown { reason: self.redact_to_line(&reason) },
             // The response to a call goes to the journey unchanged.
-            answered @ ProviderOutcome::Responded { .. } => answered,
+            responded @ ProviderOutcome::Responded { .. } => responded,
         }
     }
 

@@ -32,8 +32,8 @@ impl RawResponse {
         let Self { status, headers, body } = self;
         let texts =
             headers.iter().filter_map(|(name, text)| Some((name.to_string(), Value::from(text.to_str().ok()?))));
-        let answer = HttpResponse { status, headers: Value::Map(texts.collect()), body: parse_body(body.as_bytes()) };
-        let Some(ResponseVerdict { class: meaning, detail, after }) = account.verdict(&answer, message) else {
+        let response = HttpResponse { status, headers: Value::Map(texts.collect()), body: parse_body(body.as_bytes()) };
+        let Some(ResponseVerdict { class: meaning, detail, after }) = account.verdict(&response, message) else {
             return Err(format!("the recipe does not recognise the response: {}", reason(status, body.as_bytes())));
         };
         let reason = || reason(status, detail.as_ref().unwrap_or(&body).as_bytes());

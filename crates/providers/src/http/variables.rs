@@ -21,8 +21,8 @@ use crate::smtp::is_same_sender;
 /// The length of each element of `ref_parts`. It is Postmark's limit for a value, the lowest known of any provider.
 const PART_CHARS: usize = 80;
 
-const NO_COUNTRY_CODE: &str = "the phone number has no country code, which this provider needs: store the number with `+`, \
-    or set the trait `address.country` or `delivery.default_country`";
+const NO_COUNTRY_CODE: &str = "the phone number has no country code, which this provider needs: store the number \
+    with `+`, or set the trait `address.country` or `delivery.default_country`";
 
 /// The token and callback URL with which a delivery report identifies its send.
 pub(super) struct SendReference {
@@ -220,7 +220,12 @@ fn flattened(value: &Value) -> String {
 
 /// Text for XML 1.0, which cannot represent most control characters at all.
 fn escape_xml(text: &str) -> String {
-    let is_forbidden = |character| matches!(character, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}');
+    let is_forbidden = |character| {
+        matches!(
+            character,
+            '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}'
+        )
+    };
     text.replace(is_forbidden, " ").replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 

@@ -102,9 +102,9 @@ struct RequestHandler {
 }
 
 async fn accept(listener: TcpListener, handler: Arc<RequestHandler>) {
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut connections = JoinSet::new();
-    while let Ok(place) = Arc::clone(&places).acquire_owned().await {
+    while let Ok(permit) = Arc::clone(&permits).acquire_owned().await {
         while connections.try_join_next().is_some() {}
         // Either a client disconnected before it was accepted, or the process is out of file descriptors.
         let Ok((stream, _)) = listener.accept().await else {
@@ -114,7 +114,7 @@ async fn accept(listener: TcpListener, handler: Arc<RequestHandler>) {
         let handler = Arc::clone(&handler);
         connections.spawn(async move {
             serve(stream, handler).await;
-            drop(place);
+            drop(permit);
         });
     }
 }

@@ -70,9 +70,9 @@ impl SmtpSink {
 }
 
 async fn accept(listener: TcpListener, receipts: SinkReceipts) {
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut connections = JoinSet::new();
-    while let Ok(permit) = Arc::clone(&places).acquire_owned().await {
+    while let Ok(permit) = Arc::clone(&permits).acquire_owned().await {
         while connections.try_join_next().is_some() {}
         // Either a client disconnected before it was accepted, or the process is out of file descriptors.
         let Ok((stream, peer)) = listener.accept().await else {

@@ -207,8 +207,8 @@ async fn a_relay_may_take_longer_to_greet_than_to_connect() {
 
 #[tokio::test]
 async fn postponement_does_not_count_against_the_relay() {
-    for (answer, is_postponed) in [("451 4.7.1 greylisted", true), ("451 4.3.0 lookup failure", false)] {
-        let script: &'static [&'static str] = Vec::leak(vec!["220 hi", HELLO, "250 ok", answer]);
+    for (reply, is_postponed) in [("451 4.7.1 greylisted", true), ("451 4.3.0 lookup failure", false)] {
+        let script: &'static [&'static str] = Vec::leak(vec!["220 hi", HELLO, "250 ok", reply]);
         let outcome = provider(relay(script).await).deliver(testing::email(1, 1)).await;
         assert_eq!(matches!(outcome, ProviderOutcome::Postponed { .. }), is_postponed, "{outcome:?}");
     }

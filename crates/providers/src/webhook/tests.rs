@@ -77,10 +77,10 @@ async fn receiver_failures_map_to_outcomes() {
         (ScriptedResponse::AcceptAndHangUp, "unknown", 1),
         (ScriptedResponse::AcceptAndStall(Duration::from_secs(5)), "unknown", 2),
     ];
-    for (send, (answer, outcome, sends)) in table.into_iter().enumerate() {
-        sink.script([answer]);
+    for (send, (response, outcome, sends)) in table.into_iter().enumerate() {
+        sink.script([response]);
         let got = provider.deliver(testing::push_message(send as u128, 1)).await;
-        assert_eq!((got.name(), sink.receipts().sends()), (outcome, sends), "{answer:?}: {got:?}");
+        assert_eq!((got.name(), sink.receipts().sends()), (outcome, sends), "{response:?}: {got:?}");
     }
     assert_eq!(provider.deliver(testing::push_message(4, 2)).await, ACCEPTED);
     assert_eq!(sink.receipts().get(testing::push_message(4, 1).send_id).unwrap().attempts, 2);

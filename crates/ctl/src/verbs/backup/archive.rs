@@ -79,7 +79,12 @@ pub(super) async fn verify(archive: &ClusterArchive, identity: &IdentityArgs) ->
     let ArchiveInspection { plan, damage, .. } = &inspection;
     let address = archive.location.address().to_string();
     let bytes: u64 = plan.iter().flat_map(baton_backup::archive::RestorePlan::files).map(|file| file.bytes).sum();
-    let value = json!({"place": address, "bytes": bytes, "damaged": damage, "restorable_time": plan.as_ref().map(|plan| plan.restorable_time)});
+    let value = json!({
+        "place": address,
+        "bytes": bytes,
+        "damaged": damage,
+        "restorable_time": plan.as_ref().map(|plan| plan.restorable_time),
+    });
     let mut lines = findings(&inspection);
     let Some(plan) = plan.as_ref().filter(|_| damage.is_empty()) else {
         lines.extend(

@@ -31,12 +31,12 @@ impl BackupListArgs {
         if !matches!(itself.manifest, Ok(None)) {
             members.insert(0, itself);
         }
-        let told = members.iter().map(|member| match &member.manifest {
+        let backups = members.iter().map(|member| match &member.manifest {
             Ok(Some(manifest)) => (&member.name, Some(manifest), state(manifest)),
             Ok(None) => (&member.name, None, INCOMPLETE.to_owned()),
             Err(failure) => (&member.name, None, failure.message.clone()),
         });
-        let value: Vec<_> = told
+        let value: Vec<_> = backups
             .clone()
             .map(|(name, manifest, state)| {
                 let cluster = manifest.map(|found| &found.cluster);
@@ -48,7 +48,7 @@ impl BackupListArgs {
                 })
             })
             .collect();
-        let rows = told.map(|(name, manifest, state)| {
+        let rows = backups.map(|(name, manifest, state)| {
             let (cluster, bytes) = manifest
                 .map(|found| (found.cluster.clone(), HumanBytes(found.bytes()).to_string()))
                 .unwrap_or_default();

@@ -86,7 +86,13 @@ impl CatalogUploadArgs {
                     } else {
                         // Shops repeat an id in rows that only add an image.
                         item.fields.retain(|_, value| !value.is_null());
-                        tally.repetition.get_or_insert_with(|| format!("line {}: warning: the ID `{}` is repeated, so its rows are combined, and later values win", item.line, item.id));
+                        tally.repetition.get_or_insert_with(|| {
+                            format!(
+                                "line {}: warning: the ID `{}` is repeated, so its rows are combined, \
+                                 and later values win",
+                                item.line, item.id
+                            )
+                        });
                         repeated.push(item);
                     }
                 }

@@ -25,8 +25,8 @@ impl CatchUpArgs {
             (Some(_), None) => format!("kill-switch --everything --off{option}"),
             (Some(_), Some(_)) => "release --failed-at TIME".to_owned(),
         };
-        let answer = preview(connection, self.drop_before).await?;
-        Ok(CommandOutput { text: format!("{}\nTo finish: baton cluster {command}", answer.text), ..answer })
+        let output = preview(connection, self.drop_before).await?;
+        Ok(CommandOutput { text: format!("{}\nTo finish: baton cluster {command}", output.text), ..output })
     }
 }
 

@@ -104,8 +104,8 @@ async fn diagnostics(connection: &ClusterConnection, node: &admin::Node) -> Resu
         return Err(node.obstacles.join("; "));
     }
     let call = async |node: baton_client::Node, request| node.cluster().get_diagnostics(request).await;
-    let told = connection.client().ask(admin::GetDiagnosticsRequest { node: node.id }, call).await;
-    told.map(|told| told.files).map_err(|status| status.message().to_owned())
+    let response = connection.client().ask(admin::GetDiagnosticsRequest { node: node.id }, call).await;
+    response.map(|response| response.files).map_err(|status| status.message().to_owned())
 }
 
 /// Awaits a call for at most `RESPONSE_WAIT_MAX`.

@@ -22,7 +22,14 @@ const STATS_WAIT_MAX: Duration = Duration::from_secs(5);
 #[derive(Debug, clap::Args)]
 pub struct ClusterHealthArgs {
     /// Wait until the cluster is healthy, for at most ten minutes or a duration such as `--wait=30s`
-    #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, default_missing_value = "10m", value_parser = parse_duration)]
+    #[arg(
+        long,
+        value_name = "DURATION",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "10m",
+        value_parser = parse_duration
+    )]
     wait: Option<SignedDuration>,
 }
 

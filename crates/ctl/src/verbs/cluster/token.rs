@@ -7,8 +7,9 @@ use crate::verbs::by::by;
 use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Written as a comment, so that the output of `--env` remains an environment file.
-const RENEWAL_NOTE: &str = "\n# The old token no longer works. Store this one for every node (join.env, .env or the secret baton-join),\n\
-                          # or a node that loses its disk cannot join again.";
+const RENEWAL_NOTE: &str = "\n# The old token no longer works. Store this one for every node \
+    (join.env, .env or the secret baton-join),\n\
+    # or a node that loses its disk cannot join again.";
 
 /// Show or renew the token that new nodes need to join.
 #[derive(Debug, clap::Args)]

@@ -114,8 +114,8 @@ impl ImportContactsArgs {
         watch.finish();
         written.map_err(unwritable)?;
         let report = report?;
-        let answer = CommandOutput::new(self.json(&import, &report, &problems), self.text(&import, &report, &problems));
-        Ok(CommandOutput { exit: if problems.is_empty() { CliExit::Success } else { CliExit::Incomplete }, ..answer })
+        let output = CommandOutput::new(self.json(&import, &report, &problems), self.text(&import, &report, &problems));
+        Ok(CommandOutput { exit: if problems.is_empty() { CliExit::Success } else { CliExit::Incomplete }, ..output })
     }
 
     fn open(&self) -> Result<ContactImport, CliError> {

@@ -19,7 +19,7 @@ pub struct CustomerResumeArgs {
 impl CustomerResumeArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, by } = self;
-        let answer = CommandOutput::new(
+        let output = CommandOutput::new(
             json!({"customer_id": customer_id, "held": false}),
             format!("{customer_id} was resumed"),
         );
@@ -30,6 +30,6 @@ impl CustomerResumeArgs {
                 node.customers().resume(request).await
             })
             .await?;
-        Ok(answer)
+        Ok(output)
     }
 }

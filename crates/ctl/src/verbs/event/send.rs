@@ -99,16 +99,21 @@ fn json_object(text: &str) -> Result<Map<String, Value>, String> {
 }
 
 fn build_output(message_id: &str, outcome: Outcome) -> Result<CommandOutput, CliError> {
-    let answer = match outcome {
+    let output = match outcome {
         Outcome::Accepted(accepted) => {
             let position = accepted.position.unwrap_or_default();
             let pb::ShardPosition { shard, epoch, seq } = position;
             let warnings: Vec<Value> = accepted.warnings.iter().map(json::from_pb).collect();
-            let value = json!({"message_id": message_id, "result": "accepted", "position": json::from_pb(&position), "warnings": warnings});
-            let told = format!("accepted as {message_id} (shard {shard}, epoch {epoch}, batch {seq})");
+            let value = json!({
+                "message_id": message_id,
+                "result": "accepted",
+                "position": json::from_pb(&position),
+                "warnings": warnings,
+            });
+            let summary = format!("accepted as {message_id} (shard {shard}, epoch {epoch}, batch {seq})");
             let warned =
                 accepted.warnings.iter().map(|warning| format!("warning: {}: {}", warning.field, warning.message));
-            CommandOutput::new(value, [told].into_iter().chain(warned).collect::<Vec<_>>().join("\n"))
+            CommandOutput::new(value, [summary].into_iter().chain(warned).collect::<Vec<_>>().join("\n"))
         }
         Outcome::Duplicate => {
             let value = json!({"message_id": message_id, "result": "duplicate"});
@@ -120,7 +125,13 @@ fn build_output(message_id: &str, outcome: Outcome) -> Result<CommandOutput, Cli
         Outcome::Rejected(rejected) => {
             let pb::Rejected { reason, field, message } = rejected;
             let text = format!("rejected ({reason}): {field}: {message}");
-            let value = json!({"message_id": message_id, "result": "rejected", "reason": reason, "field": field, "message": message});
+            let value = json!({
+                "message_id": message_id,
+                "result": "rejected",
+                "reason": reason,
+                "field": field,
+                "message": message,
+            });
             CommandOutput { exit: CliExit::Refused, ..CommandOutput::new(value, text) }
         }
         Outcome::Unanswered(reason) => {
@@ -133,7 +144,7 @@ fn build_output(message_id: &str, outcome: Outcome) -> Result<CommandOutput, Cli
         }
         Outcome::Refused(status) => return Err(CliError::from(*status)),
     };
-    Ok(answer)
+    Ok(output)
 }
 
 #[cfg(test)]

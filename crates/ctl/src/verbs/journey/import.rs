@@ -53,9 +53,9 @@ mod tests {
         };
         let flow = r#"{"actions": [{"id": "t", "type": "trigger", "config": {"type": "manual"}}], "edges": []}"#;
         fs::write(&path, flow).unwrap();
-        let answer = run().await.unwrap();
-        assert!(answer.text.contains("kind: Journey\nid: flow\n"), "{}", answer.text);
-        assert_eq!(answer.value["documents"][0]["steps"][0]["exit"], "completed");
+        let output = run().await.unwrap();
+        assert!(output.text.contains("kind: Journey\nid: flow\n"), "{}", output.text);
+        assert_eq!(output.value["documents"][0]["steps"][0]["exit"], "completed");
         fs::write(&path, "kind: Journey").unwrap();
         assert_eq!(run().await.unwrap_err().exit, CliExit::Usage);
     }

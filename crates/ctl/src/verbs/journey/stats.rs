@@ -128,7 +128,7 @@ impl JourneyStatsArgs {
             GroupBy::Day => pb::Dimension::Day,
             GroupBy::Hour => pb::Dimension::Hour,
         };
-        let [split, variant] = [0, 1].map(|place| self.variant.get(place).cloned().unwrap_or_default());
+        let [split, variant] = [0, 1].map(|index| self.variant.get(index).cloned().unwrap_or_default());
         pb::StatsRequest {
             journey: self.journey.clone(),
             version: self.at_version.unwrap_or_default(),

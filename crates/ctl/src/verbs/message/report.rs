@@ -58,7 +58,7 @@ impl ReportMessageArgs {
             ReportedOutcome::Bounced => pb::MessageOutcome::Bounced,
             ReportedOutcome::Complained => pb::MessageOutcome::Complained,
         };
-        let answer = CommandOutput::new(json!({"message_id": self.message_id, "reported": true}), "report accepted");
+        let output = CommandOutput::new(json!({"message_id": self.message_id, "reported": true}), "report accepted");
         let request = pb::ReportOutcomeRequest {
             customer_id: self.customer_id,
             message_id: self.message_id,
@@ -75,6 +75,6 @@ impl ReportMessageArgs {
                 node.messages().report_outcome(request).await
             })
             .await?;
-        Ok(answer)
+        Ok(output)
     }
 }

@@ -42,14 +42,14 @@ impl RetryMessagesArgs {
         }
         let messages = self.matching(connection).await?;
         let calls = messages.iter().map(|message| self.retry(connection, &message.customer_id, &message.id));
-        let mut answers = stream::iter(calls).buffered(CALLS_MAX).zip(stream::iter(&messages));
+        let mut results = stream::iter(calls).buffered(CALLS_MAX).zip(stream::iter(&messages));
         let mut values = Vec::new();
         let mut rows = Vec::new();
         let mut retried = 0;
         let mut already = 0;
         let mut refused = 0;
-        while let Some((answer, pb::Message { id, customer_id, .. })) = answers.next().await {
-            let (mut value, text) = match answer {
+        while let Some((result, pb::Message { id, customer_id, .. })) = results.next().await {
+            let (mut value, text) = match result {
                 Ok(response) => {
                     *(if response.already_retried {
                         &mut already

@@ -73,9 +73,9 @@ fn text(source: &pb::SourceStatus) -> String {
         let mut leftovers = source.leftovers.iter().filter(|leftover| leftover.set_aside == set_aside).peekable();
         lines.extend(leftovers.peek().map(|_| format!("\nrecently {heading}:")));
         for pb::Leftover { reason, time, partition, offset, excerpt, .. } in leftovers {
-            let place =
+            let position =
                 partition.zip(*offset).map(|(partition, offset)| format!(", partition {partition}, offset {offset}"));
-            lines.push(format!("  {}{}: {reason}", format_time(*time), place.unwrap_or_default()));
+            lines.push(format!("  {}{}: {reason}", format_time(*time), position.unwrap_or_default()));
             lines.push(format!("    {}", one_line(excerpt, EXCERPT_CHARS_MAX)));
         }
     }

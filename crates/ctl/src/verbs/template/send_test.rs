@@ -51,8 +51,8 @@ mod tests {
     fn provider_response_is_shown() {
         let check = |outcome: &str, detail: &str, exit: CliExit, expected: &str| {
             let tested = pb::SendTestResponse { outcome: outcome.to_owned(), answer: detail.to_owned() };
-            let answer = build_output("me@shop.example", &tested);
-            assert_eq!((answer.exit, answer.text.as_str()), (exit, expected));
+            let output = build_output("me@shop.example", &tested);
+            assert_eq!((output.exit, output.text.as_str()), (exit, expected));
         };
         check("accepted", "2.0.0 Ok: queued", CliExit::Success, "sent to me@shop.example: 2.0.0 Ok: queued");
         check("accepted", "", CliExit::Success, "sent to me@shop.example");

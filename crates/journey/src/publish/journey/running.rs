@@ -14,8 +14,8 @@ pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Ru
         cx.target(to, &path.field("redirects").field(step.as_str()));
     }
     if *policy == RunningPolicy::Pin && !redirects.is_empty() {
-        let message = "`redirects` has no effect on enrolments that are pinned to their version: set `policy: follow`, or remove \
-             `redirects`";
+        let message = "`redirects` has no effect on enrolments that are pinned to their version: set \
+            `policy: follow`, or remove `redirects`";
         cx.error(&path.field("redirects"), message);
     }
     if *policy != RunningPolicy::Pin && drain_by.is_some() {

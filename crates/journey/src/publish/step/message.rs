@@ -161,7 +161,10 @@ fn check_confirmation(
     let taxonomy = cx.shared.names.taxonomy;
     let Confirmation { purpose, topic, form } = confirm;
     cx.reporter.require_format(DataFormat::BLOCKS, path, &["form"]);
-    let is_email = matches!(channels, [(_, id)] if taxonomy.channels.get(id).is_none_or(|channel| channel.kind == ChannelKind::Email));
+    let is_email = matches!(
+        channels,
+        [(_, id)] if taxonomy.channels.get(id).is_none_or(|channel| channel.kind == ChannelKind::Email)
+    );
     if *form && (topic.is_none() || !is_email || !cx.shared.api_journeys.contains(&cx.journey.id)) {
         cx.error(
             &path.field("form"),

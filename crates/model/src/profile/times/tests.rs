@@ -18,14 +18,14 @@ fn update(profile: &mut Profile, second: i64, json: &str) {
 
 fn permutations<T: Copy>(items: &[T]) -> Vec<Vec<T>> {
     let Some((first, rest)) = items.split_first() else { return vec![Vec::new()] };
-    let place = |order: Vec<T>| {
-        (0..=order.len()).map(move |place| {
+    let insertions = |order: Vec<T>| {
+        (0..=order.len()).map(move |index| {
             let mut order = order.clone();
-            order.insert(place, *first);
+            order.insert(index, *first);
             order
         })
     };
-    permutations(rest).into_iter().flat_map(place).collect()
+    permutations(rest).into_iter().flat_map(insertions).collect()
 }
 
 #[test]

@@ -54,9 +54,9 @@ impl NodeClocks {
         readiness: &Arc<NodeReadiness>,
         jobs: &JobRunner,
     ) -> watch::Receiver<LeadershipFitness> {
-        let (told, fitness) = watch::channel(LeadershipFitness::uncompared());
+        let (sender, fitness) = watch::channel(LeadershipFitness::uncompared());
         let job = if let Some(clock) = &self.wall_clock {
-            let agreement = ClockMonitor::new(Arc::clone(clock), Arc::clone(system), Arc::clone(readiness), told);
+            let agreement = ClockMonitor::new(Arc::clone(clock), Arc::clone(system), Arc::clone(readiness), sender);
             Job::continuous("peers", &agreement, ClockMonitor::run)
         } else {
             Job::continuous("peers", system, SystemGroup::run_peer_polling)

@@ -28,7 +28,11 @@ pub(super) async fn wait(config: &StorageConfig, web: &OperatorHttpServer) -> Re
     let mut has_waited = false;
     while let Some(free_bytes) = free_bytes_if_low(&guard, &config.dir).await? {
         if !has_waited {
-            tracing::error!(target: LOG_TARGET, free_bytes, "the disk is full: this node will start once {FREE_MIN_BYTES} bytes are free");
+            tracing::error!(
+                target: LOG_TARGET,
+                free_bytes,
+                "the disk is full: this node will start once {FREE_MIN_BYTES} bytes are free"
+            );
         }
         has_waited = true;
         let detail =

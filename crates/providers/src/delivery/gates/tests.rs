@@ -79,10 +79,10 @@ fn fallback_is_used_until_the_preferred_provider_recovers() {
 fn failure_streak_has_the_first_failure_and_the_last_response() {
     let mut gates = gates(8, 1000.0, 100);
     let early = gates.enter(BOTH, at(0), true).unwrap();
-    let answer = |reason: &str| ProviderOutcome::RetryLater { reason: reason.to_owned(), after: None };
+    let retry_later = |reason: &str| ProviderOutcome::RetryLater { reason: reason.to_owned(), after: None };
     let mut reported = Vec::new();
     for (now, outcome) in
-        [(1, answer("refused")), (2, answer("timed out")), (10_002, answer("535")), (20_002, accepted())]
+        [(1, retry_later("refused")), (2, retry_later("timed out")), (10_002, retry_later("535")), (20_002, accepted())]
     {
         let permit = gates.enter(&[0], at(now), true).unwrap();
         settle(&mut gates, permit, &outcome, at(now));
@@ -92,7 +92,7 @@ fn failure_streak_has_the_first_failure_and_the_last_response() {
         let failing = gates.all()[0].failing().cloned();
         reported.push(failing.map(|failing| (failing.since, failing.last, failing.last_response)));
     }
-    let failing = |last: u64, answer: &str| Some((at(1), at(last), answer.to_owned()));
+    let failing = |last: u64, response: &str| Some((at(1), at(last), response.to_owned()));
     assert_eq!(reported, [None, failing(2, "timed out"), failing(10_002, "535"), None]);
 }
 

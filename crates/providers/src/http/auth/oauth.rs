@@ -118,12 +118,12 @@ impl OAuthTokenSource {
             self.request(now)?.send().await.map_err(|error| token_unavailable(transport_failure(&error).reason()))?;
         let status = response.status().as_u16();
         let body = read_bounded(response, RESPONSE_BYTES_MAX).await;
-        let answer: Json = serde_json::from_slice(&body).unwrap_or_default();
-        match (status, answer["access_token"].as_str()) {
+        let json: Json = serde_json::from_slice(&body).unwrap_or_default();
+        match (status, json["access_token"].as_str()) {
             (200, Some(token)) if !token.is_empty() => {
                 // Some endpoints send the number as a string.
                 let lifetime =
-                    answer["expires_in"].to_string().trim_matches('"').parse().unwrap_or(TOKEN_LIFETIME_SECONDS);
+                    json["expires_in"].to_string().trim_matches('"').parse().unwrap_or(TOKEN_LIFETIME_SECONDS);
                 Ok((token.into(), began + Duration::from_secs(lifetime.min(TOKEN_LIFETIME_SECONDS).into()) * 9 / 10))
             }
             (200, _) => Err(token_unavailable("the response has no `access_token`")),

@@ -145,8 +145,8 @@ mod tests {
         let salt = bytes("DGv6ra1nlYgDCS1FRnbzlw");
         let sealed =
             record(b"When I grow up, I want to be a watermelon", &browser, &shared, &public, salt.try_into().unwrap());
-        let printed = "DGv6ra1nlYgDCS1FRnbzlwAAEABBBP4z9KsN6nGRTbVYI_c7VJSPQTBtkgcy27mlmlMoZIIgDll6e3vCYLocInmYWAmS6TlzAC8wEqKK6PBru3jl7A_\
-            yl95bQpu6cVPTpK4Mqgkf1CXztLVBSt2Ks3oZwbuwXPXLWyouBWLVWGNWQexSgSxsj_Qulcy4a-fN";
+        let printed = "DGv6ra1nlYgDCS1FRnbzlwAAEABBBP4z9KsN6nGRTbVYI_c7VJSPQTBtkgcy27mlmlMoZIIgDll6e3vCYLocInm\
+            YWAmS6TlzAC8wEqKK6PBru3jl7A_yl95bQpu6cVPTpK4Mqgkf1CXztLVBSt2Ks3oZwbuwXPXLWyouBWLVWGNWQexSgSxsj_Qulcy4a-fN";
         assert_eq!(sealed, Some(bytes(printed)));
         assert_eq!(encrypt(&[0; PLAIN_BYTES_MAX], &browser).unwrap().len(), RECORD_BYTES as usize);
     }

@@ -15,7 +15,14 @@ pub(super) fn build_output(path: &Path, options: ImportOptions) -> Result<Comman
     let preview =
         ImportPreview::from_file(path, options, PROBLEMS_LISTED_MAX).map_err(|error| CliError::import(path, error))?;
     let problems: Vec<String> = preview.problems.iter().map(ToString::to_string).collect();
-    let column = |column: &PreviewColumn| json!({"name": column.name, "field": column.field, "reading": column.cell_type, "examples": column.examples});
+    let column = |column: &PreviewColumn| {
+        json!({
+            "name": column.name,
+            "field": column.field,
+            "reading": column.cell_type,
+            "examples": column.examples,
+        })
+    };
     let event = |imported: &ImportedEvent| {
         let mut event = event_to_json(imported);
         event.insert("line".to_owned(), imported.line.into());
@@ -40,8 +47,9 @@ fn text(preview: &ImportPreview, problems: &[String]) -> String {
         };
         parts.push(table(["COLUMN", "FIELD", "READ AS", "EXAMPLES"], preview.columns.iter().map(row)));
     }
-    let told = |imported: &ImportedEvent| format!("line {}: {}", imported.line, Value::from(event_to_json(imported)));
-    let events = preview.events.iter().map(told);
+    let describe =
+        |imported: &ImportedEvent| format!("line {}: {}", imported.line, Value::from(event_to_json(imported)));
+    let events = preview.events.iter().map(describe);
     parts.push(events.collect::<Vec<_>>().join("\n"));
     let untold = preview.invalid - u64::try_from(problems.len()).unwrap_or(0);
     let untold = (untold > 0).then(|| format!("and {untold} more"));
@@ -80,10 +88,10 @@ mod tests {
         std::fs::write(&path, "id;total;id2;id2\n1;12,50;x;y\n2;many;;\n3;1.250;;\n").unwrap();
         let columns = ["customer_id=id", "properties.total=total:number"].map(|text| text.parse().unwrap()).to_vec();
         let constants = vec!["name=Seen".parse().unwrap()];
-        let answer = build_output(&path, ImportOptions { columns, constants, ..ImportOptions::default() }).unwrap();
-        assert_eq!(answer.exit, CliExit::Incomplete);
+        let output = build_output(&path, ImportOptions { columns, constants, ..ImportOptions::default() }).unwrap();
+        assert_eq!(output.exit, CliExit::Incomplete);
         let lines: Vec<String> =
-            answer.text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
+            output.text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect();
         for expected in [
             "format: CSV delimited by `;`, with the header on line 1",
             "total properties.total number such as 1.234,50 12,50 · many · 1.250",
@@ -91,9 +99,9 @@ mod tests {
             "warning: two columns are named `id2`",
             "2 valid events and 1 invalid row; nothing was sent",
         ] {
-            assert!(lines.iter().any(|line| line == expected), "`{expected}` is not in\n{}", answer.text);
+            assert!(lines.iter().any(|line| line == expected), "`{expected}` is not in\n{}", output.text);
         }
-        assert_eq!(answer.value["events"][1]["properties"], json!({"total": 1250}));
+        assert_eq!(output.value["events"][1]["properties"], json!({"total": 1250}));
 
         let bare = build_output(&path, ImportOptions::default()).unwrap();
         assert_eq!(bare.exit, CliExit::Success);

@@ -137,9 +137,9 @@ impl EventImportTally {
 
     /// Keeps the first line of each warning: a whole file often has the same one.
     fn warn(&mut self, line: u64, warning: &pb::EventWarning) {
-        let told = format!("{}: {}", warning.field, warning.message);
-        if self.warnings.len() < PROBLEMS_LISTED_MAX && !self.warnings.iter().any(|known| known.ends_with(&told)) {
-            self.warnings.push(format!("line {line}: warning: {told}"));
+        let text = format!("{}: {}", warning.field, warning.message);
+        if self.warnings.len() < PROBLEMS_LISTED_MAX && !self.warnings.iter().any(|known| known.ends_with(&text)) {
+            self.warnings.push(format!("line {line}: warning: {text}"));
         }
     }
 

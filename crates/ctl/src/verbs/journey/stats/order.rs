@@ -34,8 +34,8 @@ impl StepOrder {
             }
         }
         rows.sort_by_cached_key(|row| {
-            let place = self.step_rank(&row.journey, &row.step);
-            (row.journey.clone(), row.version, row.split.clone(), row.variant.clone(), place)
+            let rank = self.step_rank(&row.journey, &row.step);
+            (row.journey.clone(), row.version, row.split.clone(), row.variant.clone(), rank)
         });
     }
 
