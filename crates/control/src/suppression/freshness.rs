@@ -55,16 +55,13 @@ pub(super) struct ListFreshness {
     /// Like `as_of`, but also advances while no quorum exists to acknowledge writes. Sufficient for transactional
     /// messages.
     last_known_as_of: Option<Instant>,
-    /// Whether the list's group exists, and must be checked for opt-outs.
-    pub(super) reads_list: bool,
-    /// Whether the system group must be checked too, because it may have opt-outs that are not migrated to the list
-    /// yet.
+    /// Whether the system group must be checked, because it may have opt-outs that are not migrated to the list yet.
     pub(super) reads_system: bool,
 }
 
 impl Default for ListFreshness {
     fn default() -> Self {
-        Self { started: Instant::now(), as_of: None, last_known_as_of: None, reads_list: false, reads_system: true }
+        Self { started: Instant::now(), as_of: None, last_known_as_of: None, reads_system: true }
     }
 }
 
@@ -144,7 +141,6 @@ impl SuppressionList {
             };
             if confirmed.is_some() {
                 next.last_known_as_of = confirmed;
-                next.reads_list = topology.list_group.is_some();
                 next.reads_system = reads_system(&topology);
                 self.freshness.send_replace(next);
             }

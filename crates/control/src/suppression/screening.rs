@@ -97,7 +97,7 @@ impl SuppressionList {
                 }
             }
         }
-        let is_reassigned = freshness.reads_list && self.is_device_reassigned(delivery).await?;
+        let is_reassigned = self.group().is_some() && self.is_device_reassigned(delivery).await?;
         if !freshness.allows(contact.category) {
             return Err(ScreeningRefusal::Later(self.staleness_reason().to_owned()));
         }
@@ -148,7 +148,8 @@ impl SuppressionList {
             _ => SuppressionRecord::default(),
         };
         let mut listed = RecipientSuppressions::default();
-        if freshness.reads_list {
+        // The list may be newer than the last confirmation, and already have entries.
+        if self.group().is_some() {
             listed = self.look_up(move |records, hasher| hasher.listed(records, &addresses)).await?;
         }
         // Merge, because a START reply in the list may override a STOP that is still stored in the system group.

@@ -25,7 +25,7 @@ pub(super) async fn open(
     raft: &RaftRuntime,
 ) -> Result<Arc<SystemGroup>, StartError> {
     let replica = context.identity.system_replica();
-    let beginning = match context.identity.init_settings {
+    let start_mode = match context.identity.init_settings {
         Some(_) => ReplicaStartMode::Bootstrap {
             members: [(replica, raft_member(&context.first_node()))].into(),
             first_candidate: replica,
@@ -35,11 +35,8 @@ pub(super) async fn open(
     let records = Arc::clone(&disk.system);
     // This group stores the list of peers, so its election must not wait until clocks have been compared with them.
     let group = SYSTEM_GROUP;
-    let standing = LeaderEligibility::Always;
-    let group = raft
-        .groups
-        .create_group(GroupSpec { group, replica, start_mode: beginning, eligibility: standing, records })
-        .await?;
+    let eligibility = LeaderEligibility::Always;
+    let group = raft.groups.create_group(GroupSpec { group, replica, start_mode, eligibility, records }).await?;
     let local = LocalNode {
         groups: raft.groups.clone(),
         channels: raft.peers.clone(),

@@ -1,9 +1,18 @@
-//! Tests the HTTP probes of a real node whose start is slow or fails.
+//! Tests a real node while it starts: its HTTP probes, and its first delivery attempts.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use baton_config::{ClusterConfig, NodeConfig, StorageConfig};
+use baton_control::suppression::SuppressionList;
+use baton_delivery::providers::standalone_delivery;
+use baton_model::permission::ContactIntent;
+use baton_model::send::Category;
+use baton_model::suppression::{SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement};
+use baton_model::taxonomy::{ChannelKind, Taxonomy};
+use baton_model::value::Fields;
+use baton_ports::channel::{EmailMessage, RenderedMessage};
+use baton_ports::courier::ScreeningInput;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
@@ -87,4 +96,63 @@ async fn a_start_that_fails_frees_its_port() {
         }
     };
     tokio::time::timeout(Duration::from_secs(10), listens_again).await.unwrap();
+}
+
+/// Starts the parts one by one, so that the node's only confirmation is older than the list.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_suppression_list_applies_before_its_first_confirmation() {
+    let directory = tempfile::tempdir().unwrap();
+    let config = config(directory.path());
+    let identity =
+        Box::pin(bootstrap::load_or_create_identity(&config, BootstrapMode::SingleNode, None)).await.unwrap();
+    let context = StartContext::new(config, identity, None);
+    let disk = NodeStorage::open(&context).await.unwrap();
+    let raft = RaftRuntime::start(&context, &disk).unwrap();
+    let system = system_group::open(&context, &disk, &raft).await.unwrap();
+    tokio::spawn(system.clone().follow());
+    let init = context.identity.init_settings.clone().unwrap();
+    let settings = context.config.cluster.clone();
+    system.clone().initialise_when_leader(context.cluster(), 1, init, context.first_node(), settings).await;
+
+    let list = SuppressionList::new(system.clone(), context.peers(), context.clock(), None);
+    tokio::select! {
+        () = list.clone().run_confirmations() => unreachable!("it runs until the node stops"),
+        () = list.wait_until_allowed(Category::Transactional) => {}
+    }
+    tokio::spawn(system.clone().reconcile());
+    system.watch_topology().wait_for(|topology| topology.list_group.is_some()).await.unwrap();
+    list.start(&raft.groups, &disk.customers).await.unwrap();
+    tokio::spawn(list.clone().run_writer());
+    tokio::spawn(list.clone().run_lookups());
+
+    let address = "ada@example.org";
+    let destination = list.destination(ChannelKind::Email, address, &Fields::new());
+    let bounce = SuppressionStatement {
+        address: destination.clone().unwrap().address,
+        action: SuppressionAction::Suppress(SuppressionCause::Bounce, SuppressionScope::Everything),
+        at: None,
+        id: "1".to_owned(),
+        by: "operator".to_owned(),
+        detail: String::new(),
+    };
+    list.write_statements(vec![bounce]).await.unwrap();
+
+    let mut attempt = standalone_delivery(email_to(address), &*context.clock());
+    let screening = ScreeningInput { journey: None, destination, contact: ContactIntent::TRANSACTIONAL, profile: None };
+    // On a slow machine the confirmation has expired, and the email is postponed instead of refused.
+    list.screen(&mut attempt, screening, &Taxonomy::default()).await.expect_err("the address has bounced");
+    raft.groups.shutdown().await;
+}
+
+fn email_to(address: &str) -> RenderedMessage {
+    RenderedMessage::Email(EmailMessage {
+        from: None,
+        reply_to: None,
+        to: address.to_owned(),
+        unsubscribe: None,
+        subject: "Reset your password".to_owned(),
+        text: None,
+        html: None,
+        extras: Box::default(),
+    })
 }
