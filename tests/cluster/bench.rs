@@ -38,3 +38,17 @@ async fn the_aged_workload_measures_one_event_for_each_customer() {
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert!(report["proof_holds"] == true && report["phases"][0]["events"] == 200, "{report}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fixed_rate_is_not_overstated() {
+    let _turn = lock_cluster_tests().await;
+    let mut command = Command::new(baton());
+    command.args(["bench", "ingest", "--nodes", "1", "--rate", "10", "--batch", "10"]);
+    command.args(["--seconds", "2", "--warm-up", "0", "-o", "json"]);
+    let output = command.kill_on_drop(true).output().await.unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let phase = &report["phases"][0];
+    assert_eq!(phase["events"], 20);
+    assert!(phase["events_per_second"].as_f64().unwrap() <= 10.0, "{phase}");
+}

@@ -114,11 +114,11 @@ impl LoadClients {
         let began = Instant::now();
         let between = Duration::from_secs_f64(f64::from(self.0.calls.batch) / events_per_second);
         let mut calls = JoinSet::new();
-        let mut leaves = Duration::ZERO;
-        while leaves < duration
+        let mut offset = Duration::ZERO;
+        while offset < duration
             && let Some((route, positions)) = self.next_batch()
         {
-            let at = began + leaves;
+            let at = began + offset;
             sleep_until(at).await;
             let clients = self.clone();
             calls.spawn_local(async move { clients.call(route, positions, at).await });
@@ -129,8 +129,10 @@ impl LoadClients {
                 let waiting = calls.len();
                 bail!("the cluster cannot sustain {events_per_second:.0} events/s: {waiting} calls are waiting");
             }
-            leaves += between;
+            offset += between;
         }
+        // Ending with the last call would overstate the rate.
+        sleep_until(began + offset.min(duration)).await;
         while let Some(ended) = calls.join_next().await {
             ended??;
         }
