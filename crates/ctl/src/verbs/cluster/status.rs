@@ -68,7 +68,7 @@ fn shards(shards: &[admin::Shard]) -> String {
     if shards.is_empty() {
         return "no shards yet: they are created once all initial nodes have joined".to_owned();
     }
-    let heading = ["SHARD", "LEADER", "REPLICAS", "EPOCH/BATCH", "DOCUMENTS", "LAG", "CUSTOMERS", "OUTBOX"];
+    let heading = ["SHARD", "LEADER", "REPLICAS", "EPOCH/BATCH", "DOCUMENTS", "LAG", "IN-MEMORY", "OUTBOX"];
     table(heading, shards.iter().map(shard))
 }
 
@@ -167,7 +167,7 @@ mod tests {
         check(2, "NODE ADDRESS ZONE VERSION UPTIME FREE DISK LAG STATE");
         check(3, "1 node-1:7400 a 0.1.0 3d 4h 23.00 GiB of 100.00 GiB 0 ready; maintenance by ada: new disk");
         check(4, "2 node-2:7400 - - - - 1234 down since 1970-01-01T00:01:00Z: unreachable from node 1: refused");
-        check(6, "SHARD LEADER REPLICAS EPOCH/BATCH DOCUMENTS LAG CUSTOMERS OUTBOX");
+        check(6, "SHARD LEADER REPLICAS EPOCH/BATCH DOCUMENTS LAG IN-MEMORY OUTBOX");
         check(7, "0 1 1 2 5/70 3 1 20 4");
         check(8, "1 none 1 2 5/70 3 1 20 4");
     }
