@@ -73,6 +73,11 @@ async fn a_hand_over_holds_all_but_transactional_messages_until_it_is_closed() {
     fixture.node.kill().await;
     fixture.node.start_again().await;
     assert_eq!(queue(&fixture, "open").await, "cleo ada ben");
+    for (limit, shown) in [(2, 2), (0, 3), (5_000, 3)] {
+        let listed = fixture.json(&format!("conversation list --state open --limit {limit}")).await;
+        assert_eq!(listed["conversations"].as_array().unwrap().len(), shown);
+        assert_eq!(listed["count"], 3);
+    }
 
     act(&fixture, "reply ada {{customer.email}}{%").await;
     assert_eq!(fixture.deliveries().last().unwrap()["message"]["text"], "{{customer.email}}{%");

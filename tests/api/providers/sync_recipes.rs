@@ -175,6 +175,8 @@ async fn hubspot_keeps_its_quota_and_a_contact_with_two_addresses() {
     status(&fixture, json!({"state": "failing", "error": "backing off", "refused": 10})).await;
     let refused = fixture.operator.run("sync refused fans --limit 3").await;
     assert!(refused.matches("INVALID_OPTION").count() == 3 && refused.contains("@example.org"), "{refused}");
+    let all = fixture.operator.run("sync refused fans --limit 0").await;
+    assert!(all.matches("INVALID_OPTION").count() >= 10, "{all}");
 
     fixture
         .ingest(vec![set("c1", &json!({"teas": ["green", "black"]})), set("c3", &json!({"email": "c2@work.example"}))])

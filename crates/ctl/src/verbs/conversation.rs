@@ -7,6 +7,7 @@ use baton_wire::pb::v1 as pb;
 use tonic::{Code, Status};
 
 use super::by::by;
+use super::paging::{Pages, next_page_size};
 use crate::display::format_time;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput, table};
 
@@ -21,9 +22,9 @@ pub enum ConversationVerb {
         /// Only those that are handed over to this team
         #[arg(long)]
         team: Option<String>,
-        /// Maximum number of conversations to show
-        #[arg(long, default_value = "100", value_parser = clap::value_parser!(i32).range(1..=1_000))]
-        limit: i32,
+        /// Maximum number of conversations to show; 0 shows all
+        #[arg(long, default_value = "100")]
+        limit: usize,
     },
     /// Show a customer's conversation, with its revision and its latest 50 entries
     Show {
@@ -84,17 +85,7 @@ impl ConversationVerb {
             ..Default::default()
         };
         let (action, request) = match self {
-            Self::List { state, team, limit } => {
-                let request = pb::ListConversationsRequest {
-                    state,
-                    team: team.unwrap_or_default(),
-                    page_size: limit,
-                    ..Default::default()
-                };
-                let found = client.ask(request, async |node, request| node.conversations().list(request).await).await?;
-                let more = if found.next_page_token.is_empty() { "" } else { "\nthere are more: raise `--limit`" };
-                return Ok(CommandOutput::new(json::from_pb(&found), format_list(found.conversations) + more));
-            }
+            Self::List { state, team, limit } => return list(connection, state, team.unwrap_or_default(), limit).await,
             Self::Show { customer_id } => {
                 let request = pb::GetConversationRequest { customer_id, ..Default::default() };
                 let thread = client
@@ -138,6 +129,27 @@ fn with_advice(status: Status) -> CliError {
         Code::NotFound => CliError { advice: "see `baton conversation list`".to_owned(), ..status.into() },
         _ => status.into(),
     }
+}
+
+async fn list(
+    connection: &ClusterConnection,
+    state: String,
+    team: String,
+    limit: usize,
+) -> Result<CommandOutput, CliError> {
+    let page_size = next_page_size(limit, 0).unwrap_or_default();
+    let mut pages =
+        Pages::new(connection, pb::ListConversationsRequest { state, team, page_size, ..Default::default() });
+    // Only the first page's `count` covers the whole queue.
+    let mut all = pages.try_next().await?.unwrap_or_default();
+    while let Some(page_size) = next_page_size(limit, all.conversations.len()) {
+        pages.request.page_size = page_size;
+        let Some(page) = pages.try_next().await? else { break };
+        all.conversations.extend(page.conversations);
+        all.next_page_token = page.next_page_token;
+    }
+    let more = if all.next_page_token.is_empty() { "" } else { "\nthere are more: raise `--limit`" };
+    Ok(CommandOutput::new(json::from_pb(&all), format_list(all.conversations) + more))
 }
 
 fn format_list(conversations: impl IntoIterator<Item = pb::Conversation>) -> String {

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use baton_client::Node;
+use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Map, Value, json};
@@ -43,6 +44,7 @@ paged_calls! {
     backups.restore_erasures(admin::RestoreErasuresRequest) -> admin::RestoreErasuresResponse;
     catalogs.list(pb::ListItemsRequest) -> pb::ListItemsResponse;
     cluster.get_audit_log(admin::GetAuditLogRequest) -> admin::AuditLog;
+    conversations.list(pb::ListConversationsRequest) -> pb::ListConversationsResponse;
     customers.export(pb::ExportCustomerRequest) -> pb::ExportCustomerResponse;
     customers.list_erasures(pb::ListErasuresRequest) -> pb::ListErasuresResponse;
     customers.list_members(pb::ListMembersRequest) -> pb::ListMembersResponse;
@@ -138,6 +140,13 @@ impl LimitArgs {
         }
         format!("\nlist of {what} truncated to the first {}; use --limit 0 to show all", self.limit)
     }
+}
+
+/// Returns the size of the next page, or `None` once `fetched` entries reach the `limit`, of which 0 means no limit.
+/// Pages of this size never exceed the limit, so the last token continues right after the last entry.
+pub(super) fn next_page_size(limit: usize, fetched: usize) -> Option<i32> {
+    let missing = if limit == 0 { usize::MAX } else { limit.saturating_sub(fetched) };
+    i32::try_from(missing.min(PAGE_SIZE_MAX)).ok().filter(|size| *size > 0)
 }
 
 /// A list as one JSON object, so that it can grow further fields.

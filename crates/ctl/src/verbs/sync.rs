@@ -1,14 +1,11 @@
 //! `baton sync`
 
-use std::num::NonZeroUsize;
-
 use baton_wire::json;
-use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 use jiff::SignedDuration;
 
 use super::by::by;
-use super::paging::Pages;
+use super::paging::{Pages, next_page_size};
 use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Inspect and repair the syncs that keep external lists equal to segments.
@@ -27,9 +24,9 @@ pub enum SyncVerb {
     Refused {
         /// ID of the sync
         sync: String,
-        /// Maximum number of members to show
+        /// Maximum number of members to show; 0 shows all
         #[arg(long, default_value = "100")]
-        limit: NonZeroUsize,
+        limit: usize,
     },
     /// Stop sending changes, except the removal of people who opt out or are erased
     Pause {
@@ -69,7 +66,7 @@ impl SyncVerb {
         let text = match self {
             Self::List => return list(connection).await,
             Self::Preview { sync } => return preview(connection, sync).await,
-            Self::Refused { sync, limit } => return refused(connection, sync, limit.get()).await,
+            Self::Refused { sync, limit } => return refused(connection, sync, limit).await,
             Self::Pause { target, unpublished } => {
                 client
                     .ask(request(target, unpublished), async |node, request| node.syncs().pause(request).await)
@@ -132,9 +129,8 @@ async fn preview(connection: &ClusterConnection, sync: String) -> Result<Command
 async fn refused(connection: &ClusterConnection, sync: String, limit: usize) -> Result<CommandOutput, CliError> {
     let mut all = pb::ListRefusedResponse::default();
     let mut pages = Pages::new(connection, pb::ListRefusedRequest { sync, ..Default::default() });
-    while all.members.len() < limit {
-        // Ask for no more than is missing, so that the printed token continues after the last printed member.
-        pages.request.page_size = (limit - all.members.len()).min(PAGE_SIZE_MAX).try_into().unwrap_or_default();
+    while let Some(page_size) = next_page_size(limit, all.members.len()) {
+        pages.request.page_size = page_size;
         let Some(page) = pages.try_next().await? else { break };
         all.members.extend(page.members);
         all.next_page_token = page.next_page_token;
