@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::fmt;
 
+use baton_model::number::is_in_exact_range;
 use baton_model::value::Value;
 
 use crate::decimal::Decimal;
@@ -186,8 +187,7 @@ impl LiquidNumber {
     /// Converts a float without a fraction to an integer, if that is exact.
     #[expect(clippy::cast_possible_truncation, reason = "below 2⁵³ every whole number is exact as a float")]
     fn from_integral_float(value: f64) -> Self {
-        const EXACT_BELOW: f64 = 9_007_199_254_740_992.0;
-        if value.abs() < EXACT_BELOW { Self::Integer(value as i64) } else { Self::float(value) }
+        if is_in_exact_range(value) { Self::Integer(value as i64) } else { Self::float(value) }
     }
 }
 
