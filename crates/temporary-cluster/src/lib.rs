@@ -49,8 +49,8 @@ impl TemporaryCluster {
         Ok(Self::InProcess(Box::new(node)))
     }
 
-    /// Like [`Self::start`], but even a single node is a child process, so that it can be killed and measured. `secured`
-    /// secures the cluster with TLS and API keys.
+    /// Like [`Self::start`], but even a single node is a child process, so that it can be killed and measured.
+    /// A `secured` cluster has TLS and API keys.
     pub async fn spawn(
         config: &Config,
         count: usize,
