@@ -237,9 +237,8 @@ impl SuppressionList {
         let is_arriving = |group: GroupHandle| {
             !self.was_ever_complete(&group) && (group.applied().borrow().is_none() || group.has_quorum())
         };
-        self.system.topology().list_group.is_some()
-            && self.freshness.borrow().as_of.is_none()
-            && self.group().is_none_or(is_arriving)
+        // This includes a list that is about to be created, or the node would be ready for a moment and then not.
+        self.exists() && self.freshness.borrow().as_of.is_none() && self.group().is_none_or(is_arriving)
     }
 
     /// Returns the nodes that respond but have no current copy, such as a new one that is still receiving the list.

@@ -115,6 +115,7 @@ async fn a_new_suppression_list_applies_before_its_first_confirmation() {
     system.clone().initialise_when_leader(context.cluster(), 1, init, context.first_node(), settings).await;
 
     let list = SuppressionList::new(system.clone(), context.peers(), context.clock(), None);
+    assert!(list.is_being_copied(), "the node is not ready without a list or a confirmation");
     tokio::select! {
         () = list.clone().run_confirmations() => unreachable!("it runs until the node stops"),
         () = list.wait_until_allowed(Category::Transactional) => {}
