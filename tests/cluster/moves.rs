@@ -7,7 +7,8 @@ use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as EventResult;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
-use serde_json::json;
+use serde_json::{Value, json};
+use tests::caller::TestCaller;
 use tests::events::identify;
 use tests::waiting::eventually;
 use tokio::time::{Instant, sleep};
@@ -37,6 +38,24 @@ async fn manual_and_automatic_moves_survive_node_failures() {
     fixture.phase("rebalance while nodes die", refill_while_killing_nodes).await;
     fixture.phase("a node is lost for a while", expect_automatic_moves).await;
     fixture.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_made_right_after_a_restart_in_another_zone_stays_valid() {
+    let mut fixture = ClusterFixture::start().await;
+    let operator = TestCaller::new(fixture.cluster.endpoints().join(","));
+    for number in 1..=3 {
+        let zone = format!("rack-{number}");
+        let file = fixture.cluster.directory().join(format!("node-{number}.toml"));
+        let config = std::fs::read_to_string(&file).unwrap();
+        std::fs::write(&file, config.replace(&format!("zone-{number}"), &zone)).unwrap();
+        fixture.cluster.node_mut(number).restart().await.unwrap();
+        fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
+
+        let plan: Value = operator.run("cluster plan -o json").await.parse().unwrap();
+        eventually("the zone is stored", async || operator.run("cluster audit").await.find(&zone)).await;
+        operator.run(&format!("cluster apply-plan --version {}", plan["version"])).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -45,7 +45,7 @@ use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-
+use baton_rpc::peer::clock::AdvertisedConfig;
 use baton_rpc::server::admitted_call::AdmittedCall;
 use baton_rpc::server::bootstrap::parse_init;
 use baton_rpc::status::{RpcError, grpc_response};
@@ -76,6 +76,7 @@ pub(crate) struct ClusterService {
     pub(crate) conversations: Arc<ConversationHealth>,
     pub(crate) embeddings: Arc<EmbeddingsEndpoint>,
     pub(crate) plans: Arc<plans::ShownPlans>,
+    pub(crate) configured: AdvertisedConfig,
     pub(crate) vitals: Arc<NodeVitals>,
     pub(crate) providers: Arc<ProviderHealth>,
     pub(crate) warnings: Arc<EventWarnings>,
@@ -139,7 +140,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         self.forwarder
             .serve_on_system_leader(
                 request,
-                async |request| self.plan(request),
+                async |request| self.plan(request).await,
                 method!(ClusterServiceClient::plan_rebalance),
             )
             .await

@@ -246,6 +246,7 @@ impl NodeApi {
             conversations: Arc::clone(&self.conversations),
             embeddings: Arc::clone(&self.embeddings),
             plans: Arc::clone(&self.plans),
+            configured: self.configured.clone(),
             vitals: Arc::clone(&self.vitals),
             providers: Arc::clone(&self.providers),
             warnings: Arc::clone(&self.warnings),

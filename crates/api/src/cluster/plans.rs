@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 
+use baton_control::controller::node_config;
 use baton_model::ids::NodeId;
 use baton_placement::layout::ClusterLayout;
 use baton_placement::plan::{PlacementPlan, ReplicaMove, plan};
@@ -36,7 +37,10 @@ impl ShownPlans {
 }
 
 impl ClusterService {
-    pub(super) fn plan(&self, request: pb::PlanRebalanceRequest) -> Result<pb::Plan, RpcError> {
+    pub(super) async fn plan(&self, request: pb::PlanRebalanceRequest) -> Result<pb::Plan, RpcError> {
+        // A node may just have restarted with another zone or capacity. A plan from its old values would be wrong, and
+        // `ApplyPlan` would refuse it once the new ones are stored.
+        node_config::record_changes(&self.system, &self.configured).await;
         let topology = self.system.topology();
         let lost = (request.without_node != 0).then_some(NodeId(request.without_node));
         if let Some(node) = lost.filter(|node| !topology.nodes.contains_key(node)) {

@@ -16,6 +16,7 @@ use baton_model::text_id::CustomerId;
 use baton_placement::balancer::BalancerSettings;
 use baton_placement::operation::{MoveOperation, OperationId};
 use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::peer::clock::AdvertisedConfig;
 use baton_storage::records::archive::{self, ArchiveStatus, RestoreSource};
 use baton_storage::records::job_runs::{JobRun, job_runs};
 use baton_storage::records::rebuilds::{RebuildRecord, rebuilds};
@@ -159,6 +160,14 @@ impl Topology {
     /// Returns all nodes except those whose address now belongs to a replacement.
     pub fn current_nodes(&self) -> impl Iterator<Item = &NodeRecord> {
         self.nodes.values().filter(|node| self.replacement_of(node).is_none())
+    }
+
+    /// Returns whether the node's stored gRPC address, zone or capacity differs from `configured`.
+    pub(crate) fn has_outdated_config(&self, node: NodeId, configured: &AdvertisedConfig) -> bool {
+        let AdvertisedConfig { grpc_address, zone, capacity } = configured;
+        self.nodes.get(&node).is_some_and(|stored| {
+            stored.grpc_address != *grpc_address || stored.zone != *zone || stored.capacity != *capacity
+        })
     }
 
     /// The replica that a node has of a shard, or of a child that is being copied.

@@ -12,6 +12,7 @@ use baton_placement::observed::{QuorumAtRisk, RaftGroup, is_majority};
 use baton_placement::operation::{MoveOperation, MoveState};
 use baton_placement::plan::{REPLICAS, plan, replacement_leaders};
 use baton_ports::errors::ClusterError;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::peer::clock::AdvertisedConfig;
 use baton_storage::records::{
     NodeRestriction, NodeRestrictionRecord, node_deletion, node_restriction_write, node_write,
@@ -19,6 +20,7 @@ use baton_storage::records::{
 
 use super::requests::DrainOutcome;
 use super::{TopologyUpdate, refused};
+use crate::system::audit::AuditedCall;
 use crate::system::replicas::fewest_zones;
 
 impl TopologyUpdate {
@@ -74,15 +76,21 @@ impl TopologyUpdate {
         Ok(())
     }
 
-    /// Stores the gRPC address, zone and capacity that a node was restarted with.
+    /// Stores and audits the gRPC address, zone and capacity that a node was restarted with. Writes nothing if a
+    /// concurrent caller has stored them already, because every write invalidates rebalancing plans.
     pub(crate) fn configure_node(&mut self, node: NodeId, configured: AdvertisedConfig) -> Result<(), ClusterError> {
-        let record = self.topology.nodes.get_mut(&node);
-        let record = record.ok_or_else(|| refused(format!("node {node} does not exist")))?;
-        record.grpc_address = configured.grpc_address;
-        record.zone = configured.zone;
-        record.capacity = configured.capacity;
-        self.writes.push(node_write(record));
-        Ok(())
+        if !self.topology.has_outdated_config(node, &configured) {
+            return Ok(());
+        }
+        self.administer(AuditedCall::new("configure", &AuditActor::node(node)), |update| {
+            let record = update.topology.nodes.get_mut(&node);
+            let record = record.ok_or_else(|| refused(format!("node {node} does not exist")))?;
+            record.grpc_address = configured.grpc_address;
+            record.zone = configured.zone;
+            record.capacity = configured.capacity;
+            update.writes.push(node_write(record));
+            Ok(())
+        })
     }
 
     /// Stores a peer address that is known to lead to the node.

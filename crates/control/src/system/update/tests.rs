@@ -189,18 +189,18 @@ fn requests_that_would_cost_a_quorum_are_refused() {
 }
 
 #[test]
-fn changed_zone_and_capacity_are_stored_and_audited() {
+fn changed_zone_and_capacity_are_stored_and_audited_once() {
     let mut update = cluster();
     let configured = AdvertisedConfig { grpc_address: "node-2:7400".to_owned(), zone: "b".to_owned(), capacity: 2 };
-    update
-        .administer(AuditedCall::new("configure", &AuditActor::node(NodeId(2))), |update| {
-            update.configure_node(NodeId(2), configured)
-        })
-        .unwrap();
+    update.configure_node(NodeId(2), configured.clone()).unwrap();
     let change = update.audit_entry.clone().unwrap().changes.remove(0);
     assert_eq!(change.after, "node-2:7400 in failure zone `b`, capacity 2, peer address node-2:7401");
     let node = &update.topology.layout().nodes[&NodeId(2)];
     assert_eq!((node.zone.as_str(), node.capacity), ("b", 2));
+
+    assert!(!update.take_rows().is_empty());
+    update.configure_node(NodeId(2), configured).unwrap();
+    assert!(update.take_rows().is_empty());
 }
 
 #[test]

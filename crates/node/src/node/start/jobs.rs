@@ -154,9 +154,7 @@ fn controller(api: &Arc<NodeApi>) -> Vec<Job> {
         Job::continuous("shard-splits", &moves, PlacementController::run_splits),
         Job::continuous("balancer", &api.system, balance),
         Job::continuous("audit-retention", &api.system, SystemGroup::expire_audit_entries),
-        Job::continuous("node-settings", api, |api| {
-            node_config::run(api.system.clone(), api.peers.clone(), api.configured.clone())
-        }),
+        Job::continuous("node-settings", api, |api| node_config::run(api.system.clone(), api.configured.clone())),
         Job::continuous("scrub-schedule", api, |api| {
             scrub::schedule(api.system.clone(), api.peers.clone(), api.clock.clone(), move |hold| {
                 Box::pin(api.scrubber.clone().report(hold))
