@@ -34,13 +34,13 @@ const FAULT: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_message_is_lost_or_doubled_and_every_opt_out_holds() {
-    Box::pin(observe(|_| {}, disturb)).await.finish().await;
+    Box::pin(observe(|_| {}, async |fixture, _| disturb(fixture).await)).await.finish().await;
 }
 
 /// Runs and judges the campaign.
 async fn observe(
     configure: impl FnOnce(&mut LocalClusterConfig),
-    disturb: impl AsyncFnOnce(&mut ClusterFixture) -> FaultPeriods,
+    disturb: impl AsyncFnOnce(&mut ClusterFixture, &CampaignProviders) -> FaultPeriods,
 ) -> ClusterFixture {
     let providers = CampaignProviders::start().await;
     let mut fixture = ClusterFixture::start_with(|config| {
@@ -53,7 +53,7 @@ async fn observe(
     let consumer = feed::TestFeedConsumer::start(&campaign).await;
     let launch_and_disturb = async {
         campaign.launch().await;
-        disturb(&mut fixture).await
+        disturb(&mut fixture, &providers).await
     };
     let (opt_outs, merges, (), faults) = tokio::join!(
         opt_outs::run(&campaign, &providers),

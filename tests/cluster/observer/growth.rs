@@ -14,6 +14,7 @@ use tests::waiting::eventually;
 use tokio::time::{Instant, sleep};
 
 use super::campaign::RECIPIENTS;
+use super::providers::CampaignProviders;
 use super::verdict::FaultPeriods;
 use super::{FAULT, observe};
 use crate::fixture::{ClusterFixture, READY_MAX};
@@ -31,7 +32,8 @@ async fn no_message_is_lost_or_doubled_while_shards_are_split() {
                 .unwrap(),
         );
     };
-    let fixture = Box::pin(observe(configure, async |fixture| grow(fixture, &spanning).await)).await;
+    let fixture =
+        Box::pin(observe(configure, async |fixture, providers| grow(fixture, providers, &spanning).await)).await;
     let operator = TestCaller::new(fixture.cluster.endpoints().join(","));
     let exported = export(&operator, &spanning).await;
     assert!(exported.len() > 2 * RECIPIENTS, "{}", exported.len());
@@ -44,7 +46,10 @@ async fn no_message_is_lost_or_doubled_while_shards_are_split() {
     assert_eq!(export(&operator, &restored).await.symmetric_difference(&exported).next(), None);
 }
 
-async fn grow(fixture: &mut ClusterFixture, spanning: &Path) -> FaultPeriods {
+async fn grow(fixture: &mut ClusterFixture, providers: &CampaignProviders, spanning: &Path) -> FaultPeriods {
+    // The campaign runs at a fixed rate, so on a slow machine it ends before the cluster has grown. Some merges and
+    // erasures must be left for the first kill.
+    providers.set_reached_max(RECIPIENTS * 4 / 5);
     let began = Instant::now();
     let operator = TestCaller::new(fixture.cluster.endpoints().join(","));
     export(&operator, spanning).await;
@@ -81,6 +86,7 @@ async fn grow(fixture: &mut ClusterFixture, spanning: &Path) -> FaultPeriods {
         .await;
         let killed_at = Instant::now();
         fixture.cluster.node_mut(node).kill().await.unwrap();
+        providers.set_reached_max(RECIPIENTS);
         sleep(FAULT).await;
         fixture.cluster.node_mut(node).start().unwrap();
         fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();

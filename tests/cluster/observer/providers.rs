@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use toml::Table;
 
-use super::campaign::{self, CAMPAIGN_MAX, CampaignChannel, SALE};
+use super::campaign::{self, CAMPAIGN_MAX, CampaignChannel, RECIPIENTS, SALE};
 use crate::fixture::{add_channel, sink};
 
 pub(super) const PUBLIC_URL: &str = "https://news.shop.example";
@@ -52,6 +53,8 @@ pub(super) struct CampaignProviders {
     app: HttpSink,
     paid: HttpSink,
     log: Arc<Mutex<ArrivalLog>>,
+    /// No later recipient counts as reached.
+    reached_max: AtomicUsize,
     _watcher: JoinSet<()>,
 }
 
@@ -77,6 +80,7 @@ impl CampaignProviders {
             app: sink().await,
             paid: sink().await,
             log,
+            reached_max: AtomicUsize::new(RECIPIENTS),
             _watcher: watcher,
         }
     }
@@ -123,9 +127,16 @@ impl CampaignProviders {
             arrivals.len() >= recipient / 2 && arrivals.iter().any(|it| it.recipient >= recipient)
         };
         let has_reached = || self.log.lock().unwrap().arrivals.values().any(is_far_enough);
-        while !has_reached() && began.elapsed() < CAMPAIGN_MAX {
+        let is_postponed = || recipient > self.reached_max.load(Ordering::Relaxed);
+        while (is_postponed() || !has_reached()) && began.elapsed() < CAMPAIGN_MAX {
             sleep(Duration::from_millis(100)).await;
         }
+    }
+
+    /// Keeps [`wait_until_reached`](Self::wait_until_reached) waiting for later recipients, which postpones their
+    /// opt-outs, merges and erasures. Their messages still arrive.
+    pub(super) fn set_reached_max(&self, recipient: usize) {
+        self.reached_max.store(recipient, Ordering::Relaxed);
     }
 
     /// The number of offers that a recipient has got under any id. A webhook may get one message twice, so this counts
