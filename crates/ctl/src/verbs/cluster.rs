@@ -66,7 +66,7 @@ pub enum ClusterVerb {
     Settings(settings::ClusterSettingsArgs),
     /// Plan the moves that would make the cluster fully replicated and balanced
     ///
-    /// Nothing changes until you run `baton cluster apply-plan`.
+    /// Nothing moves until you run `baton cluster apply-plan`.
     Plan(plan::ClusterPlanArgs),
     /// Start the moves of a plan
     ApplyPlan(plan::ApplyPlanArgs),
