@@ -303,6 +303,19 @@ async function variantBCopiesAPublishedTemplate() {
   assert.equal(await field(page, "Subject").inputValue(), "From Git");
 }
 
+async function aTemplateChosenDuringASaveIsKept() {
+  const page = await logIn("mara");
+  await create(page, "Broadcast", "Late choice");
+  await page.route("**/save", async (route) => {
+    await field(page, "Template").selectOption("receipt");
+    await route.continue();
+  }, { times: 1 });
+  await field(page, "Date").fill("2026-04-01");
+  await saved(page);
+  assert.equal(await field(page, "Subject").inputValue(), "From Git");
+  assert.equal(await field(page, "Template").inputValue(), "late-choice");
+}
+
 async function aBroadcastIsProposedAndEditedAgain() {
   const page = await logIn("mara");
   await create(page, "Broadcast", "Third flush");
@@ -564,5 +577,5 @@ await run([
   aDesignKeepsAllText, aSaveSurvivesALostOrLateResponse, rulesWarnOfSlips, anApproverSeesTheBroadcastAndItsPastDate,
   aCancelledBroadcastReturnsOnlyOnPurpose, aCorrectionSparesOldMessagesAndOtherCustomers, aDurationKeepsItsUnitAndTheFocus,
   anApproverSeesTheBroadcastWhoseAudienceChanges, loginsDoNotQueueBehindASlowProvider, theOtherPagesAreLookedAt,
-  longCountsBeginWithAnEstimate, groupsDecideWhoMayDoWhat,
+  aTemplateChosenDuringASaveIsKept, longCountsBeginWithAnEstimate, groupsDecideWhoMayDoWhat,
 ]);

@@ -23,9 +23,7 @@ function morph(node, fresh, isInUse) {
   const isInput = node.matches("input:not([type=hidden]), select, textarea");
   // A document cannot hold the unit of a duration without its amount.
   const isLoneUnit = fresh.matches(".amount:has([value='']) + select") && node.value;
-  // A chosen template is replaced by its copy.
-  const isCopied = node.name?.endsWith('.message.template"]');
-  const { value, checked } = isInput && ((isInUse(node) && !isCopied) || isLoneUnit || !isSaved(node)) ? node : fresh;
+  const { value, checked } = isInput && (isInUse(node) || isLoneUnit || !isSaved(node)) ? node : fresh;
   for (const name of new Set([...node.getAttributeNames(), ...fresh.getAttributeNames()])) {
     if (name === "open" || node.getAttribute(name) === fresh.getAttribute(name)) continue;
     if (fresh.hasAttribute(name)) node.setAttribute(name, fresh.getAttribute(name));
@@ -109,7 +107,10 @@ function edit(form) {
       history[isOtherDocument ? "pushState" : "replaceState"](null, "", shown);
       document.title = page.title;
       if (command) for (const menu of form.querySelectorAll(".menu[open]")) closeMenu(menu);
-      morph(document.getElementById("main"), page.getElementById("main"), (input) => changed.has(input.name) || (!command && input.name === document.activeElement.name));
+      const isEdited = (input) => changed.has(input.name) || (!command && input.name === document.activeElement.name);
+      // The template in this request is replaced by its copy. One that was chosen since then still has to be saved.
+      const isCopied = (input) => input.name.endsWith('.message.template"]') && input.value === body.get(input.name);
+      morph(document.getElementById("main"), page.getElementById("main"), (input) => isEdited(input) && !isCopied(input));
       if (changed.size) say("Saving…");
       if (isOtherDocument) scrollTo(0, 0);
       loadPanels();
