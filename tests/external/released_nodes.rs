@@ -4,7 +4,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
 use baton_local_cluster::{LocalCluster, LocalClusterConfig};
@@ -24,8 +24,8 @@ pub(crate) const RELEASED: &str = "BATON_RELEASED";
 /// Customers, each of whom gets an event in each round.
 const CUSTOMERS: usize = 60;
 
-/// How long a node may take to transfer its leadership and to end. One transfer that fails takes 2 s.
-const STOP_MAX: Duration = Duration::from_secs(5);
+/// A leadership transfer can time out on a busy machine. Between incompatible versions, every one fails.
+const FAILED_TRANSFERS_MAX: usize = 2;
 
 /// How long a node may take until it is ready.
 const READY_MAX: Duration = Duration::from_mins(1);
@@ -38,7 +38,6 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
     let mut round = 0;
-    let mut slowest = Duration::ZERO;
     let operator = TestCaller::new(cluster.endpoints().join(","));
     let (stop, stopping) = watch::channel(false);
     let (progress, acknowledged) = watch::channel(0);
@@ -53,11 +52,7 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
     send_round(&client, &mut round).await;
     for number in 1..=3 {
         fs::write(directory.path().join(format!("replaced-{number}")), "").unwrap();
-        let stopping = Instant::now();
-        let status = cluster.node_mut(number).stop().await.unwrap();
-        slowest = slowest.max(stopping.elapsed());
-        let log = cluster.node(number).log_tail();
-        assert!(status.success() && slowest < STOP_MAX, "node {number}: {status} after {slowest:?}\n{log}");
+        stop_gracefully(&mut cluster, number).await;
         send_round(&client, &mut round).await;
         cluster.node_mut(number).start().unwrap();
         cluster.node_mut(number).wait_until_ready(READY_MAX).await.unwrap();
@@ -84,9 +79,20 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
     let closing = tests::securing::secure_under_load(&mut cluster).await;
     cluster.stop().await.unwrap();
     Ok(format!(
-        "{opt_outs} opt-outs held; {} events were taken in {round} rounds, and {closing} while it was closed; the slowest end took {slowest:?}",
+        "{opt_outs} opt-outs held; {} events were taken in {round} rounds, and {closing} while it was secured",
         round * CUSTOMERS
     ))
+}
+
+/// Stops a node, and asserts that the others accept its leadership transfers.
+async fn stop_gracefully(cluster: &mut LocalCluster, number: usize) {
+    let node = cluster.node_mut(number);
+    let offset = fs::read(node.log()).unwrap().len();
+    let status = node.stop().await.unwrap();
+    let log = fs::read(node.log()).unwrap();
+    let log = String::from_utf8_lossy(&log[offset..]);
+    let failed_transfers = log.matches("leadership transfer failed").count();
+    assert!(status.success() && failed_transfers <= FAILED_TRANSFERS_MAX, "node {number}: {status}\n{log}");
 }
 
 /// Sends an event and an opt-out after the other until it is stopped. Returns how many of each were acknowledged.
