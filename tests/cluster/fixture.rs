@@ -125,7 +125,8 @@ impl ClusterFixture {
 
     /// Checks the stored data, stops the cluster, and compares the replicas on disk.
     pub(crate) async fn check_replicas(mut self) -> ReplicaComparison {
-        let check = self.client.ask(admin::CheckRequest {}, async |node, request| node.cluster().check(request).await);
+        let check =
+            self.client.ask_for_long(admin::CheckRequest {}, async |node, request| node.cluster().check(request).await);
         let check = check.await.unwrap();
         assert_eq!(check.violations, [], "of {} customers", check.customers);
         let settings = self

@@ -146,7 +146,10 @@ async fn writes_lost_by_a_rollback_are_reported_and_replicas_are_compared() {
 async fn check(cluster: &LocalCluster, nodes: &[usize]) -> admin::CheckResponse {
     let endpoints: Vec<String> = nodes.iter().map(|number| cluster.node(*number).endpoint()).collect();
     let client = Client::connect(ClientConfig::to(endpoints)).unwrap();
-    client.ask(admin::CheckRequest {}, async |node, request| node.cluster().check(request).await).await.unwrap()
+    client
+        .ask_for_long(admin::CheckRequest {}, async |node, request| node.cluster().check(request).await)
+        .await
+        .unwrap()
 }
 
 /// Gives every replica of a node that was stopped a row that no other one has.

@@ -31,7 +31,7 @@ async fn a_secured_cluster_is_set_up_and_repaired_as_the_manual_says() {
 
     shell.lose_disk(1);
     shell.runbook(CLUSTER, "Replace a lost disk").run_blocks();
-    shell.until("baton cluster health", "healthy: 3 nodes are ready").await;
+    shell.wait_until_healthy(3).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

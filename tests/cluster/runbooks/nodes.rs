@@ -34,12 +34,12 @@ async fn nodes_are_restarted_added_and_removed_as_the_manual_says() {
     let (host, _) = node["address"].as_str().unwrap().split_once(':').unwrap();
     shell.run(&format!("ssh root@{host} 'systemctl stop baton && systemctl start baton'"));
     runbook.run("--off");
-    shell.until("baton cluster health", "healthy: 3 nodes are ready").await;
+    shell.wait_until_healthy(3).await;
 
     let runbook = shell.runbook(CLUSTER, "Add a node");
     let moves = shell.runbook(CLUSTER, "Control replica moves");
     shell.run(FOURTH_HOST);
-    shell.until("baton cluster health", "healthy: 4 nodes are ready").await;
+    shell.wait_until_healthy(4).await;
     moves.run("throttle");
     eventually("a plan is applied before the cluster changes", async || {
         let version = &shell.json(runbook.command("cluster plan"))["version"];
@@ -58,7 +58,7 @@ async fn nodes_are_restarted_added_and_removed_as_the_manual_says() {
     let mut runbook = shell.runbook(CLUSTER, "How the balancer decides");
     runbook.fill("SHARD --to NODE", "5 --to 1").run("transfer");
     runbook.run("pin");
-    shell.until("baton cluster health", "healthy: 3 nodes are ready").await;
+    shell.wait_until_healthy(3).await;
 }
 
 /// The node of the Debian package. Another address stands in for 127.0.0.1, which all tests share.
@@ -84,13 +84,13 @@ async fn the_packaged_node_grows_to_three_as_the_manual_says() {
     shell.run("baton event send ada --trait plan=gold");
     shell.runbook(SECURITY, "Set up a secured cluster").end_before("**2. ").run_blocks();
     shell.runbook("docs/operations/deployment.md", "Grow one node to three").run_blocks();
-    shell.until("baton cluster health", "healthy: 3 nodes are ready").await;
+    shell.wait_until_healthy(3).await;
 
     shell.run(
         "ssh root@node-3.example.internal 'sed -i /peer/s/7401/7411/ /etc/baton/node.toml; systemctl restart baton'",
     );
     shell.until("baton cluster audit", ":7411").await;
-    shell.until("baton cluster health", "healthy: 3 nodes are ready").await;
+    shell.wait_until_healthy(3).await;
 
     // Every quorum now needs the new address.
     shell.lose_disk(1);

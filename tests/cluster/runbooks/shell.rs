@@ -67,6 +67,15 @@ impl OperatorShell {
             .await;
     }
 
+    /// Waits for a healthy cluster of this size, for as long as the manual does.
+    pub(super) async fn wait_until_healthy(&self, nodes: usize) {
+        eventually(&format!("{nodes} nodes are ready"), async || {
+            let output = self.run("baton cluster health --wait=2m");
+            output.contains(&format!("healthy: {nodes} nodes are ready")).then_some(())
+        })
+        .await;
+    }
+
     pub(super) fn try_run(&self, script: &str) -> Result<String, String> {
         let script = ["1", "2", "3", "4", "$n"].iter().fold(script.to_owned(), |script, number| {
             script.replace(&format!("node-{number}.example.internal"), &format!("{}.{number}", self.network))
