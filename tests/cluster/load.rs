@@ -47,6 +47,9 @@ pub(crate) struct FinishedLoad {
 
 impl BackgroundLoad {
     pub(crate) fn start(name: &str, endpoints: &[String]) -> Self {
+        if let Ok(group) = std::env::var("NEXTEST_TEST_GROUP") {
+            assert_eq!(group, "under-load", "add this test to the group in .config/nextest.toml");
+        }
         let began = now();
         let name = name.replace(' ', "-");
         let (stop, stopped) = watch::channel(false);

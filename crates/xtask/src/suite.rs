@@ -22,7 +22,7 @@ const QUICK_TARGETS: [&str; 3] = ["journeys", "compatibility", "api"];
 /// Tests with this in their names run only if `BATON_FULL` is set, or a filter selects them.
 const LONG_SWEEP: &str = "long_sweep_";
 
-/// Tests with nodes spend most of their time waiting. `.config/nextest.toml` counts its slots the same way.
+/// API tests spend most of their time waiting. `.config/nextest.toml` counts its slots the same way.
 const THREADS_PER_CORE: usize = 3;
 
 const LEFT_OUT: &str = "\
