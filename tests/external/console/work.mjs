@@ -303,17 +303,46 @@ async function variantBCopiesAPublishedTemplate() {
   assert.equal(await field(page, "Subject").inputValue(), "From Git");
 }
 
-async function aTemplateChosenDuringASaveIsKept() {
+async function aChosenTemplateSurvivesSlowAndLostSaves() {
+  const template = (id) => ({ name: id, text: `{kind: Template, id: ${id}, subject: About ${id}, text: Hello}` });
+  await call("DefinitionService/Apply", { files: ["assam", "oolong", "sencha"].map(template) });
   const page = await logIn("mara");
   await create(page, "Broadcast", "Late choice");
-  await page.route("**/save", async (route) => {
-    await field(page, "Template").selectOption("receipt");
-    await route.continue();
-  }, { times: 1 });
-  await field(page, "Date").fill("2026-04-01");
+  const choice = field(page, "Template");
+  const subject = field(page, "Subject");
+  const duringSave = (act) => page.route("**/save", (route) => act().then(() => route.continue()), { times: 1 });
+  async function hasCopyOf(id) {
+    await saved(page);
+    assert.equal(await subject.inputValue(), `About ${id}`);
+    assert.equal(await choice.inputValue(), "late-choice");
+  }
+
+  await duringSave(() => choice.selectOption("assam"));
+  await field(page, "Date").fill("2026-12-01");
+  await hasCopyOf("assam");
+
+  await duringSave(() => subject.focus());
+  await choice.selectOption("oolong");
+  await hasCopyOf("oolong");
+
+  await page.route("**/save", (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await choice.selectOption("sencha");
+  await hasCopyOf("sencha");
+
+  await duringSave(() => typed);
+  const typed = choice.selectOption("assam").then(() => subject.fill("Typed at once"));
+  await typed;
   await saved(page);
-  assert.equal(await field(page, "Subject").inputValue(), "From Git");
-  assert.equal(await field(page, "Template").inputValue(), "late-choice");
+  assert.equal(await subject.inputValue(), "Typed at once");
+
+  // The command moves the message, so a choice could not be kept.
+  let shown;
+  await duringSave(async () => {
+    await choice.press("ArrowDown");
+    shown = await choice.inputValue();
+  });
+  await command(page, "Add an A/B test");
+  assert.equal(shown, "late-choice");
 }
 
 async function aBroadcastIsProposedAndEditedAgain() {
@@ -577,5 +606,5 @@ await run([
   aDesignKeepsAllText, aSaveSurvivesALostOrLateResponse, rulesWarnOfSlips, anApproverSeesTheBroadcastAndItsPastDate,
   aCancelledBroadcastReturnsOnlyOnPurpose, aCorrectionSparesOldMessagesAndOtherCustomers, aDurationKeepsItsUnitAndTheFocus,
   anApproverSeesTheBroadcastWhoseAudienceChanges, loginsDoNotQueueBehindASlowProvider, theOtherPagesAreLookedAt,
-  aTemplateChosenDuringASaveIsKept, longCountsBeginWithAnEstimate, groupsDecideWhoMayDoWhat,
+  aChosenTemplateSurvivesSlowAndLostSaves, longCountsBeginWithAnEstimate, groupsDecideWhoMayDoWhat,
 ]);

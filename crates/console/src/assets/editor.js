@@ -11,6 +11,8 @@ const COUNT_FOR_MS = 3000;
 
 // The inputs of a document have JSON arrays as names, which begin with their codec.
 const isSaved = (input) => /^(\[|view\.)/.test(input.name ?? "");
+const isTemplateChoice = (name) => name.endsWith('.message.template"]');
+const isTemplateContent = (name) => name.includes(',"Template/');
 
 // Updates `node` to match `fresh`. It keeps the focus, open menus, loaded panels, and the inputs for which `isInUse` is
 // true.
@@ -107,10 +109,7 @@ function edit(form) {
       history[isOtherDocument ? "pushState" : "replaceState"](null, "", shown);
       document.title = page.title;
       if (command) for (const menu of form.querySelectorAll(".menu[open]")) closeMenu(menu);
-      const isEdited = (input) => changed.has(input.name) || (!command && input.name === document.activeElement.name);
-      // The template in this request is replaced by its copy. One that was chosen since then still has to be saved.
-      const isCopied = (input) => input.name.endsWith('.message.template"]') && input.value === body.get(input.name);
-      morph(document.getElementById("main"), page.getElementById("main"), (input) => isEdited(input) && !isCopied(input));
+      update(page, body, command);
       if (changed.size) say("Saving…");
       if (isOtherDocument) scrollTo(0, 0);
       loadPanels();
@@ -126,6 +125,17 @@ function edit(form) {
     return Boolean(shown);
   }
 
+  // Shows the response to the request `body`. An input keeps its value if that is newer than the request. So does the
+  // focused one, unless a command or the copy of a chosen template has replaced it.
+  function update(page, body, command) {
+    const hasCopied = [...page.querySelectorAll("select")].some((input) => isTemplateChoice(input.name) && input.value !== body.get(input.name));
+    morph(document.getElementById("main"), page.getElementById("main"), (input) => {
+      const isReplaced = isTemplateChoice(input.name) || (hasCopied && isTemplateContent(input.name));
+      if (isReplaced) return changed.has(input.name) && input.value !== body.get(input.name);
+      return changed.has(input.name) || (!command && input.name === document.activeElement.name);
+    });
+  }
+
   function closeMenu(menu) {
     if (menu.contains(document.activeElement)) menu.querySelector("summary").focus();
     menu.open = false;
@@ -137,6 +147,8 @@ function edit(form) {
     say("Saving…");
     saveIn(SAVE_AFTER_MS);
   });
+  // A chosen template replaces the text that is saved with it, so the choice is saved before the user types more.
+  form.addEventListener("focusin", () => [...changed].some(isTemplateChoice) && save());
   form.addEventListener("focusin", ({ target }) => target.name?.startsWith("[") && target.setRangeText && (lastInput = target));
   // In an input that is not saved, Enter presses the adjacent button instead of the form's first button.
   form.addEventListener("keydown", (event) => {
@@ -145,8 +157,11 @@ function edit(form) {
     event.preventDefault();
     if (!event.repeat) button.click();
   });
-  // A command moves values to other paths, so typing and other commands are blocked until its response arrives.
+  // A command moves values to other paths, so edits and other commands are blocked until its response arrives.
   form.addEventListener("beforeinput", (event) => isRunning && event.preventDefault());
+  for (const type of ["mousedown", "keydown"]) {
+    form.addEventListener(type, (event) => isRunning && event.target.matches("select") && event.key !== "Tab" && event.preventDefault());
+  }
   // The second click of a double click would hit the button that has moved into the place of the first.
   addEventListener("click", (event) => event.detail > 1 && event.target.name === "do" && event.preventDefault());
   form.addEventListener("submit", async (event) => {

@@ -94,9 +94,14 @@ impl EditorDraft {
         Ok(())
     }
 
+    /// The files that a save would store.
+    pub(super) fn modified_files(&self) -> Vec<pb::DocumentFile> {
+        self.files.iter().filter(|file| !self.is_unmodified(file)).cloned().collect()
+    }
+
     /// Stores the changes, if there are any. A draft without files is deleted.
     pub(super) async fn save(&mut self, visitor: &ConsoleVisitor) -> Result<(), Status> {
-        let files: Vec<_> = self.files.iter().filter(|file| !self.is_unmodified(file)).cloned().collect();
+        let files = self.modified_files();
         if files != self.stored.files {
             let name = self.stored.name.clone();
             let revision = self.stored.revision;

@@ -59,7 +59,8 @@ pub(crate) async fn save(visitor: &ConsoleVisitor, body: &[u8]) -> Result<PageRe
         }
         applied = copies::copy_chosen(api, &mut draft, &shown).await;
     }
-    let is_repetition = draft.is_stored() && applied.is_ok() && draft.files == before && form.get("do").is_empty();
+    let is_unchanged = draft.modified_files() == draft.stored.files;
+    let is_repetition = draft.is_stored() && applied.is_ok() && is_unchanged && form.get("do").is_empty();
     if draft.stored.revision != form.number::<u64>("revision") && !is_repetition {
         let what = if draft.is_stored() {
             format!("changed by `{}`", draft.stored.editor)
