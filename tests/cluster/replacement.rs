@@ -55,6 +55,25 @@ async fn the_controller_loses_its_disk_twice(fixture: &mut ClusterFixture) {
     fixture.cluster.node_mut(third).start().unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn removing_a_replaced_node_succeeds_while_another_node_lags() {
+    let mut fixture = ClusterFixture::start().await;
+    fixture.cluster.replace_disk(1).await.unwrap();
+    wait_until_replaced(&mut fixture.cluster, 1).await;
+    let status = view(&fixture.cluster, 1).await;
+    let controller = number_of(&fixture.cluster, &status, status.controller);
+    let operator = TestCaller::new(fixture.cluster.node(controller).endpoint());
+
+    // This node still responds to the controller, but cannot confirm its suppression list.
+    let lagging = controller % 3 + 1;
+    fixture.cluster.links().relay(lagging, controller).cut().await;
+    eventually("the lagging node blocks the removal of a member", async || {
+        operator.try_run(&format!("cluster remove {}", status.controller)).await.unwrap_err().find("suppression list")
+    })
+    .await;
+    operator.run("cluster remove 1").await;
+}
+
 /// Waits until a node with a new disk is ready, and its predecessors are removed.
 pub(crate) async fn wait_until_replaced(cluster: &mut LocalCluster, number: usize) {
     cluster.node_mut(number).wait_until_ready(REPLACED_MAX).await.unwrap();

@@ -106,7 +106,8 @@ impl ClusterService {
             NodeDutyChange::Remove => placing.remove_node(node).map(|()| Vec::new()),
         };
         let is_removal = matches!(duty, NodeDutyChange::Remove);
-        let behind = if is_removal { self.list.nodes_behind().await } else { Vec::new() };
+        let removes_a_copy = is_removal && !self.system.topology().was_removed(node);
+        let behind = if removes_a_copy { self.list.nodes_behind().await } else { Vec::new() };
         if let Some(other) = behind.iter().find(|other| **other != node) {
             let reason = format!(
                 "node {other} does not have an up-to-date copy of the suppression list yet: wait for it to catch up"
