@@ -50,9 +50,10 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
     operator.run("cluster health --wait=1m").await;
     load_progresses().await;
     send_round(&client, &mut round).await;
+    let mut transfers = 0;
     for number in 1..=3 {
         fs::write(directory.path().join(format!("replaced-{number}")), "").unwrap();
-        stop_gracefully(&mut cluster, number).await;
+        transfers += stop_gracefully(&mut cluster, number).await;
         send_round(&client, &mut round).await;
         cluster.node_mut(number).start().unwrap();
         cluster.node_mut(number).wait_until_ready(READY_MAX).await.unwrap();
@@ -64,6 +65,7 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
         cluster.node_mut(number % 3 + 1).start().unwrap();
         cluster.wait_until_ready(READY_MAX).await.unwrap();
     }
+    assert!(transfers > 0, "no node transferred a shard before it stopped");
     eventually("the list exists", async || operator.try_run("suppression list").await.ok()).await;
     stop.send_replace(true);
     let opt_outs = load.await.unwrap();
@@ -84,8 +86,8 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
     ))
 }
 
-/// Stops a node, and asserts that the others accept its leadership transfers.
-async fn stop_gracefully(cluster: &mut LocalCluster, number: usize) {
+/// Stops a node, and returns how many shards it transferred. Asserts that few transfers failed.
+async fn stop_gracefully(cluster: &mut LocalCluster, number: usize) -> usize {
     let node = cluster.node_mut(number);
     let offset = fs::read(node.log()).unwrap().len();
     let status = node.stop().await.unwrap();
@@ -93,6 +95,7 @@ async fn stop_gracefully(cluster: &mut LocalCluster, number: usize) {
     let log = String::from_utf8_lossy(&log[offset..]);
     let failed_transfers = log.matches("leadership transfer failed").count();
     assert!(status.success() && failed_transfers <= FAILED_TRANSFERS_MAX, "node {number}: {status}\n{log}");
+    log.matches("leadership of a shard was transferred").count()
 }
 
 /// Sends an event and an opt-out after the other until it is stopped. Returns how many of each were acknowledged.
