@@ -329,6 +329,7 @@ async function aChosenTemplateSurvivesSlowAndLostSaves() {
   await choice.selectOption("sencha");
   await hasCopyOf("sencha");
 
+  await choice.focus();
   await duringSave(() => typed);
   const typed = choice.selectOption("assam").then(() => subject.fill("Typed at once"));
   await typed;
