@@ -64,9 +64,11 @@ async fn removing_a_replaced_node_succeeds_while_another_node_lags() {
     let controller = number_of(&fixture.cluster, &status, status.controller);
     let operator = TestCaller::new(fixture.cluster.node(controller).endpoint());
 
-    // This node still responds to the controller, but cannot confirm its suppression list.
+    // This node still responds, but cannot call any leader to confirm its suppression list.
     let lagging = controller % 3 + 1;
-    fixture.cluster.links().relay(lagging, controller).cut().await;
+    for other in (1..=3).filter(|other| *other != lagging) {
+        fixture.cluster.links().relay(lagging, other).cut().await;
+    }
     eventually("the lagging node blocks the removal of a member", async || {
         operator.try_run(&format!("cluster remove {}", status.controller)).await.unwrap_err().find("suppression list")
     })
