@@ -91,7 +91,8 @@ async fn a_scrub_under_load_waits_for_an_absent_node_and_covers_a_replica_that_h
         eventually("the absent node is named", is_named).await;
         assert!(!receipt().await);
         fixture.cluster.node_mut(4).start().unwrap();
-        operator.run("cluster scrub --status --wait=2m").await;
+        // Each node in turn rewrites its files at low priority, which is slow while the load keeps the cores busy.
+        operator.run("cluster scrub --status --wait=5m").await;
     };
     fixture.phase("scrub", scrub).await;
     assert!(receipt().await);
