@@ -7,7 +7,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{LocalCluster, LocalClusterConfig};
+use baton_local_cluster::{LocalCluster, LocalClusterConfig, LocalNode};
+use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::binary::baton;
@@ -33,8 +34,7 @@ const READY_MAX: Duration = Duration::from_mins(1);
 pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped> {
     let released = std::env::var(RELEASED).map_err(|_| Skipped(format!("{RELEASED} names no program of a release")))?;
     let directory = tempfile::tempdir().unwrap();
-    let mut config = LocalClusterConfig::new(write_launcher(directory.path(), &released), 3);
-    config.directory = Some(directory.path().join("nodes"));
+    let config = LocalClusterConfig::new(write_launcher(directory.path(), &released), 3);
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
     let mut round = 0;
@@ -52,6 +52,12 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
     send_round(&client, &mut round).await;
     let mut transfers = 0;
     for number in 1..=3 {
+        // Leadership goes to the node that was upgraded last, if any, and back. Afterwards this node has a shard and a
+        // successor. It has neither in its first seconds, until it has compared clocks with its peers.
+        let previous = if number == 1 { 3 } else { number - 1 };
+        for leader in [number, previous, number] {
+            transfer_first_shard(&operator, cluster.node(leader)).await;
+        }
         fs::write(directory.path().join(format!("replaced-{number}")), "").unwrap();
         transfers += stop_gracefully(&mut cluster, number).await;
         send_round(&client, &mut round).await;
@@ -84,6 +90,15 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
         "{opt_outs} opt-outs held; {} events were taken in {round} rounds, and {closing} while it was secured",
         round * CUSTOMERS
     ))
+}
+
+/// Makes a node the leader of shard 0, and waits until it leads.
+async fn transfer_first_shard(operator: &TestCaller, to: &LocalNode) {
+    let client = operator.client();
+    let call = client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await);
+    let address = to.grpc().to_string();
+    let id = call.await.unwrap().nodes.iter().find(|node| node.address == address).unwrap().id;
+    operator.run(&format!("cluster transfer 0 --to {id} --wait=1m")).await;
 }
 
 /// Stops a node, and returns how many shards it transferred. Asserts that few transfers failed.
