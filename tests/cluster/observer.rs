@@ -123,7 +123,8 @@ async fn disturb(fixture: &mut ClusterFixture) -> FaultPeriods {
     fixture.cluster.links().heal().unwrap();
 
     let node = busiest(fixture).await;
-    fixture.cluster.node_mut(node).restart().await.unwrap();
+    fixture.cluster.node_mut(node).stop().await.unwrap();
+    fixture.cluster.node_mut(node).start().unwrap();
     fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
     // A graceful restart is not a crash, so it must leave no outcome unknown.
     FaultPeriods { crashes: vec![kill, pause.clone(), partition], pause }
