@@ -52,12 +52,7 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
     send_round(&client, &mut round).await;
     let mut transfers = 0;
     for number in 1..=3 {
-        // Leadership goes to the node that was upgraded last, if any, and back. Afterwards this node has a shard and a
-        // successor. It has neither in its first seconds, until it has compared clocks with its peers.
-        let previous = if number == 1 { 3 } else { number - 1 };
-        for leader in [number, previous, number] {
-            transfer_first_shard(&operator, cluster.node(leader)).await;
-        }
+        exchange_leadership(&operator, &cluster, number).await;
         fs::write(directory.path().join(format!("replaced-{number}")), "").unwrap();
         transfers += stop_gracefully(&mut cluster, number).await;
         send_round(&client, &mut round).await;
@@ -71,7 +66,8 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
         cluster.node_mut(number % 3 + 1).start().unwrap();
         cluster.wait_until_ready(READY_MAX).await.unwrap();
     }
-    assert!(transfers > 0, "no node transferred a shard before it stopped");
+    assert!(transfers > 0, "no released node transferred a shard before it stopped");
+    check_upgraded_shutdown(&operator, &mut cluster).await;
     eventually("the list exists", async || operator.try_run("suppression list").await.ok()).await;
     stop.send_replace(true);
     let opt_outs = load.await.unwrap();
@@ -92,13 +88,45 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
     ))
 }
 
+/// Asserts that the current build also transfers shards when it stops. One node is enough, because a node whose peers
+/// respond late has no successor for a moment.
+async fn check_upgraded_shutdown(operator: &TestCaller, cluster: &mut LocalCluster) {
+    for number in 1..=3 {
+        exchange_leadership(operator, cluster, number).await;
+        let transfers = stop_gracefully(cluster, number).await;
+        cluster.node_mut(number).start().unwrap();
+        cluster.wait_until_ready(READY_MAX).await.unwrap();
+        if transfers > 0 {
+            return;
+        }
+    }
+    panic!("no upgraded node transferred a shard before it stopped");
+}
+
+/// Transfers a shard from a node to the previous one and back, which covers both directions between versions.
+///
+/// Afterwards the node has a shard and a successor. Being ready is not enough for that: a node transfers leadership
+/// only to peers whose clocks have agreed for two seconds.
+async fn exchange_leadership(operator: &TestCaller, cluster: &LocalCluster, number: usize) {
+    let previous = if number == 1 { 3 } else { number - 1 };
+    for leader in [number, previous, number] {
+        transfer_first_shard(operator, cluster.node(leader)).await;
+    }
+}
+
 /// Makes a node the leader of shard 0, and waits until it leads.
 async fn transfer_first_shard(operator: &TestCaller, to: &LocalNode) {
     let client = operator.client();
-    let call = client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await);
+    let get_cluster = async || {
+        client.ask(admin::GetClusterRequest {}, async |node, request| node.cluster().get_cluster(request).await).await
+    };
     let address = to.grpc().to_string();
-    let id = call.await.unwrap().nodes.iter().find(|node| node.address == address).unwrap().id;
-    operator.run(&format!("cluster transfer 0 --to {id} --wait=1m")).await;
+    let id = get_cluster().await.unwrap().nodes.iter().find(|node| node.address == address).unwrap().id;
+    // A node that has just restarted can still count as down.
+    let command = format!("cluster transfer 0 --to {id}");
+    eventually(&command, async || operator.try_run(&command).await.ok()).await;
+    let leads = async || (get_cluster().await.ok()?.shards.first()?.leader == id).then_some(());
+    eventually(&format!("node {id} leads shard 0"), leads).await;
 }
 
 /// Stops a node, and returns how many shards it transferred. Asserts that few transfers failed.
@@ -108,7 +136,9 @@ async fn stop_gracefully(cluster: &mut LocalCluster, number: usize) -> usize {
     let status = node.stop().await.unwrap();
     let log = fs::read(node.log()).unwrap();
     let log = String::from_utf8_lossy(&log[offset..]);
-    let failed_transfers = log.matches("leadership transfer failed").count();
+    // If the successor lags, no transfer request is sent, so that says nothing about compatibility.
+    let is_failure = |line: &&str| line.contains("leadership transfer failed") && !line.contains("its log is behind");
+    let failed_transfers = log.lines().filter(is_failure).count();
     assert!(status.success() && failed_transfers <= FAILED_TRANSFERS_MAX, "node {number}: {status}\n{log}");
     log.matches("leadership of a shard was transferred").count()
 }
