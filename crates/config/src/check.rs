@@ -134,6 +134,7 @@ fn storage(storage: &StorageConfig) -> Result<(), NodeConfigError> {
     // At least one log segment, and at most a petabyte so that the size in bytes cannot overflow.
     check_range("storage.free_min_mib", storage.free_min_mib, 64..=1 << 30)?;
     check_range("storage.checkpoint_seconds", storage.checkpoint_seconds, 1..=3_600)?;
+    check_range("storage.background_nice", storage.background_nice, 0..=19)?;
     check_range("storage.cache_mib", storage.cache_mib, 0..=1_048_576)?;
     check_range("storage.log_for_absent_mib", storage.log_for_absent_mib, 0..=1_048_576)
 }

@@ -206,6 +206,8 @@ pub struct StorageConfig {
     pub log_for_absent_mib: u64,
     /// The cache of the record store, in MiB; 0 follows the machine's memory.
     pub cache_mib: u64,
+    /// The niceness that is added to the threads for compactions, scans and scrubs.
+    pub background_nice: u16,
     /// Starts even on a disk that is older than the other nodes remember it.
     pub accept_old_disk: bool,
 }
@@ -219,6 +221,7 @@ impl Default for StorageConfig {
             checkpoint_seconds: 30,
             log_for_absent_mib: 1_024,
             cache_mib: 0,
+            background_nice: 10,
             accept_old_disk: false,
         }
     }

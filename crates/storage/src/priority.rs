@@ -1,65 +1,100 @@
-//! Runs background work on low-priority threads.
+//! Runs background work on low-priority threads, because a compaction can wait for a minute, but an API call cannot.
 //!
-//! A compaction can wait for a minute, but an API call cannot. A restarted node can also replay its journals and load
-//! its customers slowly, because other nodes are serving in its place. Only Linux has per-thread priorities, so
-//! elsewhere all threads have the same one.
+//! Only Linux has per-thread priorities, so elsewhere all threads have the same one.
 
-use std::thread;
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::{fs, io, panic, thread};
+
+use rustix::process::{Pid, getpriority_process, setpriority_process};
 
 /// With this niceness, a thread gets a tenth of the time of a normal thread that competes for the same core.
-#[cfg(target_os = "linux")]
-const NICE_INCREMENT: i32 = 10;
+const BACKGROUND_NICE_DEFAULT: u16 = 10;
+
+static BACKGROUND_NICE: AtomicU16 = AtomicU16::new(BACKGROUND_NICE_DEFAULT);
+
+/// Sets how much niceness this process adds to the background threads that it starts from now on.
+pub fn set_background_nice(increment: u16) {
+    BACKGROUND_NICE.store(increment, Ordering::Relaxed);
+}
 
 /// Runs `run` on a low-priority thread and waits for the result. Threads that it spawns inherit the priority
 /// permanently.
 pub fn at_low_priority<T: Send>(run: impl FnOnce() -> T + Send) -> T {
-    let result = thread::scope(|scope| {
-        let handle = scope.spawn(|| {
-            #[cfg(target_os = "linux")]
-            if let Err(error) = rustix::process::nice(NICE_INCREMENT) {
-                tracing::debug!(%error, "cannot lower the thread priority; all threads run at the same priority");
-            }
-            run()
-        });
-        handle.join()
-    });
-    result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    let lowered = || {
+        lower(None);
+        run()
+    };
+    thread::scope(|scope| scope.spawn(lowered).join()).unwrap_or_else(|panic| panic::resume_unwind(panic))
 }
 
-#[cfg(all(test, target_os = "linux"))]
+/// Runs `run` at normal priority, and then lowers the priority of the threads that it has spawned as `name`.
+///
+/// A new thread has the name of its parent until it first runs. `run` therefore gets a thread with that name too.
+pub(crate) fn with_low_priority_workers<T: Send>(name: &str, run: impl FnOnce() -> T + Send) -> io::Result<T> {
+    let parent = thread::Builder::new().name(name.to_owned());
+    let result = thread::scope(|scope| parent.spawn_scoped(scope, run).map(thread::ScopedJoinHandle::join))?;
+    for worker in threads_named(name) {
+        lower(Some(worker));
+    }
+    Ok(result.unwrap_or_else(|panic| panic::resume_unwind(panic)))
+}
+
+/// Gives a thread a lower priority than the calling thread has now. `None` is the calling thread itself.
+fn lower(thread: Option<Pid>) {
+    let increment = i32::from(BACKGROUND_NICE.load(Ordering::Relaxed));
+    if cfg!(target_os = "linux")
+        && let Err(error) = getpriority_process(None).and_then(|own| setpriority_process(thread, own + increment))
+    {
+        tracing::debug!(%error, "cannot lower the priority of a background thread");
+    }
+}
+
+fn threads_named(name: &str) -> impl Iterator<Item = Pid> {
+    let threads = fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
+    threads
+        .filter(move |thread| fs::read_to_string(thread.path().join("comm")).is_ok_and(|own| own.trim_end() == name))
+        .filter_map(|thread| Pid::from_raw(thread.file_name().to_str()?.parse().ok()?))
+}
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
-    use std::fs;
+    use std::sync::mpsc;
     use std::time::Duration;
 
-    use rustix::process::{Pid, getpriority_process};
-
     use super::*;
-    use crate::engine::fjall::{FjallStore, WORKER_THREADS};
+    use crate::engine::fjall::{FjallStore, WORKER_NAME, WORKER_THREADS};
 
-    /// Returns the niceness of fjall's worker threads, which are found by name.
-    fn priorities() -> Vec<i32> {
-        let threads = fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
-        let workers = threads.filter(|thread| {
-            fs::read_to_string(thread.path().join("comm")).is_ok_and(|name| name.trim_end() == "fjall:worker")
-        });
-        let ids = workers.filter_map(|thread| Pid::from_raw(thread.file_name().to_str()?.parse().ok()?));
-        // Ignore threads that have exited: concurrent tests close their stores.
-        ids.filter_map(|id| getpriority_process(Some(id)).ok()).collect()
+    fn own_niceness() -> i32 {
+        getpriority_process(None).unwrap()
+    }
+
+    fn background_niceness() -> i32 {
+        (own_niceness() + i32::from(BACKGROUND_NICE_DEFAULT)).min(19)
+    }
+
+    #[test]
+    fn workers_are_lowered_but_not_the_work_that_starts_them() {
+        let (release, released) = mpsc::sync_channel(1);
+        let start = || (own_niceness(), thread::spawn(move || released.recv().map(|()| own_niceness())));
+        let (while_starting, worker) = with_low_priority_workers("test:worker", start).unwrap();
+        release.send(()).unwrap();
+        assert_eq!(while_starting, own_niceness());
+        assert_eq!(worker.join().unwrap(), Ok(background_niceness()));
     }
 
     #[test]
     fn only_the_threads_of_the_store_have_a_low_priority() {
-        let own = getpriority_process(None).unwrap();
+        let own = own_niceness();
         let directory = tempfile::tempdir().unwrap();
-        let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
-        // Poll, because a thread gets its name only when it first runs.
-        let found = (0..10_000).find_map(|_| {
-            thread::sleep(Duration::from_millis(1));
-            Some(priorities()).filter(|priorities| priorities.len() >= WORKER_THREADS)
+        let _store = FjallStore::open(directory.path(), 1 << 20).unwrap();
+        // Poll, because concurrent tests open and close stores too.
+        let are_lowered = (0..600).any(|_| {
+            thread::sleep(Duration::from_millis(50));
+            let all: Vec<_> = threads_named(WORKER_NAME).filter_map(|id| getpriority_process(Some(id)).ok()).collect();
+            all.len() >= WORKER_THREADS && all.iter().all(|nice| *nice == background_niceness())
         });
-        let priorities = found.expect("fjall's threads should be named `fjall:worker`");
-        assert!(priorities.iter().all(|nice| *nice == (own + NICE_INCREMENT).min(19)), "{priorities:?}");
-        assert_eq!(getpriority_process(None).unwrap(), own);
-        drop(store);
+        assert!(are_lowered, "fjall's threads should be named `{WORKER_NAME}`, and have a low priority");
+        assert_eq!(own_niceness(), own);
     }
 }

@@ -76,6 +76,7 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
     let credentials = SourceCredentials::from_config(&config, broker_client)?;
     let certificates = load_certificates(&config)?;
     open_files::raise_limit()?;
+    baton_storage::priority::set_background_nice(config.storage.background_nice);
     let _held_until_servers_listen = free_ports::reserve(&mut config)?;
     let identity = Box::pin(bootstrap::load_or_create_identity(&config, mode, certificates.as_ref())).await?;
     let context = StartContext::new(config, identity, certificates);

@@ -29,7 +29,7 @@ use self::tiered_compaction::Compactor;
 use self::write_behind::WriteBehind;
 use super::half_created;
 use crate::open_files;
-use crate::priority::at_low_priority;
+use crate::priority::{at_low_priority, with_low_priority_workers};
 
 /// A keyspace flushes its memtable at a size between this value and twice as much. The size varies by keyspace because
 /// shards fill at the same rate, and should not all flush at about the same time.
@@ -45,6 +45,8 @@ const FILTER_BITS: f32 = 10.0;
 /// too long. The first thread only flushes, and spins while all others are busy, so a pool of two would waste a core
 /// during each compaction. A single thread can deadlock.
 pub(crate) const WORKER_THREADS: usize = 4;
+/// The name that fjall gives to those threads.
+pub(crate) const WORKER_NAME: &str = "fjall:worker";
 
 /// A fjall record store in one directory.
 pub struct FjallStore {
@@ -68,7 +70,8 @@ impl FjallStore {
                 .cache_size(cache_bytes)
                 .max_cached_files(Some(open_files::table_cache_capacity()));
             let database = database.max_journaling_size(JOURNAL_BYTES_MAX).worker_threads(WORKER_THREADS);
-            at_low_priority(|| database.open())
+            // Opening replays the journals, and the node serves nothing until that is done.
+            with_low_priority_workers(WORKER_NAME, || database.open())?
         };
         let database = match open() {
             Err(::fjall::Error::JournalRecovery(reason))
