@@ -218,7 +218,7 @@ pub(crate) async fn view(cluster: &LocalCluster, number: usize) -> admin::Cluste
 }
 
 /// The id of the node with this number of the launcher.
-async fn id_of(cluster: &LocalCluster, number: usize) -> u64 {
+pub(crate) async fn id_of(cluster: &LocalCluster, number: usize) -> u64 {
     let address = cluster.node(number).grpc().to_string();
     view(cluster, 1).await.nodes.iter().find(|node| node.address == address).unwrap().id
 }

@@ -7,10 +7,12 @@ use baton_local_cluster::LocalClusterConfig;
 use baton_model::format::DataFormat;
 use baton_providers::sink::ScriptedResponse;
 use baton_wire::pb::admin::v1 as admin;
+use tests::caller::TestCaller;
 use tests::waiting::eventually;
 use toml::Table;
 
-use crate::fixture::{ClusterFixture, READY_MAX};
+use crate::fixture::{ClusterFixture, READY_MAX, SHARDS};
+use crate::replacement::id_of;
 
 /// Makes a node behave like an older release.
 const OLD_FORMAT_SETTING: &str = "format_max = 1";
@@ -77,6 +79,27 @@ async fn rolling_restart(fixture: &mut ClusterFixture) {
         fixture.wait_for_agreed_leaders().await;
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stopping_node_waits_for_a_successor_that_has_only_just_become_ready() {
+    let mut fixture = ClusterFixture::start().await;
+    let operator = TestCaller::new(fixture.cluster.node(1).endpoint());
+    let third = id_of(&fixture.cluster, 3).await;
+    operator.run(&format!("cluster maintenance {third} --reason test --wait=1m")).await;
+    fixture.cluster.node_mut(2).stop().await.unwrap();
+    let leads_all = async || (fixture.wait_for_agreed_leaders().await.count_for(1) == SHARDS as usize).then_some(());
+    eventually("node 1 leads every shard", leads_all).await;
+    // The outage lasts long enough for node 1 to notice it.
+    tokio::time::sleep(Duration::from_secs(2)).await;
+
+    let log = fixture.cluster.node(1).log().to_owned();
+    let transfers = || std::fs::read_to_string(&log).unwrap().matches("leadership of a shard was transferred").count();
+    let before = transfers();
+    fixture.cluster.node_mut(2).start().unwrap();
+    fixture.cluster.node_mut(2).wait_until_ready(READY_MAX).await.unwrap();
+    fixture.cluster.node_mut(1).stop().await.unwrap();
+    assert!(transfers() > before, "node 1 left all its shards to an election");
 }
 
 async fn assert_old_node_cannot_start(fixture: &mut ClusterFixture) {

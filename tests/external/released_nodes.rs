@@ -88,25 +88,17 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
     ))
 }
 
-/// Asserts that the current build also transfers shards when it stops. One node is enough, because a node whose peers
-/// respond late has no successor for a moment.
+/// Asserts that the current build also transfers shards when it stops.
 async fn check_upgraded_shutdown(operator: &TestCaller, cluster: &mut LocalCluster) {
-    for number in 1..=3 {
-        exchange_leadership(operator, cluster, number).await;
-        let transfers = stop_gracefully(cluster, number).await;
-        cluster.node_mut(number).start().unwrap();
-        cluster.wait_until_ready(READY_MAX).await.unwrap();
-        if transfers > 0 {
-            return;
-        }
-    }
-    panic!("no upgraded node transferred a shard before it stopped");
+    transfer_first_shard(operator, cluster.node(3)).await;
+    assert!(stop_gracefully(cluster, 3).await > 0, "the upgraded node transferred no shard before it stopped");
+    cluster.node_mut(3).start().unwrap();
+    cluster.wait_until_ready(READY_MAX).await.unwrap();
 }
 
 /// Transfers a shard from a node to the previous one and back, which covers both directions between versions.
 ///
-/// Afterwards the node has a shard and a successor. Being ready is not enough for that: a node transfers leadership
-/// only to peers whose clocks have agreed for two seconds.
+/// Afterwards the node has a shard and a successor. A node of 0.3.0 does not wait for a successor when it stops.
 async fn exchange_leadership(operator: &TestCaller, cluster: &LocalCluster, number: usize) {
     let previous = if number == 1 { 3 } else { number - 1 };
     for leader in [number, previous, number] {

@@ -32,7 +32,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use self::transfer::transfer;
-use crate::health::clock_agreement::LeadershipFitness;
+use crate::health::clock_agreement::{LeadershipFitness, POLL_EVERY, STEADY_AFTER};
 use crate::shards::{ATTEMPT_DRAIN_MAX, LocalShards, ServedShard, wait_for_outcome_queries};
 
 /// How often a node checks whether a preferred successor can take over one of its shards. This is long compared with an
@@ -53,6 +53,9 @@ const TRY_AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// shard that stays on a stopping node has to wait for an election.
 const TRIES_MAX: usize = 3;
 const TRY_WITHIN: Duration = Duration::from_secs(1);
+
+/// How often a stopping node checks whether its shards have successors.
+const SUCCESSOR_CHECK_EVERY: Duration = Duration::from_millis(50);
 
 /// Transfers the leadership of this node's Raft groups to other nodes.
 #[derive(Clone)]
@@ -150,6 +153,7 @@ impl ShardLeadership {
     /// Transfers all groups because the node is stopping. A shard that stays here begins no delivery attempt until the
     /// result is dropped.
     pub async fn step_down_for_shutdown(&self) -> Vec<DeliveryPause> {
+        self.wait_for_successors().await;
         let began = Instant::now();
         let at_rest = self.drain_attempts(ATTEMPT_DRAIN_MAX).await;
         if at_rest.iter().any(|rest| !rest.all_settled) {
@@ -158,6 +162,21 @@ impl ShardLeadership {
         wait_for_outcome_queries(began).await;
         self.transfer_all().await;
         at_rest
+    }
+
+    /// Waits briefly until each shard that has followers also has a successor. In a rolling restart, the previous node
+    /// reports that it is ready before this one has polled it and found its clock steady.
+    async fn wait_for_successors(&self) {
+        let lacks_successor = |served: &Arc<ServedShard>| {
+            let candidates = self.candidates(&served.group).filter(|_| served.group.has_quorum());
+            candidates.is_some_and(|all| !all.followers.is_empty() && all.soonest_successor().is_none())
+        };
+        let polled_by = Instant::now() + 2 * POLL_EVERY;
+        let steady_by = polled_by + STEADY_AFTER + POLL_EVERY;
+        let deadline = || if self.fitness.borrow().expects_steady_peer { steady_by } else { polled_by };
+        while Instant::now() < deadline() && self.shards.all().iter().any(lacks_successor) {
+            sleep(SUCCESSOR_CHECK_EVERY).await;
+        }
     }
 
     /// Waits for the delivery attempts in flight in all shards, so that the next leaders know their outcomes.

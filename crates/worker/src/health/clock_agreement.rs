@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use crate::health::readiness::NodeReadiness;
 
 /// How often the peers are polled. A clock step is detected in about this time.
-const POLL_EVERY: Duration = Duration::from_secs(1);
+pub(crate) const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// How often the peers are polled before the first response, because the node leads no shard until then.
 const INITIAL_POLL_EVERY: Duration = Duration::from_millis(100);
@@ -34,7 +34,7 @@ const INITIAL_POLL_EVERY: Duration = Duration::from_millis(100);
 const READING_VALID_FOR: Duration = Duration::from_mins(10);
 
 /// A peer whose clock has been correct for this long has noticed that itself, and accepts leadership.
-const STEADY_AFTER: Duration = Duration::from_secs(2);
+pub(crate) const STEADY_AFTER: Duration = Duration::from_secs(2);
 
 /// Which nodes are fit to lead shards, as far as this node knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,6 +47,8 @@ pub struct LeadershipFitness {
     pub(crate) is_healthy: bool,
     /// The peers that leadership may be transferred to; `None` if clocks are not compared and all may lead.
     pub(crate) steady: Option<BTreeSet<NodeId>>,
+    /// Whether a further peer will be steady soon, because its clock has just been found correct.
+    pub(crate) expects_steady_peer: bool,
     /// The peers that did not respond to the last poll.
     pub(crate) unreachable: BTreeSet<NodeId>,
     /// The leader of each shard, as the peers last reported.
@@ -65,6 +67,7 @@ impl LeadershipFitness {
             has_disk_space: true,
             is_healthy: true,
             steady,
+            expects_steady_peer: false,
             unreachable: silent,
             leaders,
         }
@@ -256,6 +259,7 @@ impl ClockMonitor {
         let verdict = self.clock.verdict();
         let now = self.clock.machine_now();
         let right = self.correct_since.iter().filter(|(node, _)| !self.declining.contains(node));
+        let expects_steady_peer = right.clone().any(|(_, since)| now.since(*since) < STEADY_AFTER);
         let steady = right.filter(|(_, since)| now.since(**since) >= STEADY_AFTER);
         let steady = Some(steady.map(|(node, _)| *node).collect());
         let has_room = !self.readiness.disk_is_low();
@@ -267,6 +271,7 @@ impl ClockMonitor {
             has_disk_space: has_room,
             is_healthy: is_well,
             steady,
+            expects_steady_peer,
             unreachable: silent,
             leaders,
         };
