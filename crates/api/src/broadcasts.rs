@@ -16,7 +16,6 @@ use baton_model::text_id::JourneyId;
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
-use baton_rpc::deadline::{CallDeadline, SCAN_TIMEOUT_MAX};
 use baton_rpc::method;
 use baton_rpc::request::{check_workspace, invalid_field, validate_reason};
 use baton_rpc::status::{RpcError, grpc_response};
@@ -58,15 +57,9 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
         request: Request<pb::ChangeBroadcastRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Broadcast>, Status> {
-        grpc_response(async {
-            let deadline = Self::check_request(&request)?;
-            let here = |request| self.pause_here(request, by).boxed();
-            self.0
-                .forwarder
-                .call_system_leader(deadline, request.into_inner(), here, method!(BroadcastServiceClient::pause))
-                .await
-        })
-        .await
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
+        let here = |_, request| self.pause_here(request, by).boxed();
+        self.0.forwarder.serve_long_call_on_system_leader(request, here, method!(BroadcastServiceClient::pause)).await
     }
 
     async fn resume(
@@ -74,15 +67,9 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
         request: Request<pb::ChangeBroadcastRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Broadcast>, Status> {
-        grpc_response(async {
-            let deadline = Self::check_request(&request)?;
-            let here = |request| self.resume_here(request, by).boxed();
-            self.0
-                .forwarder
-                .call_system_leader(deadline, request.into_inner(), here, method!(BroadcastServiceClient::resume))
-                .await
-        })
-        .await
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
+        let here = |_, request| self.resume_here(request, by).boxed();
+        self.0.forwarder.serve_long_call_on_system_leader(request, here, method!(BroadcastServiceClient::resume)).await
     }
 
     async fn cancel(
@@ -90,25 +77,13 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
         request: Request<pb::ChangeBroadcastRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Broadcast>, Status> {
-        grpc_response(async {
-            let deadline = Self::check_request(&request)?;
-            let here = |request| self.cancel_here(request, by).boxed();
-            self.0
-                .forwarder
-                .call_system_leader(deadline, request.into_inner(), here, method!(BroadcastServiceClient::cancel))
-                .await
-        })
-        .await
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
+        let here = |_, request| self.cancel_here(request, by).boxed();
+        self.0.forwarder.serve_long_call_on_system_leader(request, here, method!(BroadcastServiceClient::cancel)).await
     }
 }
 
 impl BroadcastService {
-    fn check_request(request: &Request<pb::ChangeBroadcastRequest>) -> Result<CallDeadline, RpcError> {
-        check_workspace(request.get_ref().workspace)?;
-
-        Ok(CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?)
-    }
-
     async fn pause_here(
         &self,
         request: pb::ChangeBroadcastRequest,

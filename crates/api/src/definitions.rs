@@ -97,14 +97,8 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
         request: Request<pb::RollOutRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::RollOutResponse>, Status> {
-        grpc_response(async {
-            let deadline = CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?;
-            let here = |request| self.roll_out_here(request, by);
-            self.forwarder
-                .call_system_leader(deadline, request.into_inner(), here, method!(DefinitionServiceClient::roll_out))
-                .await
-        })
-        .await
+        let here = |_, request| self.roll_out_here(request, by);
+        self.forwarder.serve_long_call_on_system_leader(request, here, method!(DefinitionServiceClient::roll_out)).await
     }
 
     async fn validate(&self, request: Request<pb::ValidateRequest>) -> Result<Response<pb::ValidateResponse>, Status> {

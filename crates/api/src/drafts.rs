@@ -6,11 +6,10 @@ use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
 use baton_ports::errors::{ClusterError, DefinitionsError};
 use baton_rpc::audit_actor::AuditActor;
-use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field};
 use baton_rpc::server::admitted_call::AdmittedCall;
-use baton_rpc::status::{RpcError, grpc_response};
+use baton_rpc::status::RpcError;
 use baton_storage::records::drafts;
 use baton_wire::credential::principal;
 use baton_wire::instant;
@@ -37,33 +36,21 @@ pub(crate) struct DraftService(pub(crate) DefinitionService);
 #[baton_macros::grpc_service]
 impl pb::draft_service_server::DraftService for DraftService {
     async fn list(&self, request: Request<pb::ListDraftsRequest>) -> Result<Response<pb::ListDraftsResponse>, Status> {
-        let deadline = self.check_request(request.get_ref().workspace, &request)?;
+        self.check_request(request.get_ref().workspace)?;
         let here = |_| async {
             self.catch_up().await?;
             Ok(pb::ListDraftsResponse { drafts: self.all().await? })
         };
-        grpc_response(self.0.forwarder.call_system_leader(
-            deadline,
-            request.into_inner(),
-            here,
-            method!(DraftServiceClient::list),
-        ))
-        .await
+        self.0.forwarder.serve_on_system_leader(request, here, method!(DraftServiceClient::list)).await
     }
 
     async fn get(&self, request: Request<pb::GetDraftRequest>) -> Result<Response<pb::Draft>, Status> {
-        let deadline = self.check_request(request.get_ref().workspace, &request)?;
+        self.check_request(request.get_ref().workspace)?;
         let here = |pb::GetDraftRequest { name, .. }| async move {
             self.catch_up().await?;
             Ok(self.stored(&name).await?.ok_or(DefinitionsError::NotFound { kind: "Draft".to_owned(), id: name })?)
         };
-        grpc_response(self.0.forwarder.call_system_leader(
-            deadline,
-            request.into_inner(),
-            here,
-            method!(DraftServiceClient::get),
-        ))
-        .await
+        self.0.forwarder.serve_on_system_leader(request, here, method!(DraftServiceClient::get)).await
     }
 
     async fn save(
@@ -72,23 +59,16 @@ impl pb::draft_service_server::DraftService for DraftService {
         by: &AuditActor,
     ) -> Result<Response<pb::Draft>, Status> {
         request.get_mut().protect_others |= !AdmittedCall::allows(&request, AccessRequirement::OneOf(&[Role::Author]));
-        let deadline = self.check_request(request.get_ref().workspace, &request)?;
+        self.check_request(request.get_ref().workspace)?;
         let here = |request| self.save_here(request, by);
-        grpc_response(self.0.forwarder.call_system_leader(
-            deadline,
-            request.into_inner(),
-            here,
-            method!(DraftServiceClient::save),
-        ))
-        .await
+        self.0.forwarder.serve_on_system_leader(request, here, method!(DraftServiceClient::save)).await
     }
 }
 
 impl DraftService {
-    fn check_request<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<CallDeadline, RpcError> {
+    fn check_request(&self, workspace: u32) -> Result<(), RpcError> {
         check_workspace(workspace)?;
-        self.0.system.check_format(DataFormat::DRAFTS)?;
-        Ok(CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?)
+        Ok(self.0.system.check_format(DataFormat::DRAFTS)?)
     }
 
     /// Waits until this node has applied all earlier writes. A newly elected leader may still lack the last save that

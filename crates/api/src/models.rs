@@ -33,34 +33,25 @@ pub(crate) struct ModelService {
 #[baton_macros::grpc_service]
 impl pb::model_service_server::ModelService for ModelService {
     async fn list(&self, request: Request<pb::ListModelsRequest>) -> Result<Response<pb::ListModelsResponse>, Status> {
-        grpc_response(async {
-            let deadline = self.check_request(request.get_ref().workspace, &request)?;
-            let here = |request: pb::ListModelsRequest| async move { self.list_here(&request.id).await };
-            self.publisher
-                .forwarder
-                .call_system_leader(deadline, request.into_inner(), here, method!(ModelServiceClient::list))
-                .await
-        })
-        .await
+        self.check_request(request.get_ref().workspace)?;
+        let here = |_, request: pb::ListModelsRequest| async move { self.list_here(&request.id).await };
+        self.publisher
+            .forwarder
+            .serve_long_call_on_system_leader(request, here, method!(ModelServiceClient::list))
+            .await
     }
 
     async fn fit(&self, request: Request<pb::FitModelRequest>) -> Result<Response<pb::FitModelResponse>, Status> {
-        grpc_response(async {
-            let deadline = self.check_request(request.get_ref().workspace, &request)?;
-            let here = |request: pb::FitModelRequest| async move {
-                self.models
-                    .check_guardrails(deadline, &LearnedModel::find(self.store().newest().current(), &request.id)?)
-                    .await?;
-                let library = self.store().newest();
-                let model = LearnedModel::find(library.current(), &request.id)?;
-                self.models.submit(&model, self.models.fit_model(deadline, &model).await?).await
-            };
-            self.publisher
-                .forwarder
-                .call_system_leader(deadline, request.into_inner(), here, method!(ModelServiceClient::fit))
-                .await
-        })
-        .await
+        self.check_request(request.get_ref().workspace)?;
+        let here = |deadline, request: pb::FitModelRequest| async move {
+            self.models
+                .check_guardrails(deadline, &LearnedModel::find(self.store().newest().current(), &request.id)?)
+                .await?;
+            let library = self.store().newest();
+            let model = LearnedModel::find(library.current(), &request.id)?;
+            self.models.submit(&model, self.models.fit_model(deadline, &model).await?).await
+        };
+        self.publisher.forwarder.serve_long_call_on_system_leader(request, here, method!(ModelServiceClient::fit)).await
     }
 
     async fn restore(
@@ -68,18 +59,15 @@ impl pb::model_service_server::ModelService for ModelService {
         request: Request<pb::RestoreFitRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::FitModelResponse>, Status> {
-        grpc_response(async {
-            let deadline = self.check_request(request.get_ref().workspace, &request)?;
-            let here = |pb::RestoreFitRequest { id, number, .. }| async move {
-                let library = self.store().newest();
-                self.models.restore_fit(&LearnedModel::find(library.current(), &id)?, number, by.clone()).await
-            };
-            self.publisher
-                .forwarder
-                .call_system_leader(deadline, request.into_inner(), here, method!(ModelServiceClient::restore))
-                .await
-        })
-        .await
+        self.check_request(request.get_ref().workspace)?;
+        let here = |_, pb::RestoreFitRequest { id, number, .. }| async move {
+            let library = self.store().newest();
+            self.models.restore_fit(&LearnedModel::find(library.current(), &id)?, number, by.clone()).await
+        };
+        self.publisher
+            .forwarder
+            .serve_long_call_on_system_leader(request, here, method!(ModelServiceClient::restore))
+            .await
     }
 
     async fn count_engagement(
@@ -87,7 +75,7 @@ impl pb::model_service_server::ModelService for ModelService {
         request: Request<pb::CountEngagementRequest>,
     ) -> Result<Response<pb::EngagementCounts>, Status> {
         grpc_response(async {
-            self.check_request(request.get_ref().workspace, &request)?;
+            self.check_request(request.get_ref().workspace)?;
             let forwarder = &self.publisher.forwarder;
             self.models
                 .count(
@@ -105,7 +93,7 @@ impl pb::model_service_server::ModelService for ModelService {
         request: Request<pb::CountSignalsRequest>,
     ) -> Result<Response<pb::SignalCounts>, Status> {
         grpc_response(async {
-            self.check_request(request.get_ref().workspace, &request)?;
+            self.check_request(request.get_ref().workspace)?;
             let forwarder = &self.publisher.forwarder;
             self.models
                 .count_patterns(
@@ -123,7 +111,7 @@ impl pb::model_service_server::ModelService for ModelService {
         request: Request<pb::SampleBasketsRequest>,
     ) -> Result<Response<pb::Baskets>, Status> {
         grpc_response(async {
-            self.check_request(request.get_ref().workspace, &request)?;
+            self.check_request(request.get_ref().workspace)?;
             let forwarder = &self.publisher.forwarder;
             self.models
                 .sample(
@@ -140,7 +128,7 @@ impl pb::model_service_server::ModelService for ModelService {
         &self,
         request: Request<pb::RecommendRequest>,
     ) -> Result<Response<pb::RecommendResponse>, Status> {
-        self.check_request(request.get_ref().workspace, &request)?;
+        self.check_request(request.get_ref().workspace)?;
         if request.get_ref().customer_id.is_empty() || !request.get_ref().item_ids.is_empty() {
             return grpc_response(self.recommend_here(request.into_inner(), None)).await;
         }
@@ -149,19 +137,16 @@ impl pb::model_service_server::ModelService for ModelService {
     }
 
     async fn train(&self, request: Request<pb::TrainRequest>) -> Result<Response<pb::FitModelResponse>, Status> {
-        grpc_response(async {
-            let deadline = self.check_request(request.get_ref().workspace, &request)?;
-            let here = |request| self.train_here(request);
-            self.publisher
-                .forwarder
-                .call_system_leader(deadline, request.into_inner(), here, method!(ModelServiceClient::train))
-                .await
-        })
-        .await
+        self.check_request(request.get_ref().workspace)?;
+        let here = |_, request| self.train_here(request);
+        self.publisher
+            .forwarder
+            .serve_long_call_on_system_leader(request, here, method!(ModelServiceClient::train))
+            .await
     }
 
     async fn classify(&self, request: Request<pb::ClassifyRequest>) -> Result<Response<pb::ClassifyResponse>, Status> {
-        self.check_request(request.get_ref().workspace, &request)?;
+        self.check_request(request.get_ref().workspace)?;
         grpc_response(self.classify_here(request.get_ref())).await
     }
 }
@@ -172,10 +157,9 @@ impl ModelService {
     }
 
     /// Checks the workspace and the data format, and returns the call's deadline.
-    fn check_request<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<CallDeadline, RpcError> {
+    fn check_request(&self, workspace: u32) -> Result<(), RpcError> {
         check_workspace(workspace)?;
-        self.publisher.system.check_format(DataFormat::LEARNING)?;
-        Ok(CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?)
+        Ok(self.publisher.system.check_format(DataFormat::LEARNING)?)
     }
 }
 

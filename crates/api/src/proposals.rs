@@ -14,12 +14,12 @@ use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::audit_actor::AuditActor;
-use baton_rpc::deadline::{CallDeadline, SCAN_TIMEOUT_MAX};
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field};
 use baton_rpc::server::admitted_call::AdmittedCall;
+use baton_rpc::status::RpcError;
 use baton_rpc::status::document_errors::document_error_to_pb;
-use baton_rpc::status::{RpcError, grpc_response};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::proposal_service_client::ProposalServiceClient;
@@ -135,14 +135,9 @@ impl ProposalService {
         H: Future<Output = Result<A, RpcError>>,
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        grpc_response(async {
-            check_workspace(workspace)?;
-            self.publisher.system.check_format(DataFormat::ANALYTICS)?;
-            let deadline = CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?;
-            let here = |request| here(deadline, request);
-            self.publisher.forwarder.call_system_leader(deadline, request.into_inner(), here, there).await
-        })
-        .await
+        check_workspace(workspace).map_err(RpcError::from)?;
+        self.publisher.system.check_format(DataFormat::ANALYTICS).map_err(RpcError::from)?;
+        self.publisher.forwarder.serve_long_call_on_system_leader(request, here, there).await
     }
 
     async fn create_here(

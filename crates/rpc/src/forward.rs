@@ -19,7 +19,7 @@ use baton_ports::routing::{LeaderRoute, PeerNode, Routing};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-use crate::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
+use crate::deadline::{CALL_TIMEOUT_MAX, CallDeadline, SCAN_TIMEOUT_MAX};
 use crate::peer::PeerChannels;
 use crate::server::routes::PortKind;
 use crate::status::{RpcError, grpc_response};
@@ -88,7 +88,26 @@ impl Forwarder {
         .await
     }
 
-    /// Runs a call on the leader of the system group, the Raft group that stores the cluster's topology and documents.
+    /// Like [`Self::serve_on_system_leader`], for a request that scans customers or waits for every shard. `local` also
+    /// gets the deadline, for the calls that it makes.
+    pub async fn serve_long_call_on_system_leader<Q, A, H, P>(
+        &self,
+        request: Request<Q>,
+        local: impl FnOnce(CallDeadline, Q) -> H,
+        remote: impl FnOnce(Channel, Request<Q>) -> P,
+    ) -> Result<Response<A>, Status>
+    where
+        H: Future<Output = Result<A, RpcError>>,
+        P: Future<Output = Result<Response<A>, Status>>,
+    {
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?;
+            self.call_system_leader(deadline, request.into_inner(), |request| local(deadline, request), remote).await
+        })
+        .await
+    }
+
+    /// Runs a call on the leader of the system group.
     pub async fn call_system_leader<Q, A, H, P>(
         &self,
         deadline: CallDeadline,
