@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use baton_actors::WaitingSendGroup;
 use baton_control::suppression::SuppressionList;
+use baton_model::number::format_duration;
 use baton_model::plural::counted;
 use baton_model::send::Category;
 use baton_ports::clock::MachineTime;
-use jiff::SignedDuration;
 
 use crate::provider_health::ProviderHealth;
 
@@ -41,8 +41,8 @@ impl ProviderHealth {
     /// Describes the delivery problems that make this node unhealthy.
     pub fn problems(&self, list: &SuppressionList) -> Vec<String> {
         let age = list.age();
-        let unconfirmed =
-            (age > UNCONFIRMED_MAX).then(|| format!("{} (for {})", list.staleness_reason(), format_duration(age)));
+        let unconfirmed = (age > UNCONFIRMED_MAX)
+            .then(|| format!("{} (for {})", list.staleness_reason(), format_duration(age.as_secs())));
         let refusing = self.refusing().into_iter().map(|(provider, (response, count))| {
             format!(
                 "provider {provider} has refused {count} messages in a row and accepted none; last response: {response}"
@@ -110,15 +110,11 @@ fn describe_late_queues(waiting: &[WaitingSendGroup]) -> Vec<String> {
         format!(
             "{whose} is falling behind: {} waiting, the oldest for {}; {}",
             counted(sends, "message"),
-            format_duration(oldest.longest_wait),
+            format_duration(oldest.longest_wait.as_secs()),
             oldest.obstacle.reason
         )
     };
     oldest.into_iter().map(line).collect()
-}
-
-fn format_duration(time: Duration) -> String {
-    format!("{:#}", SignedDuration::from_secs(time.as_secs().try_into().unwrap_or(i64::MAX)))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The range of exact integers in JSON, and digit grouping.
+//! The range of exact integers in JSON, and how numbers and durations are shown to people.
 
 use std::fmt::Display;
 
@@ -29,9 +29,25 @@ pub fn group_thousands(digits: impl Display) -> String {
     grouped
 }
 
+/// Formats seconds in their two largest units, such as `3d 4h`. The second unit is left out if it is zero.
+pub fn format_duration(seconds: u64) -> String {
+    let units = [(seconds / 86_400, 'd'), (seconds / 3_600 % 24, 'h'), (seconds / 60 % 60, 'm'), (seconds % 60, 's')];
+    let largest = units.into_iter().skip_while(|(count, _)| *count == 0).take(2);
+    let parts: Vec<_> = largest.filter(|(count, _)| *count > 0).map(|(count, unit)| format!("{count}{unit}")).collect();
+    if parts.is_empty() { "0s".to_owned() } else { parts.join(" ") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_duration_has_its_two_largest_units() {
+        for (seconds, text) in [(0, "0s"), (59, "59s"), (61, "1m 1s"), (3_600, "1h"), (3_601, "1h"), (90_061, "1d 1h")]
+        {
+            assert_eq!(format_duration(seconds), text);
+        }
+    }
 
     #[test]
     fn the_exact_range_ends_below_two_to_the_53() {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use baton_model::number::format_duration;
 use baton_wire::health::{self, Finding};
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
@@ -12,7 +13,7 @@ use tonic::Status;
 use super::changes::{self, AUDIT_METHOD};
 use super::clock::TimeFormatter;
 use super::forms::PageContext;
-use super::text::{format_duration, prose};
+use super::text::prose;
 use crate::actions::FormAction;
 use crate::api::with_timeout;
 use crate::page_url::PageUrl;

@@ -68,16 +68,6 @@ pub(crate) fn bytes(bytes: u64) -> String {
     format!("{} {unit}", decimal(to_f64(bytes) / to_f64(size), usize::from(bytes < 10 * size)))
 }
 
-/// `7 s`, `12 min`, `3 h`, `2 days`
-pub(crate) fn format_duration(seconds: u64) -> String {
-    match seconds {
-        0..120 => format!("{seconds} s"),
-        120..7_200 => format!("{} min", seconds / 60),
-        7_200..172_800 => format!("{} h", seconds / 3_600),
-        _ => count_with_noun(seconds / 86_400, "day"),
-    }
-}
-
 #[expect(clippy::cast_precision_loss, reason = "it is shown with a few digits")]
 pub(crate) fn to_f64(count: u64) -> f64 {
     count as f64

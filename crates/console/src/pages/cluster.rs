@@ -2,6 +2,7 @@
 
 mod operations;
 
+use baton_model::number::format_duration;
 use baton_wire::pb::admin::v1 as admin;
 use maud::{Markup, html};
 
@@ -11,7 +12,7 @@ use crate::components::changes;
 use crate::components::forms::PageContext;
 use crate::components::health::{HEALTH_TIMEOUT, HealthPanel};
 use crate::components::stats::headline_row;
-use crate::components::text::{bytes, count_with_noun, format_duration, number, prose};
+use crate::components::text::{bytes, count_with_noun, number, prose};
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 

@@ -4,13 +4,14 @@ mod composer;
 mod thread;
 
 use baton_model::conversation::AgentAction;
+use baton_model::number::format_duration;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
 use super::{ConsolePage, NavSection, PageResponse};
 use crate::actions::FormAction;
 use crate::components::forms::PageContext;
-use crate::components::text::{format_duration, number};
+use crate::components::text::number;
 use crate::error::ConsoleError;
 use crate::frame;
 use crate::page_url::PageUrl;

@@ -1,5 +1,6 @@
 //! The sources that events come from, the providers that messages go to, and the syncs of external lists.
 
+use baton_model::number::format_duration;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
@@ -7,7 +8,7 @@ use super::{ConsolePage, NavSection};
 use crate::components::clock::TimeFormatter;
 use crate::components::forms::PageContext;
 use crate::components::stats::headline_row;
-use crate::components::text::{count_with_noun, decimal, format_duration, number, prose, spaced};
+use crate::components::text::{count_with_noun, decimal, number, prose, spaced};
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 

@@ -1,6 +1,7 @@
 //! The plan of replica moves that would make the cluster safe and balanced. It is applied exactly as shown, or not at
 //! all.
 
+use baton_model::number::format_duration;
 use baton_wire::pb::admin::v1 as admin;
 use maud::{Markup, html};
 
@@ -8,7 +9,7 @@ use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
 use crate::components::forms::PageContext;
 use crate::components::scan::table_with_numbers;
-use crate::components::text::{bytes, format_duration};
+use crate::components::text::bytes;
 use crate::error::ConsoleError;
 
 pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {

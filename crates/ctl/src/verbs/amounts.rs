@@ -1,13 +1,18 @@
 //! Money and durations in tables.
 
+use std::time::Duration;
+
+use baton_model::number::format_duration;
+
 /// Formats an amount with two decimals, or six if it is below 0.01.
 pub(super) fn money(amount: f64) -> String {
     if amount == 0.0 || amount.abs() >= 0.01 { format!("{amount:.2}") } else { format!("{amount:.6}") }
 }
 
-/// Seconds in the largest unit that fits, such as `1.5d`.
+/// Formats a measured time. Below a minute, it keeps tenths of a second.
 pub(super) fn duration(seconds: f64) -> String {
-    let units = [(86_400.0, "d"), (3_600.0, "h"), (60.0, "m")];
-    let (size, unit) = units.into_iter().find(|(size, _)| seconds >= *size).unwrap_or((1.0, "s"));
-    format!("{}{unit}", (seconds / size * 10.0).round() / 10.0)
+    match Duration::try_from_secs_f64(seconds.round()) {
+        Ok(whole) if seconds >= 60.0 => format_duration(whole.as_secs()),
+        _ => format!("{}s", (seconds * 10.0).round() / 10.0),
+    }
 }

@@ -1,5 +1,6 @@
 //! Replica moves and shard splits with their progress, and the balancer, which starts most operations.
 
+use baton_model::number::format_duration;
 use baton_wire::pb::admin::v1 as admin;
 use maud::{Markup, html};
 use tonic::Status;
@@ -7,7 +8,7 @@ use tonic::Status;
 use crate::actions::FormAction;
 use crate::components::clock::TimeFormatter;
 use crate::components::forms::PageContext;
-use crate::components::text::{bytes, format_duration, prose, spaced};
+use crate::components::text::{bytes, prose, spaced};
 use crate::page_url::PageUrl;
 
 /// The states of a successful move, in order.

@@ -1,5 +1,6 @@
 //! `baton cluster status`
 
+use baton_model::number::format_duration;
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 use indicatif::HumanBytes;
@@ -42,26 +43,13 @@ fn node(node: &admin::Node) -> [String; 8] {
     let state = if node.duty.is_empty() { state } else { format!("{state}; {}", node.duty) };
     // An unreachable node, or one of an older release, reports neither version nor uptime.
     let is_reported = !node.version.is_empty();
-    let uptime = if is_reported { duration(node.uptime_seconds) } else { String::new() };
+    let uptime = if is_reported { format_duration(node.uptime_seconds) } else { String::new() };
     let disk = match node.disk_size_bytes {
         0 => String::new(),
         size => format!("{} of {}", HumanBytes(node.disk_free_bytes), HumanBytes(size)),
     };
     let [zone, version, uptime, disk] = [node.zone.clone(), node.version.clone(), uptime, disk].map(or_dash);
     [node.id.to_string(), node.address.clone(), zone, version, uptime, disk, node.lag_entries.to_string(), state]
-}
-
-/// The two largest units, such as `3d 4h`.
-fn duration(seconds: u64) -> String {
-    let days = seconds / 86_400;
-    let hours = seconds / 3_600 % 24;
-    let minutes = seconds / 60 % 60;
-    match (days, hours, minutes) {
-        (0, 0, 0) => format!("{seconds}s"),
-        (0, 0, _) => format!("{minutes}m {}s", seconds % 60),
-        (0, ..) => format!("{hours}h {minutes}m"),
-        _ => format!("{days}d {hours}h"),
-    }
 }
 
 fn shards(shards: &[admin::Shard]) -> String {
@@ -91,13 +79,6 @@ mod tests {
     use baton_wire::pb::google;
 
     use super::*;
-
-    #[test]
-    fn a_duration_has_its_two_largest_units() {
-        for (seconds, text) in [(0, "0s"), (59, "59s"), (61, "1m 1s"), (3_600, "1h 0m"), (90_061, "1d 1h")] {
-            assert_eq!(duration(seconds), text);
-        }
-    }
 
     fn cluster() -> admin::Cluster {
         let node = |id, zone: &str, obstacles: &[&str]| admin::Node {
