@@ -41,6 +41,7 @@ pub mod sources;
 mod suppressions;
 mod syncs;
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,8 +52,19 @@ pub use services::NodeApi;
 /// How long one call may scan the customers of a shard.
 const SCAN_MAX: Duration = Duration::from_millis(25);
 
-/// Starts the time budget of one page's scan. The returned function is true once the budget is used up.
+/// How many customers one call scans in a debug build, so that what a test sees does not depend on the machine's speed.
+const DEBUG_SCAN_CUSTOMERS_MAX: usize = 200;
+
+/// Starts the budget of one page's scan. The returned function is called after each customer, and is true once the
+/// budget is used up.
 fn page_budget(clock: Arc<dyn Clock>) -> impl Fn() -> bool {
     let began = clock.machine_now();
-    move || clock.machine_now().since(began) >= SCAN_MAX
+    let scanned = Cell::new(0);
+    move || {
+        if cfg!(debug_assertions) {
+            scanned.set(scanned.get() + 1);
+            return scanned.get() >= DEBUG_SCAN_CUSTOMERS_MAX;
+        }
+        clock.machine_now().since(began) >= SCAN_MAX
+    }
 }

@@ -15,8 +15,22 @@ use crate::page_url::PageUrl;
 /// No further call begins after this, so that a page comes in time however many customers there are.
 pub(crate) const TIME_BUDGET: Duration = Duration::from_millis(50);
 
+/// How many calls a page makes in a debug build, so that what a test sees does not depend on the machine's speed.
+const DEBUG_CALLS_MAX: usize = 16;
+
 /// The search pauses at this many rows, until the user continues it.
 pub(crate) const ROWS_MAX: usize = 50;
+
+/// Starts the budget of one page. The returned function is called after each API call, and is true once the budget is
+/// used up.
+pub(crate) fn page_budget(time_max: Duration) -> impl FnMut() -> bool {
+    let began = Instant::now();
+    let mut calls = 0;
+    move || {
+        calls += 1;
+        if cfg!(debug_assertions) { calls >= DEBUG_CALLS_MAX } else { began.elapsed() > time_max }
+    }
+}
 
 pub(crate) struct CustomerSearchPage {
     pub(crate) found: Vec<pb::FoundCustomer>,
@@ -32,7 +46,7 @@ impl CustomerSearchPage {
         page: &PageUrl,
         mut request: pb::SearchCustomersRequest,
     ) -> Result<Self, Status> {
-        let began = Instant::now();
+        let mut is_spent = page_budget(TIME_BUDGET);
         let mut found = Vec::new();
         let mut rows = 0;
         request.page_token = page.get_owned("from");
@@ -45,7 +59,7 @@ impl CustomerSearchPage {
                 rows += last.customers.iter().map(|customer| customer.messages.len().max(1)).sum::<usize>();
             }
             found.append(&mut last.customers);
-            if rows >= ROWS_MAX || last.next_page_token.is_empty() || began.elapsed() > TIME_BUDGET {
+            if rows >= ROWS_MAX || last.next_page_token.is_empty() || is_spent() {
                 return Ok(Self { found, last, is_indexed });
             }
             request.page_token = last.next_page_token;

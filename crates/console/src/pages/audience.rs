@@ -3,13 +3,12 @@
 
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
-use tokio::time::Instant;
 use tonic::Status;
 
 use super::{ConsolePage, NavSection};
 use crate::api::ConsoleApi;
 use crate::components::forms::PageContext;
-use crate::components::scan::{TIME_BUDGET, customer_link, no_customers_notice, table_with_numbers};
+use crate::components::scan::{TIME_BUDGET, customer_link, no_customers_notice, page_budget, table_with_numbers};
 use crate::components::stats::{headline_row, reason, total};
 use crate::components::text::{count_with_noun, number, percent};
 use crate::error::ConsoleError;
@@ -35,12 +34,12 @@ pub(crate) async fn count(
     page: &PageUrl,
     mut request: pb::GetAudienceRequest,
 ) -> Result<pb::Audience, Status> {
-    let began = Instant::now();
+    // One call takes half of the budget, or more if it reads several shards of one node.
+    let mut is_spent = page_budget(TIME_BUDGET / 2);
     request.page_token = page.get_owned("from");
     loop {
         let audience = api.journeys().get_audience(request.clone()).await?.into_inner();
-        // One call takes half of the budget, or more if it reads several shards of one node.
-        if audience.next_page_token.is_empty() || began.elapsed() > TIME_BUDGET / 2 {
+        if audience.next_page_token.is_empty() || is_spent() {
             return Ok(audience);
         }
         request.page_token = audience.next_page_token;
