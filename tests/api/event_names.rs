@@ -1,16 +1,17 @@
 //! The counted names of a cluster. `docs/guides/event-names.md` covers their output and the warnings.
 
-use std::time::Duration;
-
 use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use serde_json::{Value, json};
 use tests::caller::TestCaller;
+use tests::logs::logged;
 
 use crate::harness::{baton, eventually, track};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_accepted_event_counts_once_on_any_node_and_is_stored() {
-    let mut cluster = LocalCluster::start(LocalClusterConfig::new(baton(), 3)).await.unwrap();
+    let mut config = LocalClusterConfig::new(baton(), 3);
+    config.every_node.settings = "telemetry = {json = true, filter = 'baton_api::events=debug'}".parse().unwrap();
+    let mut cluster = LocalCluster::start(config).await.unwrap();
     let caller = TestCaller::new(cluster.node(1).endpoint());
     let counts = async || {
         let listed: Value = caller.try_run("event names -o json").await.ok()?.parse().unwrap();
@@ -24,8 +25,11 @@ async fn each_accepted_event_counts_once_on_any_node_and_is_stored() {
     }
     let expected = json!([["Paid", null, 30], ["Paid", "total", 30]]);
     assert_eq!(eventually("the counts", counts).await, expected);
-    // Nothing shows when the counts are stored, which is every five seconds.
-    tokio::time::sleep(Duration::from_secs(15)).await;
+    let are_stored = async || {
+        let stored = logged(&cluster, "stored the counts of event names");
+        (stored.iter().filter_map(|entry| entry["count"].as_u64()).sum::<u64>() == 30).then_some(())
+    };
+    eventually("the counts are stored", are_stored).await;
     cluster.node_mut(2).kill().await.unwrap();
     assert_eq!(eventually("the counts", counts).await, expected);
 }

@@ -1,6 +1,5 @@
 //! Scheduled jobs remember their last run.
 
-use serde_json::Value;
 use tests::caller::TestCaller;
 
 use crate::harness::{NodeProcess, eventually};
@@ -10,12 +9,6 @@ const DOCUMENTS: &str =
 
 fn operator(node: &NodeProcess) -> TestCaller {
     TestCaller::new(node.endpoint().to_owned())
-}
-
-async fn last_review(node: &NodeProcess) -> Option<String> {
-    let listed: Value = operator(node).run("cluster jobs -o json").await.parse().unwrap();
-    let review = listed["jobs"].as_array()?.iter().find(|job| job["name"] == "daily-review")?;
-    review["last_run_time"].as_str().filter(|_| review["state"] == "waiting").map(str::to_owned)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -28,7 +21,7 @@ async fn a_job_that_became_due_while_the_node_was_down_runs_once() {
     node.start_again().await;
     eventually("the review has a finding", async || operator(&node).run("proposal list -o json").await.find("unused"))
         .await;
-    eventually("the review has ended", async || last_review(&node).await).await;
+    eventually("the review has ended", async || operator(&node).last_run("daily-review").await).await;
     assert!(
         operator(&node).get(node.http(), "/metrics").await.1.contains("baton_job_failing{name=\"daily-review\"} 0")
     );
@@ -37,6 +30,6 @@ async fn a_job_that_became_due_while_the_node_was_down_runs_once() {
     #[expect(clippy::disallowed_methods, reason = "the nodes use the wall clock of this machine")]
     let stopped_at = jiff::Timestamp::now();
     node.start_again().await;
-    let last = eventually("the last run is known", async || last_review(&node).await).await;
-    assert!(last.parse::<jiff::Timestamp>().unwrap() < stopped_at);
+    let last = eventually("the last run is known", async || operator(&node).last_run("daily-review").await).await;
+    assert!(last < stopped_at);
 }

@@ -21,6 +21,7 @@ use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::caller::TestCaller;
 use tests::events::track;
+use tests::logs::logged;
 use tests::waiting::eventually;
 use tokio::time::{Instant, sleep};
 
@@ -208,9 +209,12 @@ async fn only_transactional_messages_go_out_while_the_list_has_no_quorum() {
     let campaign = TestCampaign::prepare_for(&fixture, 2).await;
     fixture.publish("code.yaml", CODE.to_owned()).await;
     campaign.operator.run(&format!("suppression add {}", CampaignChannel::Sms.address(1))).await;
-    // Wait until all five nodes vote on the suppression list. Two nodes are then a quorum for the shard, but not for
-    // the list.
-    sleep(FAULT).await;
+    // With five voters, two nodes are a quorum for the shard, but not for the list.
+    let all_vote = async || {
+        let settled = logged(&fixture.cluster, "the voters of the suppression list are settled");
+        settled.into_iter().find(|entry| entry["voters"] == 5)
+    };
+    eventually("all nodes vote on the suppression list", all_vote).await;
     let status: Value = serde_json::from_str(&campaign.operator.run("cluster status -o json").await).unwrap();
     let kept = &status["shards"][0]["replicas"].as_array().unwrap()[..2];
     let kept = status["nodes"].as_array().unwrap().iter().filter(|node| kept.contains(&node["id"]));

@@ -92,6 +92,13 @@ impl TestCaller {
         .await
     }
 
+    /// Returns when a scheduled job last ran, or `None` if it never has or is running now.
+    pub async fn last_run(&self, job: &str) -> Option<jiff::Timestamp> {
+        let listed: serde_json::Value = self.run("cluster jobs -o json").await.parse().unwrap();
+        let idle = listed["jobs"].as_array()?.iter().find(|one| one["name"] == job && one["state"] == "waiting")?;
+        idle["last_run_time"].as_str()?.parse().ok()
+    }
+
     /// Releases a restored cluster whose predecessor has just failed.
     pub async fn release(&self) -> String {
         self.run(&format!("cluster release --failed-at {} --yes", now())).await

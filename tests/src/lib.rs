@@ -21,6 +21,7 @@ pub mod enrolments;
 pub mod events;
 pub mod fake_http;
 pub mod forensics;
+pub mod logs;
 pub mod page;
 pub mod raw;
 pub mod securing;

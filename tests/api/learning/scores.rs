@@ -127,9 +127,10 @@ async fn a_fit_that_does_not_beat_one_rule_is_only_proposed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn history_that_is_imported_late_is_fitted_the_next_day_and_a_short_one_needs_approval() {
     let shop = StatsFixture::open(1, DOCUMENTS).await;
+    let began = tests::waiting::now();
     shop.advance_to("2024-01-02T00:00:00Z").await;
-    // A scheduled attempt with too little data leaves no trace to wait for, and the schedule looks every ten seconds.
-    tokio::time::sleep(std::time::Duration::from_secs(12)).await;
+    let has_tried = async || shop.caller.last_run("model-fits").await.filter(|time| *time > began);
+    eventually("the daily fit has found too little data", has_tried).await;
     import(&shop, 0..600, [Some(35), Some(80), None]).await;
     shop.advance_to("2024-01-03T00:00:00Z").await;
     let proposed = async || shop.json("model show lapsing").await["proposal"].as_u64().filter(|number| *number > 0);

@@ -93,6 +93,9 @@ impl NameCounter {
         let stored = store(customers, shard, names.clone()).await;
         if stored.is_none() {
             self.pending().names.merge(names);
+        } else {
+            let counts = names.usage.values().filter_map(|fields| Some(fields.get("")?.count));
+            tracing::debug!(count = counts.sum::<u64>(), "stored the counts of event names");
         }
         stored
     }

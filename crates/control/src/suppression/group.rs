@@ -1,6 +1,5 @@
-//! Runs the Raft group of the suppression list. A replica starts on every node once the system group (the Raft group
-//! for cluster-wide state) has recorded the list's initial members. From then on, its membership mirrors the system
-//! group's.
+//! Runs the Raft group of the suppression list. A replica starts on every node once the system group has recorded the
+//! list's initial members. From then on, its membership mirrors the system group's.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -72,7 +71,13 @@ impl SuppressionList {
             tracing::error!(%error, "failed to start the suppression list on this node");
             sleep(START_RETRY_DELAY).await;
         }
+        let mut voters = BTreeSet::new();
         while let Some(group) = self.group() {
+            let members = group.members();
+            if leads(&group) && members.committed && !members.joint && members.voters != voters {
+                voters = members.voters;
+                tracing::info!(voters = voters.len(), "the voters of the suppression list are settled");
+            }
             if leads(&group)
                 && let Err(error) = self.reconcile(&group).await
             {
