@@ -8,6 +8,7 @@ use baton_wire::pb::google::Kind;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::events::identify;
+use tests::logs::logged;
 use tests::waiting::eventually;
 use tokio::time::Instant;
 
@@ -53,6 +54,8 @@ async fn the_controller_is_unreachable(fixture: &mut ClusterFixture, callers: us
     let seen = view(cluster, 1).await;
     let node = number_of(cluster, &seen, seen.controller);
     assert!(leaders.count_for(node) > 0, "node {node} leads no shard");
+    let elections = || logged(cluster, "this node leads the shard").len();
+    let elections_before = elections();
     cluster.links().towards(node).take(callers).for_each(|relay| relay.set_both(RelayMode::Drop));
     let began = Instant::now();
     eventually("the others lead all shards", async || {
@@ -66,7 +69,8 @@ async fn the_controller_is_unreachable(fixture: &mut ClusterFixture, callers: us
     })
     .await;
     println!("node {node} gave up its shards after {:?}", began.elapsed());
-    assert!(began.elapsed() < SERVING_MAX);
+    let won = elections() - elections_before;
+    assert!((1..=2 * SHARDS as usize).contains(&won), "moving its shards took {won} elections");
     let blame = format!("cannot connect to this node at {}", cluster.node(node).peer());
     let is_blamed = async || get(cluster.node(node).http(), "/readyz").await.unwrap().body.contains(&blame);
     if callers == 2 {

@@ -94,14 +94,15 @@ async fn node_that_is_shutting_down_is_avoided() {
     let client = client(&[cluster.endpoint(1), cluster.endpoint(2)]);
     until_direct(&client, &cluster, "learning").await;
     cluster.set(|state| state.shutting_down = Some(1));
-    let began = Instant::now();
     let answers = client.ingest(events("ending", 200)).await;
     assert_eq!(accepted(&answers), 200, "{answers:?}");
-    assert!(began.elapsed() < Duration::from_secs(1), "{:?}: it was asked again and again", began.elapsed());
+    let refused = cluster.refused_batches();
+    assert!((1..=3).contains(&refused), "the node was asked {refused} times");
 }
 
 #[tokio::test]
 async fn a_call_is_made_at_the_next_endpoint_if_one_is_gone() {
+    baton_testkit::virtual_time::advance_while_idle();
     let mut cluster = FakeCluster::start(2).await;
     let client = client(&[cluster.endpoint(1), cluster.endpoint(2)]);
     cluster.kill(1).await;
@@ -142,6 +143,7 @@ async fn calls_are_retried_only_if_that_is_safe() {
 
 #[tokio::test]
 async fn deadline_is_met_when_no_node_responds() {
+    baton_testkit::virtual_time::advance_while_idle();
     let mut cluster = FakeCluster::start(1).await;
     let endpoints = [cluster.endpoint(1)];
     let config = ClientConfig { give_up_after: Duration::from_millis(400), ..ClientConfig::to(&endpoints) };

@@ -2,7 +2,9 @@
 //!
 //! * [`random_scenario`] generates random scenarios.
 //! * [`simulation`] runs shards in a simulated environment that injects faults.
+//! * [`virtual_time`] makes tests of timeouts independent of the machine's load.
 
 pub mod random_scenario;
 pub mod seeded;
 pub mod simulation;
+pub mod virtual_time;

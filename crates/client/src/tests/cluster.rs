@@ -31,6 +31,7 @@ pub(super) struct FakeClusterState {
     /// The events in order of acceptance.
     accepted: Vec<pb::Event>,
     forwarded_events: usize,
+    refused_batches: usize,
     responders: BTreeSet<u64>,
     settings_fault: Option<(u32, Status)>,
     settings_calls: u32,
@@ -62,6 +63,7 @@ impl FakeCluster {
             shutting_down: None,
             accepted: Vec::new(),
             forwarded_events: 0,
+            refused_batches: 0,
             responders: BTreeSet::new(),
             settings_fault: None,
             settings_calls: 0,
@@ -96,6 +98,11 @@ impl FakeCluster {
     /// Returns how many events arrived at a node that does not lead their shard.
     pub(super) fn forwarded_events(&self) -> usize {
         self.state.lock().unwrap().forwarded_events
+    }
+
+    /// How many batches were sent to the node that is shutting down.
+    pub(super) fn refused_batches(&self) -> usize {
+        self.state.lock().unwrap().refused_batches
     }
 
     pub(super) fn all_nodes_responded(&self) -> bool {

@@ -80,6 +80,7 @@ async fn customer_and_cluster_errors_map_to_codes_and_details() {
 
 #[tokio::test]
 async fn a_call_that_takes_too_long_ends_with_its_deadline() {
+    baton_testkit::virtual_time::advance_while_idle();
     let fixture = Fixture::start().await;
     let mut client = CustomerServiceClient::new(fixture.channel.clone());
     let mut request = Request::new(GetCustomerRequest {

@@ -94,6 +94,7 @@ async fn another_workspace_is_refused_clearly() {
 
 #[tokio::test]
 async fn hanging_events_are_reported_as_unknown_before_the_client_times_out() {
+    baton_testkit::virtual_time::advance_while_idle();
     let fixture = Fixture::start().await;
     let mut client = EventServiceClient::new(fixture.channel.clone());
     // Warm up the connection. Its handshake would otherwise use up the part of the timeout that the server reserves for

@@ -49,6 +49,7 @@ impl EventService for FakeNode {
     async fn ingest(&self, request: Request<pb::IngestRequest>) -> Result<Response<pb::IngestResponse>, Status> {
         let mut state = self.state.lock().unwrap();
         if state.shutting_down == Some(self.id) {
+            state.refused_batches += 1;
             return Err(Status::with_details(Code::Unavailable, "the node is shutting down", vec![8, 1].into()));
         }
         state.responders.insert(self.id);

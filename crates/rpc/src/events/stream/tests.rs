@@ -44,7 +44,7 @@ async fn run_stream(requests: Vec<(u64, Vec<pb::Event>)>, pause: Duration) -> (V
     (not_accepted, acknowledged, None)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_hanging_batch_is_unknown_at_the_deadline() {
     let hangs = vec![event("a", "m1", "hang"), event("b", "m2", "buy"), event("a", "m3", "buy")];
     let requests = vec![(1, hangs)];
@@ -53,7 +53,7 @@ async fn a_hanging_batch_is_unknown_at_the_deadline() {
     assert_eq!((acknowledged, end.is_none()), (3, true));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn events_that_time_out_in_the_queue_are_not_attempted() {
     let full = (1..=1_000).map(|index| event("a", &format!("m{index}"), "hang")).collect();
     let behind = vec![event("a", "later", "buy"), event("c", "other", "buy"), event("c", "last", "buy")];
@@ -63,7 +63,7 @@ async fn events_that_time_out_in_the_queue_are_not_attempted() {
     assert_eq!(acknowledged, 1_003);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn exceeding_the_credits_ends_the_stream_after_earlier_events_are_acknowledged() {
     let many =
         |from: usize| (from..from + 1_000).map(|index| event("a", &format!("m{index}"), "hang")).collect::<Vec<_>>();
@@ -78,7 +78,7 @@ async fn exceeding_the_credits_ends_the_stream_after_earlier_events_are_acknowle
     assert_eq!(status.message(), expected);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_stream_ends_when_too_many_customers_are_blocked() {
     let node = Arc::new(FakeNode::default());
     let (mut client, requests) = mpsc::channel(1);

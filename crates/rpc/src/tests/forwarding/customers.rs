@@ -125,6 +125,7 @@ async fn a_missing_or_unreachable_leader_is_a_retryable_error() {
 
 #[tokio::test]
 async fn the_owner_has_less_time_than_the_caller() {
+    baton_testkit::virtual_time::advance_while_idle();
     let routed = TwoNodeCluster::start_with(|routing| {
         let remote = routing.route_of(1);
         routing.set_leader(0, remote);

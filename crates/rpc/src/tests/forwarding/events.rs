@@ -186,6 +186,7 @@ async fn streams_forward_as_batches_do() {
 
 #[tokio::test]
 async fn the_leader_responds_before_the_forwarding_node_times_out() {
+    baton_testkit::virtual_time::advance_while_idle();
     let cluster = TwoNodeCluster::start().await;
     let events = vec![event("ada1", "m1", "hang"), event("bob0", "m2", "buy")];
     let mut request = Request::new(IngestRequest { workspace: 0, store_if_parked: false, events });

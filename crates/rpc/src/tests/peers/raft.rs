@@ -98,6 +98,7 @@ async fn a_stopped_peer_is_named_in_the_error_and_reconnected_after_a_restart() 
 
 #[tokio::test]
 async fn opening_a_stream_to_a_silent_peer_times_out() {
+    baton_testkit::virtual_time::advance_while_idle();
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = silent.local_addr().unwrap().to_string();
     let began = Instant::now();
