@@ -1,7 +1,7 @@
 //! Benchmarks of individual components, with one program per measurement.
 //!
-//! `decision` and `rules` time the pure core, `log` times the Raft log, `failover` measures the cost of losing a node,
-//! and `sources` measures reading from a broker. Use `baton bench` to measure a whole cluster.
+//! For example, `failover` measures the cost of losing a node, and `sources` measures reading from a broker. Use
+//! `baton bench` to measure a whole cluster.
 //!
 //! The benchmarks are run by hand and never fail because of a result. `docs/reference/benchmarks.md` lists the
 //! commands.

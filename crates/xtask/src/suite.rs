@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::stage::{self, StageOutcome, cargo, cargo_in, command, is_installed, output, summarize, timed};
 
-/// The benchmarks have no tests, and criterion enables features that would rebuild half of the workspace.
+/// The benchmarks have no tests.
 const PACKAGES: [&str; 3] = ["--locked", "--workspace", "--exclude=benches"];
 
 /// The integration tests of the quick suite.

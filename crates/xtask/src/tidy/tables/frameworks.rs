@@ -60,8 +60,8 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["pulldown-cmark"],                                       &["baton-journey", "xtask"]),
     row(&["proptest"],                                             &["baton-testkit"]),
     row(&["hdrhistogram", "plotters"],                             &["baton-bench"]),
-    // Benches only.
-    row(&["criterion"],                                            &[]),
+    // Tests only.
+    row(&["libtest-mimic"],                                        &[]),
 ];
 
 const fn row(crates: &'static [&'static str], owners: &'static [&'static str]) -> Framework {
