@@ -1,5 +1,5 @@
-//! Tests that need additional software or privileges. A case that cannot run prints why, and the last line counts the
-//! skipped cases. To treat them as failures, run `cargo test -p tests --test external -- --require-external`.
+//! Tests that need additional software or privileges. A case that cannot run is skipped with its reason, or fails if
+//! `CI` is set. The cases in `public_data` are listed as ignored unless that data is present.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -25,6 +25,7 @@ mod s3_server;
 mod segment_libraries;
 mod service_unit;
 mod shell;
+mod skipping;
 mod small_disk;
 mod traces;
 
@@ -52,19 +53,19 @@ use std::io::Write;
 use std::pin::Pin;
 use std::process::ExitCode;
 
+use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use tests::broker::TestBrokerKind;
-use tests::selection::TestSelection;
 
 /// Why a case cannot run on this machine.
 struct Skipped(String);
 
 type CaseFuture = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
 
-/// A test's name and function, which returns a summary line.
+/// A test's name and function, which returns a summary line. It fails by panicking.
 type Case = (&'static str, fn() -> CaseFuture);
 
-/// All test cases. A case fails by panicking.
-const CASES: [Case; 47] = [
+/// The cases that always run in CI.
+const CASES: &[Case] = &[
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
     ("leader_low_on_space_transfers_leadership", || {
         Box::pin(leader_disk_low::leader_low_on_space_transfers_leadership())
@@ -123,40 +124,43 @@ const CASES: [Case; 47] = [
     ("a_wrong_nats_login_is_reported", || Box::pin(brokers::nats::wrong_login_is_reported())),
     ("rolling_upgrade_from_the_release", || Box::pin(released_nodes::rolling_upgrade_from_the_release())),
     ("a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),
+    ("the_chart_is_valid", || Box::pin(chart::it_is_valid())),
+    ("the_chart_runs_a_secured_cluster", || Box::pin(chart::it_runs_a_secured_cluster())),
+    ("the_packages_run_the_demo", || Box::pin(packages::they_run_the_demo())),
+    ("a_trace_leads_from_the_call_to_the_provider", || Box::pin(traces::from_the_call_to_the_provider())),
+    ("a_skipped_test_fails_in_ci", || Box::pin(skipping::it_fails_in_ci())),
+    ("systemd_accepts_the_unit_of_a_node", || Box::pin(async { service_unit::systemd_accepts_it() })),
+];
+
+const PUBLIC_DATA_CASES: &[Case] = &[
     ("cdnow_gives_the_second_purchases_of_its_file", || Box::pin(public_data::cdnow())),
     ("hillstrom_gives_the_rates_of_its_file", || Box::pin(public_data::hillstrom())),
     ("online_retail_gives_a_caused_value_despite_the_large_orders_of_its_file", || {
         Box::pin(public_data::online_retail())
     }),
     ("complete_journey_gives_the_conflicts_of_its_file", || Box::pin(public_data::complete_journey())),
-    ("the_chart_is_valid", || Box::pin(chart::it_is_valid())),
-    ("the_chart_runs_a_secured_cluster", || Box::pin(chart::it_runs_a_secured_cluster())),
-    ("the_packages_run_the_demo", || Box::pin(packages::they_run_the_demo())),
-    ("a_trace_leads_from_the_call_to_the_provider", || Box::pin(traces::from_the_call_to_the_provider())),
-    ("systemd_accepts_the_unit_of_a_node", || Box::pin(async { service_unit::systemd_accepts_it() })),
 ];
 
-fn main() -> anyhow::Result<ExitCode> {
-    let selection = TestSelection::parse(std::env::args().skip(1));
-    let mut out = std::io::stdout();
-    // nextest lists the cases, and then runs each in a process of its own.
-    if selection.has("--list") {
-        if !selection.has("--ignored") {
-            CASES.iter().try_for_each(|(name, _)| writeln!(out, "{name}: test"))?;
+fn main() -> ExitCode {
+    let mut arguments = Arguments::from_args();
+    // Only nextest knows which cases can share the machine, and it starts a process for each.
+    arguments.test_threads = Some(1);
+    let trial = |&(name, case): &Case| Trial::ignorable_test(name, move || run(case));
+    let mut trials: Vec<_> = CASES.iter().map(trial).collect();
+    let lacks_data = public_data::directory().is_none();
+    trials.extend(PUBLIC_DATA_CASES.iter().map(|case| trial(case).with_ignored_flag(lacks_data)));
+    libtest_mimic::run(&arguments, trials).exit_code()
+}
+
+fn run(case: fn() -> CaseFuture) -> Result<Completion, Failed> {
+    match tokio::runtime::Runtime::new()?.block_on(case()) {
+        Ok(summary) => {
+            writeln!(std::io::stdout(), "{summary}")?;
+            Ok(Completion::Completed)
         }
-        return Ok(ExitCode::SUCCESS);
-    }
-    let runtime = tokio::runtime::Runtime::new()?;
-    let mut skipped = 0;
-    for (name, case) in CASES.iter().filter(|(name, _)| selection.includes(name)) {
-        match runtime.block_on(case()) {
-            Ok(summary) => writeln!(out, "{name} passed: {summary}")?,
-            Err(Skipped(why)) => {
-                skipped += 1;
-                writeln!(out, "{name} skipped: {why}")?;
-            }
+        Err(Skipped(reason)) if std::env::var_os("CI").is_some_and(|value| !value.is_empty()) => {
+            Err(format!("a test may not be skipped when CI is set: {reason}").into())
         }
+        Err(Skipped(reason)) => Ok(Completion::ignored_with(reason)),
     }
-    writeln!(out, "skipped: {skipped}")?;
-    Ok(if selection.has("--require-external") && skipped > 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }

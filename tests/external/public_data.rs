@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
+use std::path::{Path, PathBuf};
 
 use baton_client::Answer;
 use baton_local_cluster::{LocalCluster, LocalClusterConfig};
@@ -17,14 +18,20 @@ use tests::caller::TestCaller;
 use tests::events::{identify, track};
 
 use crate::Skipped;
+use crate::shell::SOURCES;
 
 const CONTENT: &str = "{kind: Channel, id: bell, type: inbox}\n---\n{kind: Template, id: note, text: A note}\n---\n";
 
+/// The directory of the data sets. A relative one starts at the root of the repository.
+pub(crate) fn directory() -> Option<PathBuf> {
+    let named = std::env::var_os("BATON_DATA").filter(|directory| !directory.is_empty())?;
+    Some(Path::new(SOURCES).join(named))
+}
+
 /// The rows of a file without its heading.
 fn read(name: &str, separator: char) -> Result<Vec<Vec<String>>, Skipped> {
-    let directory =
-        std::env::var("BATON_DATA").map_err(|_| Skipped(format!("BATON_DATA names no directory with {name}")))?;
-    let text = std::fs::read_to_string(format!("{directory}/{name}")).unwrap();
+    let directory = directory().ok_or_else(|| Skipped(format!("BATON_DATA names no directory with {name}")))?;
+    let text = std::fs::read_to_string(directory.join(name)).expect(name);
     let cells = |line: &str| line.trim().split(separator).filter(|cell| !cell.is_empty()).map(str::to_owned).collect();
     Ok(text.lines().skip(1).map(cells).collect())
 }

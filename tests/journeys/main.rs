@@ -1,14 +1,13 @@
 //! Runs every scenario file in this directory. Part of a file name selects scenarios: `cargo xtask test dedup`.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use baton_journey::document::step::TYPE_KEYS;
 use baton_journey::text::SourceText;
 use baton_scenario::{Scenario, play};
+use libtest_mimic::{Arguments, Trial};
 use tests::page;
-use tests::selection::TestSelection;
 
 /// Lists the scenarios that cover each keyword of the journey language.
 const README: &str = include_str!("README.md");
@@ -19,42 +18,20 @@ const JOURNEYS: &str = "docs/reference/journeys.md";
 /// Has the examples of `running`.
 const VERSIONS: &str = "docs/guides/versions.md";
 
-/// The name of the test that checks the README of the scenarios, and the examples in the manual.
-const DOCUMENTATION: &str = "scenarios_and_steps_are_documented";
-
 fn main() -> anyhow::Result<ExitCode> {
-    let selection = TestSelection::parse(std::env::args().skip(1));
-    let mut out = std::io::stdout();
-    if selection.has("--list") {
-        if !selection.has("--ignored") {
-            writeln!(out, "{DOCUMENTATION}: test")?;
-            for path in scenarios()? {
-                writeln!(out, "{}: test", path.file_stem().unwrap_or_default().display())?;
-            }
-        }
-        return Ok(ExitCode::SUCCESS);
-    }
-    if selection.includes(DOCUMENTATION) {
-        check_readme()?;
-        check_language()?;
-    }
-    let mut passed = 0;
-    let mut failed = 0;
-    for path in scenarios()? {
-        let name = path.file_stem().unwrap_or_default().to_string_lossy();
-        if !selection.includes(&name) {
-            continue;
-        }
-        match play(&Scenario::load(&path)?) {
-            Ok(()) => passed += 1,
-            Err(failure) => {
-                failed += 1;
-                writeln!(out, "{failure}\n    play it again: cargo xtask test {name}\n")?;
-            }
-        }
-    }
-    writeln!(out, "{passed} scenarios passed, {failed} failed")?;
-    Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    let check_documentation =
+        || Ok(check_readme().and_then(|()| check_language()).map_err(|error| format!("{error:#}"))?);
+    let mut trials = vec![Trial::test("scenarios_and_steps_are_documented", check_documentation)];
+    trials.extend(scenarios()?.into_iter().map(trial));
+    Ok(libtest_mimic::run(&Arguments::from_args(), trials).exit_code())
+}
+
+fn trial(path: PathBuf) -> Trial {
+    let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    Trial::test(name.clone(), move || {
+        let scenario = Scenario::load(&path).map_err(|error| format!("{error:#}"))?;
+        play(&scenario).map_err(|failure| format!("{failure}\n    play it again: cargo xtask test {name}").into())
+    })
 }
 
 /// Checks that every keyword has a row, every row names a scenario, and every scenario is named.

@@ -25,7 +25,6 @@ pub mod logs;
 pub mod page;
 pub mod raw;
 pub mod securing;
-pub mod selection;
 pub mod timeline;
 pub mod waiting;
 

@@ -4,14 +4,14 @@
 //! node would not produce.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-#![expect(clippy::print_stdout, reason = "prints test results, and the output of the fake node")]
+#![expect(clippy::print_stdout, reason = "prints the output of the fake node")]
 
 mod fake_node;
 
-use std::future::Future;
 use std::time::Duration;
 
 use baton_local_cluster::{ClusterStartError, LocalCluster, LocalClusterConfig, LocalNodeError};
+use libtest_mimic::{Arguments, Trial};
 
 use fake_node::{CLUSTER_ID, JOIN_TOKEN, MUTE, REFUSED};
 
@@ -22,24 +22,24 @@ fn main() {
     match words.iter().map(String::as_str).collect::<Vec<&str>>().as_slice() {
         ["serve", "--config", path] => fake_node::serve(path),
         ["cluster", "init", options @ ..] => fake_node::init(options),
-        // nextest runs all cases as one test.
-        ["--list", .., "--ignored"] => {}
-        ["--list", ..] => println!("all_cases: test"),
-        _ => tests(),
+        _ => libtest_mimic::run(&Arguments::from_args(), trials()).exit(),
     }
 }
 
-#[tokio::main(flavor = "current_thread")]
-async fn tests() {
-    run("three_nodes_bootstrap_through_relays", three_nodes_bootstrap_through_relays()).await;
-    run("configured_cluster_id_is_used", configured_cluster_id_is_used()).await;
-    run("failed_init_reports_its_reason", failed_init_reports_its_reason()).await;
-    run("unready_node_is_reported", unready_node_is_reported()).await;
+fn trials() -> Vec<Trial> {
+    vec![
+        trial("three_nodes_bootstrap_through_relays", three_nodes_bootstrap_through_relays),
+        trial("configured_cluster_id_is_used", configured_cluster_id_is_used),
+        trial("failed_init_reports_its_reason", failed_init_reports_its_reason),
+        trial("unready_node_is_reported", unready_node_is_reported),
+    ]
 }
 
-async fn run(name: &str, test: impl Future<Output = ()>) {
-    test.await;
-    println!("test {name} ... ok");
+fn trial(name: &str, test: impl AsyncFnOnce() + Send + 'static) -> Trial {
+    Trial::test(name, || {
+        tokio::runtime::Runtime::new()?.block_on(test());
+        Ok(())
+    })
 }
 
 fn config() -> LocalClusterConfig {
