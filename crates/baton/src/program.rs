@@ -131,6 +131,11 @@ mod tests {
     }
 
     #[test]
+    fn the_manual_quotes_only_commands_that_exist() {
+        xtask::assert_quoted_commands_exist(BatonCli::command());
+    }
+
+    #[test]
     fn a_wrong_command_line_ends_with_the_code_for_usage() {
         let check = |words: &[&str]| {
             let error = BatonCli::try_parse_from(words).unwrap_err();

@@ -9,7 +9,7 @@ mod links;
 mod machine_specific_paths;
 mod module_doc;
 mod pure_crates;
-mod quoted_commands;
+pub mod quoted_commands;
 mod quoted_names;
 mod quoted_paths;
 mod readability;

@@ -4,4 +4,3 @@ pub mod bans;
 pub mod crates;
 pub mod exceptions;
 pub mod frameworks;
-pub mod programs;

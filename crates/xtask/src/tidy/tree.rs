@@ -28,9 +28,9 @@ pub struct SourceTree {
 }
 
 impl SourceTree {
-    /// Reads the checkout at `root`: what git tracks and what it would add.
-    pub fn read(root: &Path) -> anyhow::Result<Self> {
-        let listing = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
+    /// Reads the files of the checkout at `root` that match `pathspec`: what git tracks and what it would add.
+    pub fn read(root: &Path, pathspec: &str) -> anyhow::Result<Self> {
+        let listing = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", pathspec];
         let output = Command::new("git").args(listing).current_dir(root).output();
         let output = output.context("cannot run git, which tidy needs to list the project's files")?;
         ensure!(output.status.success(), "git ls-files failed: {}", String::from_utf8_lossy(&output.stderr));

@@ -59,3 +59,13 @@ impl LocalClusterArgs {
         Ok(config)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    #[test]
+    fn the_manual_quotes_only_commands_that_exist() {
+        xtask::assert_quoted_commands_exist(super::LocalClusterArgs::command());
+    }
+}

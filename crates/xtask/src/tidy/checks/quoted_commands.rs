@@ -1,12 +1,22 @@
 //! Checks that the commands quoted in Markdown files exist.
 
+#[cfg(test)]
+mod tests;
+
+use clap::{Command, CommandFactory as _};
+
 use crate::tidy::finding::TidyFinding;
 use crate::tidy::markdown::{CodeBlock, MarkdownFile};
-use crate::tidy::program::CliGrammar;
-use crate::tidy::shell;
-use crate::tidy::tables::programs::{BATON, CARGO_SUBCOMMANDS, LOCAL_CLUSTER, XTASK};
 use crate::tidy::tree::SourceTree;
+use crate::tidy::{command_line, shell};
 
+/// Cargo's own subcommands and the plug-ins that the manual may quote.
+const CARGO_SUBCOMMANDS: &[&str] = &[
+    "add", "bench", "build", "check", "clean", "clippy", "deny", "doc", "fetch", "fmt", "fuzz", "install", "metadata",
+    "miri", "nextest", "run", "semver-checks", "test", "tree", "update", "vendor",
+];
+/// The package that `cargo run` runs without `-p`.
+const DEFAULT_PACKAGE: &str = "baton";
 /// The languages of code blocks that hold commands.
 const SHELLS: &[&str] = &["", "sh", "bash", "shell"];
 /// The language of code blocks that also show output. There, commands begin with `$ `.
@@ -14,17 +24,36 @@ const TERMINAL: &str = "console";
 /// The prefixes that mark inline code as a command.
 const PROGRAMS: &[&str] = &["baton ", "cargo "];
 
+/// Checks the commands of Cargo and of `cargo xtask`.
 pub fn check(tree: &SourceTree) -> Vec<TidyFinding> {
-    let judge = CommandChecker {
-        tree,
-        baton: CliGrammar::for_program(&BATON, tree),
-        local_cluster: CliGrammar::for_program(&LOCAL_CLUSTER, tree),
-        xtask: CliGrammar::for_program(&XTASK, tree),
-    };
+    let mut xtask = crate::Cli::command();
+    xtask.build();
+    check_each(tree, |words| match cargo_subcommand(words) {
+        Some(("xtask", rest)) => command_line::validate(&xtask, rest),
+        Some((subcommand, rest)) => validate_cargo(tree, subcommand, rest),
+        None => Ok(()),
+    })
+}
+
+/// Checks the commands that start `program`, directly or through `cargo run`.
+pub fn check_program(tree: &SourceTree, mut program: Command) -> Vec<TidyFinding> {
+    program.build();
+    check_each(tree, |words| {
+        let arguments = match cargo_subcommand(words) {
+            Some(("run", rest)) if package(rest)?.unwrap_or(DEFAULT_PACKAGE) == program.get_name() => {
+                rest.splitn(2, |word| word == "--").nth(1)
+            }
+            _ => arguments_of(program.get_name(), words),
+        };
+        command_line::validate(&program, arguments.unwrap_or_default())
+    })
+}
+
+fn check_each(tree: &SourceTree, validate: impl Fn(&[String]) -> Result<(), String>) -> Vec<TidyFinding> {
     let mut findings = Vec::new();
     for document in &tree.documents {
         for (line, command) in commands(document) {
-            if let Err(what) = judge.command(&command) {
+            if let Err(what) = validate(&command) {
                 findings.push(TidyFinding::new(&document.path, line, what, "quote a command that exists"));
             }
         }
@@ -58,60 +87,37 @@ fn strip_prompt_and_variables(words: Vec<String>) -> Vec<String> {
     words.into_iter().skip_while(|word| word == "$" || (word.contains('=') && !word.starts_with('-'))).collect()
 }
 
-struct CommandChecker<'a> {
-    tree: &'a SourceTree,
-    baton: CliGrammar,
-    local_cluster: CliGrammar,
-    xtask: CliGrammar,
+/// The arguments of a command, if it starts `program`.
+fn arguments_of<'w>(program: &str, words: &'w [String]) -> Option<&'w [String]> {
+    let (path, arguments) = words.split_first()?;
+    (path.rsplit('/').next() == Some(program)).then_some(arguments)
 }
 
-impl CommandChecker<'_> {
-    fn command(&self, words: &[String]) -> Result<(), String> {
-        let Some((program, arguments)) = words.split_first() else { return Ok(()) };
-        match program.rsplit('/').next() {
-            Some("baton") => self.baton.validate(arguments),
-            Some("baton-local-cluster") => self.local_cluster.validate(arguments),
-            Some("cargo") => self.cargo(arguments),
-            _ => Ok(()),
-        }
-    }
+/// The subcommand of a Cargo command, which may follow a toolchain, and its arguments.
+fn cargo_subcommand(words: &[String]) -> Option<(&str, &[String])> {
+    let mut arguments = arguments_of("cargo", words)?.iter();
+    let subcommand = arguments.find(|word| !word.starts_with('+'))?;
+    Some((subcommand, arguments.as_slice()))
+}
 
-    fn cargo(&self, arguments: &[String]) -> Result<(), String> {
-        let is_toolchain = |word: &String| word.starts_with('+');
-        let arguments = &arguments[arguments.iter().take_while(|word| is_toolchain(word)).count()..];
-        let Some((verb, rest)) = arguments.split_first() else { return Ok(()) };
-        if verb == "xtask" {
-            return self.xtask.validate(rest);
-        }
-        let is_known = |verb: &str| verb.starts_with(['-', '<', '…']) || CARGO_SUBCOMMANDS.contains(&verb);
-        if let Some(unknown) = verb.split('|').find(|verb| !is_known(verb)) {
-            return Err(format!("cargo has no subcommand `{unknown}`"));
-        }
-        let (for_cargo, for_program) = split_at_dashes(rest);
-        match self.package(for_cargo)? {
-            _ if verb != "run" => Ok(()),
-            None => self.baton.validate(for_program),
-            Some(package) if package == BATON.name => self.baton.validate(for_program),
-            Some(package) if package == LOCAL_CLUSTER.name => self.local_cluster.validate(for_program),
-            Some(_) => Ok(()),
-        }
+fn validate_cargo(tree: &SourceTree, subcommand: &str, arguments: &[String]) -> Result<(), String> {
+    let is_known = |name: &str| name.starts_with(['-', '<', '…']) || CARGO_SUBCOMMANDS.contains(&name);
+    if let Some(unknown) = subcommand.split('|').find(|name| !is_known(name)) {
+        return Err(format!("cargo has no subcommand `{unknown}`"));
     }
-
-    /// The package that `-p` names.
-    fn package<'w>(&self, words: &'w [String]) -> Result<Option<&'w str>, String> {
-        let Some(position) = words.iter().position(|word| word == "-p" || word == "--package") else { return Ok(None) };
-        let Some(package) = words.get(position + 1) else { return Err("`-p` needs a package name".to_owned()) };
-        let is_placeholder = package.starts_with('<');
-        if !is_placeholder && !self.tree.members.iter().any(|member| member.name == *package) {
-            return Err(format!("the workspace has no package `{package}`"));
+    match package(arguments)? {
+        Some(name) if !name.starts_with('<') && tree.members.iter().all(|member| member.name != name) => {
+            Err(format!("the workspace has no package `{name}`"))
         }
-        Ok(Some(package))
+        _ => Ok(()),
     }
 }
 
-fn split_at_dashes(words: &[String]) -> (&[String], &[String]) {
-    match words.iter().position(|word| word == "--") {
-        Some(position) => (&words[..position], &words[position + 1..]),
-        None => (words, &[]),
+/// The package that `-p` names in Cargo's own arguments.
+fn package(arguments: &[String]) -> Result<Option<&str>, String> {
+    let mut own = arguments.iter().map(String::as_str).take_while(|word| *word != "--");
+    if !own.any(|word| word == "-p" || word == "--package") {
+        return Ok(None);
     }
+    own.next().map(Some).ok_or_else(|| "`-p` needs a package name".to_owned())
 }

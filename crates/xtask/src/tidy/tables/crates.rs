@@ -71,6 +71,8 @@ pub const CRATES: &[CrateRule] = &[
     row("baton-node",            CrateKind::Program,   &["baton-model", "baton-source", "baton-ports", "baton-net", "baton-storage", "baton-consensus", "baton-actors", "baton-providers", "baton-brokers", "baton-telemetry", "baton-rpc", "baton-console", "baton-http", "baton-config", "baton-control", "baton-delivery", "baton-worker", "baton-api", "baton-ingress", "baton-jobs"]),
     row("baton-scenario",        CrateKind::Program,   &["baton-model", "baton-stats", "baton-journey", "baton-customer"]),
     row("baton-ctl",             CrateKind::Program,   &["baton-model", "baton-importer", "baton-wire", "baton-net", "baton-client", "baton-backup", "baton-files"]),
+    // The tests of programs use `xtask` to check the commands in the manual.
+    row("xtask",                 CrateKind::Developer, &[]),
     row("baton-local-cluster",   CrateKind::Program,   &[]),
     row("baton-temporary-cluster", CrateKind::Program, &["baton-wire", "baton-client", "baton-config", "baton-control", "baton-node", "baton-ctl", "baton-local-cluster"]),
     row("baton-bench",           CrateKind::Program,   &["baton-model", "baton-ports", "baton-wire", "baton-client", "baton-providers", "baton-config", "baton-control", "baton-ctl", "baton-local-cluster", "baton-temporary-cluster"]),
@@ -79,7 +81,6 @@ pub const CRATES: &[CrateRule] = &[
     row("benches-core",          CrateKind::Developer, &["baton-model", "baton-stats", "baton-rules", "baton-journey", "baton-customer", "baton-shard-protocol", "baton-ports", "baton-wire", "baton-storage"]),
     row("tests",                 CrateKind::Developer, &["baton-model", "baton-wire", "baton-client", "baton-providers", "baton-testkit", "baton-local-cluster"]),
     row("benches",               CrateKind::Developer, &["baton-client", "baton-local-cluster"]),
-    row("xtask",                 CrateKind::Developer, &[]),
 ];
 
 /// Crates from outside that a pure crate may use; `cel`, `regex` and `serde-saphyr` have one owner each in
