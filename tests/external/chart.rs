@@ -17,8 +17,8 @@ use tokio::process::Child;
 use tokio::time::sleep;
 
 use self::pods::{HelmRelease, NAMESPACE, address, items, text};
-use crate::Skipped;
 use crate::shell::{require, run, try_run};
+use crate::{Skipped, libraries};
 
 const CHART: &str = r#""$SOURCES/cluster/helm/baton" --values values.yaml"#;
 
@@ -41,12 +41,12 @@ pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
     let temporary = tempfile::tempdir().unwrap();
     let directory = temporary.path();
     let release = render(temporary.path()).await?;
-    require(directory, "python3 -m venv .\nbin/pip install --no-compile kubernetes-validate==1.37.0").await?;
+    libraries::for_python(directory).await?;
     for (version, values) in [("1.27", ""), ("1.36", EVERYTHING), ("1.36", PLATFORM)] {
         let commands = format!(
             "helm lint --strict {CHART} {values}
             helm template baton {CHART} {values} --kube-version {version} > all.yaml
-            bin/kubernetes-validate --strict --kubernetes-version {version} all.yaml"
+            venv/bin/kubernetes-validate --strict --kubernetes-version {version} all.yaml"
         );
         assert!(run(directory, &commands).await.contains("passed for resource statefulset/baton"));
     }

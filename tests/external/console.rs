@@ -14,20 +14,19 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
-use crate::Skipped;
 use crate::mail_server::EximServer;
+use crate::{Skipped, libraries};
 
-const INSTALL: &str = "command -v chromium || { echo 'there is no chromium' >&2; exit 1; }
-echo {} > package.json
-npm install --ignore-scripts --no-audit --no-fund playwright-core@1.66.1 axe-core@4.14.1 @modelcontextprotocol/sdk@1 oidc-provider@9.16.1 postal-mime@2.4.4";
-
-/// The timeout for installing the packages, and for the demo.
+/// The timeout for the demo, and for a node to become ready.
 const WAIT_MAX: Duration = Duration::from_mins(10);
 
 pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
-    let (installed, (_demo, output), mut fixture) =
-        tokio::join!(install(directory.path()), demo(directory.path()), ConsoleFixture::with_spare(1, 1));
+    let (installed, (_demo, output), mut fixture) = tokio::join!(
+        libraries::for_browser(directory.path()),
+        demo(directory.path()),
+        ConsoleFixture::with_spare(1, 1)
+    );
     installed?;
     // A node without replicas, for an alarm and a plan.
     fixture.admin.run("cluster pause-balancer --for 1h --reason tests").await;
@@ -55,7 +54,7 @@ pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
 pub(crate) async fn work_gets_done() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
     let ports = [(); 5].map(|()| ReservedPort::reserve().unwrap());
-    install(directory.path()).await?;
+    libraries::for_browser(directory.path()).await?;
     std::fs::write(directory.path().join("shop.mjs"), include_str!("console/shop.mjs")).unwrap();
     let setup = json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port())});
     Ok(run_script(directory.path(), include_str!("console/work.mjs"), &setup).await)
@@ -65,7 +64,7 @@ pub(crate) async fn work_gets_done() -> Result<String, Skipped> {
 pub(crate) async fn a_broadcast_is_corrected() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
     let ports = [(); 3].map(|()| ReservedPort::reserve().unwrap());
-    install(directory.path()).await?;
+    libraries::for_browser(directory.path()).await?;
     let setup = json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port())});
     Ok(run_script(directory.path(), include_str!("console/campaigns.mjs"), &setup).await)
 }
@@ -74,7 +73,7 @@ pub(crate) async fn a_broadcast_is_corrected() -> Result<String, Skipped> {
 pub(crate) async fn a_company_starts() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
     let ports = [(); 2].map(|()| ReservedPort::reserve().unwrap());
-    install(directory.path()).await?;
+    libraries::for_browser(directory.path()).await?;
     let server = EximServer::start().await?;
     std::fs::write(directory.path().join("subscribers.xlsx"), include_bytes!("console/subscribers.xlsx")).unwrap();
     let numbers = ports.each_ref().map(|port| port.address().port());
@@ -88,7 +87,7 @@ pub(crate) async fn an_agent_answers() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
     let ports = [(); 5].map(|()| ReservedPort::reserve().unwrap());
     let _server = crate::embeddings::serve(ports[4].address(), "mean").await?;
-    install(directory.path()).await?;
+    libraries::for_browser(directory.path()).await?;
     let guides = ["classifiers", "conversations"].map(|name| tests::page::read(&format!("docs/guides/{name}.md")));
     let setup =
         json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port()), "guides": guides});
@@ -99,7 +98,7 @@ pub(crate) async fn an_agent_answers() -> Result<String, Skipped> {
 pub(crate) async fn each_provider_signs_users_in() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
     let ports = [(); 4].map(|()| ReservedPort::reserve().unwrap());
-    install(directory.path()).await?;
+    libraries::for_browser(directory.path()).await?;
     let manual = tests::page::read("docs/guides/console.md");
     let setup =
         json!({"baton": baton(), "ports": ports.each_ref().map(|port| port.address().port()), "manual": manual});
@@ -120,17 +119,6 @@ pub(crate) async fn run_script(directory: &Path, script: &str, setup: &serde_jso
     let output = command.spawn().unwrap().wait_with_output().await.unwrap();
     assert!(output.status.success(), "the script failed: see its error above");
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
-}
-
-pub(crate) async fn install(directory: &Path) -> Result<(), Skipped> {
-    let installing = Command::new("sh").args(["-e", "-c", INSTALL]).current_dir(directory).kill_on_drop(true).output();
-    let why = match timeout(WAIT_MAX, installing).await.map(Result::unwrap) {
-        Ok(installed) if installed.status.success() => return Ok(()),
-        Ok(installed) => String::from_utf8_lossy(&installed.stderr).into_owned(),
-        Err(_) => format!("nothing is installed within {WAIT_MAX:?}"),
-    };
-    assert!(std::env::var_os("CI").is_none(), "{why}");
-    Err(Skipped(why))
 }
 
 /// Runs the demo, and returns its process and the link that it prints.

@@ -15,9 +15,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::sleep;
 
-use crate::{Skipped, shell};
-
-const INSTALL: &str = "python3 -m venv venv && venv/bin/pip install --no-compile 'duckdb==2.*'";
+use crate::{Skipped, libraries, shell};
 
 const QUERY: &str = r#"venv/bin/python -c "
 import duckdb, json
@@ -33,7 +31,7 @@ const KILLS: usize = 3;
 pub(crate) async fn its_counts_equal_the_statistics() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    shell::require(directory, INSTALL).await?;
+    libraries::for_python(directory).await?;
     let mut demo = Command::new(baton());
     demo.args(["demo", "--keep", "--customers", "200"]).env("TMPDIR", directory);
     let mut demo = demo.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();

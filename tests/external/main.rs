@@ -12,6 +12,7 @@ mod disk_full;
 mod duckdb;
 mod embeddings;
 mod leader_disk_low;
+mod libraries;
 mod mail_server;
 mod observability;
 mod packages;

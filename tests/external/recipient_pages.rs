@@ -8,8 +8,8 @@ use tests::caller::TestCaller;
 use tests::curl::public_address;
 use tests::page;
 
-use crate::Skipped;
-use crate::console::{install, run_script};
+use crate::console::run_script;
+use crate::{Skipped, libraries};
 
 const WELCOME: &str = "
 kind: Journey
@@ -25,7 +25,7 @@ steps: [{id: send, message: {channel: email, template: welcome, ask: {question: 
 
 pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
-    install(directory.path()).await?;
+    libraries::for_browser(directory.path()).await?;
     let mut config = LocalClusterConfig::new(baton(), 1);
     let settings = format!(
         "telemetry.json = true\npublic = {{listen = '127.0.0.1:0', url = 'https://news.shop.example'}}\n\

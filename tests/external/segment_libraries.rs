@@ -20,18 +20,9 @@ use tests::waiting::eventually;
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
-use crate::Skipped;
+use crate::{Skipped, libraries, shell};
 
-const PROGRAMS: [(&str, &str); 4] =
-    [("npm", "--version"), ("python3", "--version"), ("chromium", "--version"), ("haproxy", "-v")];
-
-const INSTALL: &str = "
-npm install --ignore-scripts --no-audit --no-fund @segment/analytics-node@3 @segment/analytics-next@1
-python3 -m venv venv
-venv/bin/pip install --no-compile 'segment-analytics-python==2.*'
-";
-
-/// The timeout for installing the packages, and for sending all events.
+/// The timeout for sending all events.
 const WAIT_MAX: Duration = Duration::from_mins(3);
 
 /// Each library: what its customers' ids begin with, its command, and how many events it sends.
@@ -97,22 +88,10 @@ pub(crate) async fn each_event_is_there_once() -> Result<String, Skipped> {
 }
 
 async fn install(directory: &Path) -> Result<(), Skipped> {
-    for (program, flag) in PROGRAMS {
-        let output = Command::new(program).arg(flag).output().await;
-        output.map_err(|error| Skipped(format!("{program} does not run: {error}")))?;
-    }
-    let scripts = concat!(env!("CARGO_MANIFEST_DIR"), "/external/segment_libraries");
-    let mut shell = Command::new("sh");
-    shell
-        .args(["-e", "-c", &format!("cp '{scripts}'/* .\necho {{}} > package.json{INSTALL}")])
-        .current_dir(directory)
-        .kill_on_drop(true);
-    let installed = timeout(WAIT_MAX, shell.output()).await;
-    let installed = installed.map_err(|_| Skipped(format!("nothing is installed within {WAIT_MAX:?}")))?.unwrap();
-    if installed.status.success() {
-        return Ok(());
-    }
-    Err(Skipped(format!("the libraries are not installed: {}", String::from_utf8_lossy(&installed.stderr))))
+    shell::require(directory, "haproxy -v").await?;
+    shell::run(directory, r#"cp "$SOURCES"/tests/external/segment_libraries/* ."#).await;
+    libraries::for_browser(directory).await?;
+    libraries::for_python(directory).await
 }
 
 /// Starts HAProxy in front of all nodes. It leaves retries to the libraries.

@@ -19,8 +19,8 @@ use tests::fake_http::{FakeHttpServer, FakeResponse};
 use tests::waiting::eventually;
 use tokio::process::Command;
 
-use crate::Skipped;
-use crate::shell::{SOURCES, require};
+use crate::shell::SOURCES;
+use crate::{Skipped, libraries};
 
 const DOCUMENTS: &str = "
 {kind: Channel, id: app, type: webhook}
@@ -54,9 +54,9 @@ struct Span {
 pub(crate) async fn from_the_call_to_the_provider() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
     let port = ReservedPort::reserve().unwrap();
-    require(directory.path(), "python3 -m venv .\nbin/pip install --no-compile oteltest==0.49.0").await?;
+    libraries::for_python(directory.path()).await?;
     let received = directory.path().join("received");
-    let mut receiver = Command::new(directory.path().join("bin/python"));
+    let mut receiver = Command::new(directory.path().join("venv/bin/python"));
     receiver.arg(format!("{SOURCES}/tests/external/traces/receiver.py")).arg(port.address().port().to_string());
     let _receiver = receiver.stdout(fs::File::create(&received).unwrap()).kill_on_drop(true).spawn().unwrap();
     eventually("the receiver listens", async || TcpStream::connect(port.address()).ok()).await;
