@@ -27,7 +27,7 @@ const CUSTOMERS: usize = 24;
 const EVENTS: usize = 5;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn restored_cluster_has_the_same_data_and_continues() {
+async fn restored_cluster_has_the_same_data_and_continues_under_load() {
     let directory = tempfile::tempdir().unwrap();
     let backup = directory.path().join("first");
     back_up(&backup).await;
@@ -75,7 +75,7 @@ async fn restored_cluster_has_the_same_data_and_continues() {
 
 /// Two of three nodes will never come back: what the third one has is restored elsewhere.
 #[tokio::test(flavor = "multi_thread")]
-async fn survivor_of_a_lost_quorum_is_restored_into_a_new_cluster() {
+async fn survivor_of_a_lost_quorum_is_restored_into_a_new_cluster_under_load() {
     let directory = tempfile::tempdir().unwrap();
     let backup = directory.path().join("survivors");
     let kept = sink().await;

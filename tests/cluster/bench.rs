@@ -10,7 +10,7 @@ use crate::fixture::lock_cluster_tests;
 const CUSTOMERS: u64 = 300;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn long_sweep_a_soak_proves_that_kills_lose_nothing_while_customers_come_and_go() {
+async fn long_sweep_a_soak_proves_that_kills_lose_nothing_while_customers_come_and_go_under_load() {
     let _turn = lock_cluster_tests().await;
     let directory = tempfile::tempdir().unwrap();
     let plot = directory.path().join("soak.svg");

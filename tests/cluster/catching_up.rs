@@ -13,13 +13,13 @@ const DOWNTIME: Duration = CHECKPOINT_INTERVAL.saturating_mul(4);
 const NODE: usize = 2;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn returning_node_catches_up_from_the_log() {
+async fn returning_node_catches_up_from_the_log_under_load() {
     // Only leaders retain the log, so a shard whose leader changes late in the downtime may need a snapshot.
     assert!(snapshots_after_downtime(1_024).await <= u64::from(SHARDS / 2));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_whose_log_is_gone_catches_up_by_snapshots() {
+async fn a_node_whose_log_is_gone_catches_up_by_snapshots_under_load() {
     assert!(snapshots_after_downtime(0).await > 0);
 }
 

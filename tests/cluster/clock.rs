@@ -42,7 +42,7 @@ steps:
 ";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn skewed_clock_is_never_used_for_decisions() {
+async fn skewed_clock_is_never_used_for_decisions_under_load() {
     let flags = ["--test-clock-offset", OFFSET_FILE].map(str::to_owned);
     let mut fixture = ClusterFixture::start_with(|config| config.every_node.flags = flags.to_vec()).await;
     fixture.publish("long.yaml", DOCUMENTS.to_owned()).await;

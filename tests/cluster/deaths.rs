@@ -9,7 +9,7 @@ use crate::fixture::{ClusterFixture, SERVING_MAX};
 const DOWNTIME: Duration = Duration::from_secs(3);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn killed_nodes_lose_nothing_and_repeat_nothing() {
+async fn killed_nodes_lose_nothing_and_repeat_nothing_under_load() {
     let mut once = AtMostOnceLoad::new().await;
     let mut fixture = ClusterFixture::start_with(|config| once.configure(config)).await;
     once.begin(&fixture).await;

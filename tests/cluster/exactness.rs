@@ -83,7 +83,7 @@ steps:
 ";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cap_is_exact_while_a_leader_dies() {
+async fn a_cap_is_exact_while_a_leader_dies_under_load() {
     let heard = sink().await;
     let mut fixture = ClusterFixture::start_with(|config| add_channel(config, CHANNEL, &heard)).await;
     let journeys = (1..=JOURNEYS).map(|number| JOURNEY.replace("NUMBER", &number.to_string()));

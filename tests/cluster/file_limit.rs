@@ -14,7 +14,7 @@ use crate::operator_session::run_cli;
 const REPEATS_MAX: usize = 2;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn node_out_of_file_descriptors_stops_no_shard() {
+async fn node_out_of_file_descriptors_stops_no_shard_under_load() {
     let mut fixture = ClusterFixture::start().await;
     fixture.phase("no files", a_leader_runs_out_of_files).await;
     fixture.finish().await;

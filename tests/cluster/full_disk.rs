@@ -14,7 +14,7 @@ use crate::fixture::{ClusterFixture, FREE_MIN, SERVING_MAX};
 const FREE_MIN_NEVER: &str = "free_min_mib = 1000000000";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_stops_one_node_alone() {
+async fn a_full_disk_stops_one_node_alone_under_load() {
     let mut fixture = ClusterFixture::start().await;
     fixture.phase("failing write", a_write_fails).await;
     fixture.phase("failing writes everywhere", all_writes_fail).await;

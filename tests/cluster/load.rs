@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::checker::now;
+use crate::fixture::is_full_run;
 pub(crate) use client::{LoadClient, RetryStyle, event};
 use progress::AckCounter;
 use reader::LoadReader;
@@ -48,7 +49,7 @@ pub(crate) struct FinishedLoad {
 impl BackgroundLoad {
     pub(crate) fn start(name: &str, endpoints: &[String]) -> Self {
         if let Ok(group) = std::env::var("NEXTEST_TEST_GROUP") {
-            assert_eq!(group, "under-load", "add this test to the group in .config/nextest.toml");
+            assert_eq!(group, "under-load", "put `under_load` into the name of this test");
         }
         let began = now();
         let name = name.replace(' ', "-");
@@ -98,6 +99,12 @@ impl BackgroundLoad {
         }
         FinishedLoad { began: self.began, clients, registers, reader: self.reader.await.unwrap() }
     }
+}
+
+/// Pauses between two calls of a client. Except in a full run, the load has half its rate, to leave room for other
+/// tests.
+async fn pause(at_full_rate: Duration) {
+    tokio::time::sleep(if is_full_run() { at_full_rate } else { 2 * at_full_rate }).await;
 }
 
 /// A client that gives up after a while.

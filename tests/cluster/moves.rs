@@ -27,7 +27,7 @@ const OPERATIONS_MAX: Duration = Duration::from_mins(2);
 const KILL_PAUSE: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn manual_and_automatic_moves_survive_node_failures() {
+async fn manual_and_automatic_moves_survive_node_failures_under_load() {
     let mut fixture = ClusterFixture::start_with(|config| config.nodes = NODES).await;
     let left = fixture
         .phase("decommission", async |fixture| {
@@ -59,7 +59,7 @@ async fn a_plan_made_right_after_a_restart_in_another_zone_stays_valid() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_grows_from_three_nodes_to_five_and_shrinks_again() {
+async fn a_cluster_grows_from_three_nodes_to_five_and_shrinks_again_under_load() {
     let mut fixture = ClusterFixture::start_with(|config| (config.nodes, config.late_nodes) = (5, 2)).await;
     let grown = fixture.phase("two nodes join", nodes_join).await;
     assert!(grown.failures.is_empty(), "calls failed: {:?}", grown.failures);

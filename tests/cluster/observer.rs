@@ -34,7 +34,7 @@ use crate::fixture::{ClusterFixture, READY_MAX};
 const FAULT: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_message_is_lost_or_doubled_and_every_opt_out_holds() {
+async fn no_message_is_lost_or_doubled_and_every_opt_out_holds_under_load() {
     Box::pin(observe(|_| {}, async |fixture, _| disturb(fixture).await)).await.finish().await;
 }
 

@@ -29,7 +29,7 @@ const CUSTOMERS_MAX: usize = 1_000;
 const START_NOTICED_WITHIN: Duration = Duration::from_secs(4);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rolled_back_or_cloned_disk_is_refused() {
+async fn rolled_back_or_cloned_disk_is_refused_under_load() {
     let mut fixture = ClusterFixture::start().await;
     fixture.phase("old disk", roll_back_disk).await;
     fixture.phase("copied disk", clone_running_disk).await;

@@ -29,7 +29,7 @@ const TRAIT: &str = "side";
 const READ_MAX: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broken_network_loses_nothing_and_repeats_nothing() {
+async fn a_broken_network_loses_nothing_and_repeats_nothing_under_load() {
     let mut fixture = ClusterFixture::start().await;
     fixture.phase("symmetric partition", separate_two_nodes).await;
     fixture.phase("leader cut off", a_leader_is_cut_off).await;
@@ -39,7 +39,7 @@ async fn a_broken_network_loses_nothing_and_repeats_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_others_cannot_connect_to_gives_up_its_shards() {
+async fn a_leader_that_others_cannot_connect_to_gives_up_its_shards_under_load() {
     let mut fixture = ClusterFixture::start().await;
     fixture.phase("all packets dropped", async |fixture| the_controller_is_unreachable(fixture, 2).await).await;
     fixture.wait_for_even_leadership().await;

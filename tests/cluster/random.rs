@@ -35,7 +35,7 @@ const FAULTS_MIN: usize = 6;
 const KINDS: usize = 13;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn long_sweep_faults_in_any_order_lose_nothing_and_repeat_nothing() {
+async fn long_sweep_faults_in_any_order_lose_nothing_and_repeat_nothing_under_load() {
     let seed = setting("BATON_CLUSTER_SEED", SEED);
     let seconds = setting("BATON_CLUSTER_SECONDS", SECONDS);
     println!(

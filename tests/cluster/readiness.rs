@@ -13,7 +13,7 @@ use crate::fixture::{CHECKPOINT_INTERVAL, ClusterFixture, FREE_MIN, READY_MAX, S
 const BALLAST_MIB: usize = 14;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rolling_restart_by_readiness_keeps_every_quorum() {
+async fn a_rolling_restart_by_readiness_keeps_every_quorum_under_load() {
     let mut fixture = ClusterFixture::start_with(need_slow_snapshots).await;
     add_ballast(&mut fixture).await;
     fixture

@@ -24,7 +24,7 @@ const TRANSFER_GIVEN_UP: Duration = Duration::from_secs(13);
 const NOTICED_AS_ABSENT: Duration = Duration::from_secs(8);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_with_an_empty_disk_replaces_its_predecessor() {
+async fn a_node_with_an_empty_disk_replaces_its_predecessor_under_load() {
     let mut fixture = ClusterFixture::start().await;
     fixture.phase("disk replaced twice", the_controller_loses_its_disk_twice).await;
     let audit = TestCaller::new(fixture.cluster.node(1).endpoint()).run("cluster audit").await;

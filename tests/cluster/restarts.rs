@@ -24,7 +24,7 @@ const RESPONSE_DELAY: Duration = Duration::from_millis(300);
 const ATTEMPTS_MAX: usize = 100_000;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rolling_upgrade_fails_no_call_and_ends_with_the_newer_format() {
+async fn a_rolling_upgrade_fails_no_call_and_ends_with_the_newer_format_under_load() {
     let mut fixture = ClusterFixture::start_with(use_old_format).await;
     fixture.webhook.script(std::iter::repeat_n(ScriptedResponse::AcceptAndStall(RESPONSE_DELAY), ATTEMPTS_MAX));
     let outcome = fixture.phase("rolling upgrade", rolling_restart).await;

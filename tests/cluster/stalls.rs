@@ -27,7 +27,7 @@ const WAITING_MIN: usize = 2 * IN_FLIGHT_MAX;
 const IN_FLIGHT_MAX: usize = 3;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn suspended_leader_commits_nothing_under_its_old_epoch() {
+async fn suspended_leader_commits_nothing_under_its_old_epoch_under_load() {
     let mut fixture = ClusterFixture::start().await;
     let outcome = fixture.phase("pause of a leader", suspend_leader).await;
     assert!(outcome.late <= IN_FLIGHT_MAX, "{} attempts under an old epoch", outcome.late);

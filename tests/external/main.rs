@@ -65,7 +65,7 @@ type CaseFuture = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
 /// A test's name and function, which returns a summary line. It fails by panicking.
 type Case = (&'static str, fn() -> CaseFuture);
 
-/// The cases that always run in CI.
+/// The cases that always run in CI. `.config/nextest.toml` and `.ci/run` schedule them by their prefixes.
 const CASES: &[Case] = &[
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
     ("leader_low_on_space_transfers_leadership", || {
@@ -81,22 +81,22 @@ const CASES: &[Case] = &[
     ("a_backup_in_a_bucket_comes_back_whole", || Box::pin(s3_server::a_backup_in_a_bucket_comes_back_whole())),
     ("a_cluster_lost_in_a_campaign_is_restored_from_its_archive", || Box::pin(s3_server::disaster::run())),
     ("an_export_to_a_bucket_has_each_event_once", || Box::pin(s3_server::an_export_has_each_event_once())),
-    ("an_export_of_the_release_continues", || Box::pin(released_export::it_continues())),
+    ("last_release::an_export_of_the_release_continues", || Box::pin(released_export::it_continues())),
     ("embeddings_label_texts_and_fall_back", || Box::pin(embeddings::they_label_texts_and_fall_back())),
-    ("an_agent_answers_an_angry_customer", || Box::pin(console::an_agent_answers())),
+    ("browser::an_agent_answers_an_angry_customer", || Box::pin(console::an_agent_answers())),
     ("duckdb_finds_the_statistics_in_an_export", || Box::pin(duckdb::its_counts_equal_the_statistics())),
     ("prometheus_takes_metrics_rules_and_dashboard", || {
         Box::pin(observability::prometheus_takes_metrics_rules_and_dashboard())
     }),
     ("a_service_in_node_js_sends_events_as_the_page_says", || Box::pin(clients::node_js())),
     ("a_service_in_python_sends_events_as_the_page_says", || Box::pin(clients::python())),
-    ("the_libraries_of_segment_outlive_a_leader", || Box::pin(segment_libraries::each_event_is_there_once())),
-    ("recipients_use_their_pages_on_a_phone", || Box::pin(recipient_pages::each_page_is_used())),
-    ("people_use_the_console_for_their_work", || Box::pin(console::work_gets_done())),
-    ("a_broadcast_is_corrected_in_the_console", || Box::pin(console::a_broadcast_is_corrected())),
-    ("a_company_starts_in_the_console", || Box::pin(console::a_company_starts())),
-    ("each_identity_provider_signs_users_in", || Box::pin(console::each_provider_signs_users_in())),
-    ("people_use_the_console_in_a_browser", || Box::pin(console::each_page_is_used())),
+    ("browser::the_libraries_of_segment_outlive_a_leader", || Box::pin(segment_libraries::each_event_is_there_once())),
+    ("browser::recipients_use_their_pages_on_a_phone", || Box::pin(recipient_pages::each_page_is_used())),
+    ("browser::people_use_the_console_for_their_work", || Box::pin(console::work_gets_done())),
+    ("browser::a_broadcast_is_corrected_in_the_console", || Box::pin(console::a_broadcast_is_corrected())),
+    ("browser::a_company_starts_in_the_console", || Box::pin(console::a_company_starts())),
+    ("browser::each_identity_provider_signs_users_in", || Box::pin(console::each_provider_signs_users_in())),
+    ("browser::people_use_the_console_in_a_browser", || Box::pin(console::each_page_is_used())),
     ("a_kafka_topic_outlives_its_readers", || {
         Box::pin(brokers::crashes::each_record_counts_once(TestBrokerKind::Kafka))
     }),
@@ -123,8 +123,8 @@ const CASES: &[Case] = &[
     }),
     ("a_nats_header_in_latin1_blocks_nothing", || Box::pin(brokers::nats::a_header_that_is_not_utf8_blocks_nothing())),
     ("a_wrong_nats_login_is_reported", || Box::pin(brokers::nats::wrong_login_is_reported())),
-    ("rolling_upgrade_from_the_release", || Box::pin(released_nodes::rolling_upgrade_from_the_release())),
-    ("a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),
+    ("last_release::rolling_upgrade_from_the_release", || Box::pin(released_nodes::rolling_upgrade_from_the_release())),
+    ("last_release::a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),
     ("the_chart_is_valid", || Box::pin(chart::it_is_valid())),
     ("the_chart_runs_a_secured_cluster", || Box::pin(chart::it_runs_a_secured_cluster())),
     ("the_packages_run_the_demo", || Box::pin(packages::they_run_the_demo())),

@@ -43,7 +43,7 @@ steps:
 ";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_cluster_catches_up_in_a_different_number_of_shards() {
+async fn a_lost_cluster_catches_up_in_a_different_number_of_shards_under_load() {
     let directory = tempfile::tempdir().unwrap();
     let backups = directory.path().join("backups").display().to_string();
     let before = sink().await;

@@ -94,7 +94,7 @@ impl LoadClient {
                 self.remember(&batch, answers);
             }
             self.keep_for_later(batch);
-            tokio::time::sleep(PAUSE).await;
+            super::pause(PAUSE).await;
         }
         self
     }

@@ -44,7 +44,7 @@ impl LoadReader {
                 Err(status) if status.code() == Code::NotFound => self.progress.add(1),
                 Err(status) => self.failures.push(format!("read of {}: {status}", self.customer)),
             }
-            tokio::time::sleep(PAUSE).await;
+            super::pause(PAUSE).await;
         }
         self
     }

@@ -106,7 +106,7 @@ async fn work(
             log.progress.add(operation.end.iter().count());
             log.history.lock().unwrap().push(operation);
         }
-        tokio::time::sleep(PAUSE).await;
+        super::pause(PAUSE).await;
     }
 }
 

@@ -20,7 +20,7 @@ use super::{FAULT, observe};
 use crate::fixture::{ClusterFixture, READY_MAX};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_message_is_lost_or_doubled_while_shards_are_split() {
+async fn no_message_is_lost_or_doubled_while_shards_are_split_under_load() {
     let directory = tempfile::tempdir().unwrap();
     let [archive, spanning, restored] = ["archive", "spanning", "restored"].map(|name| directory.path().join(name));
     let configure = |config: &mut LocalClusterConfig| {
