@@ -20,6 +20,7 @@ mod page_cache;
 mod public_data;
 mod recipient_pages;
 mod released_arms;
+mod released_binary;
 mod released_export;
 mod released_nodes;
 mod s3_server;

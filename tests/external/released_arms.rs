@@ -13,7 +13,7 @@ use tests::caller::TestCaller;
 use tests::events::track;
 
 use crate::Skipped;
-use crate::released_nodes::RELEASED;
+use crate::released_binary::released_binary;
 
 const CUSTOMERS: usize = 200;
 
@@ -29,8 +29,9 @@ const FORMS: [(f64, &str); 7] = [
 ];
 
 pub(crate) async fn they_are_the_same() -> Result<String, Skipped> {
-    let released = std::env::var(RELEASED).map_err(|_| Skipped(format!("{RELEASED} names no program of a release")))?;
-    let (then, now) = tokio::join!(arms(released.into()), arms(baton().into()));
+    let directory = tempfile::tempdir().unwrap();
+    let released = released_binary(directory.path())?;
+    let (then, now) = tokio::join!(arms(released), arms(baton().into()));
     assert_eq!(then, now);
     let different = now.iter().map(Value::to_string).collect::<BTreeSet<_>>().len();
     assert!(different > CUSTOMERS / 2, "{now:?}");

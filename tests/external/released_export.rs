@@ -4,17 +4,17 @@ use serde_json::Value;
 use tests::caller::TestCaller;
 
 use crate::harness::NodeProcess;
-use crate::released_nodes::RELEASED;
+use crate::released_binary::released_binary;
 use crate::{Skipped, shell};
 
 pub(crate) async fn it_continues() -> Result<String, Skipped> {
-    let released = std::env::var(RELEASED).map_err(|_| Skipped(format!("{RELEASED} names no program of a release")))?;
+    let directory = tempfile::tempdir().unwrap();
+    let released = released_binary(directory.path())?;
     let node = NodeProcess::start().await;
     let caller = TestCaller::new(node.endpoint().to_owned());
-    let directory = tempfile::tempdir().unwrap();
     let export = format!("export {}/export -o json", directory.path().display());
     caller.run("event send ada Seen").await;
-    shell::run(directory.path(), &format!("'{released}' {export} --endpoint {}", node.endpoint())).await;
+    shell::run(directory.path(), &format!("'{}' {export} --endpoint {}", released.display(), node.endpoint())).await;
     caller.run("event send ben Seen").await;
     let result: Value = caller.run(&export).await.parse().unwrap();
     assert_eq!([&result["rows"]["events"], &result["rows"]["profiles"]], [1, 2]);

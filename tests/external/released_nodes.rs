@@ -1,8 +1,7 @@
 //! Upgrades a cluster node by node from the release in `BATON_RELEASED` to the current build, and then secures it, all
 //! under load.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -18,9 +17,7 @@ use tests::waiting::eventually;
 use tokio::sync::watch;
 
 use crate::Skipped;
-
-/// The environment variable that names the released binary.
-pub(crate) const RELEASED: &str = "BATON_RELEASED";
+use crate::released_binary::{released_binary, write_script};
 
 /// Customers, each of whom gets an event in each round.
 const CUSTOMERS: usize = 60;
@@ -32,8 +29,8 @@ const FAILED_TRANSFERS_MAX: usize = 2;
 const READY_MAX: Duration = Duration::from_mins(1);
 
 pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped> {
-    let released = std::env::var(RELEASED).map_err(|_| Skipped(format!("{RELEASED} names no program of a release")))?;
     let directory = tempfile::tempdir().unwrap();
+    let released = released_binary(directory.path())?;
     let config = LocalClusterConfig::new(write_launcher(directory.path(), &released), 3);
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
@@ -191,15 +188,14 @@ fn name(customer: usize) -> String {
 }
 
 /// Writes a script that runs the current build for upgraded nodes, and the release for the others.
-fn write_launcher(directory: &Path, released: &str) -> std::path::PathBuf {
+fn write_launcher(directory: &Path, released: &Path) -> std::path::PathBuf {
     let path = directory.join("baton");
+    let released = released.display();
     let today = baton().display();
     let directory = directory.display();
     let script = format!(
-        "#!/bin/sh\nfor number in 1 2 3; do\n  case \"$*\" in *node-$number.toml*)\n    \
-         [ ! -e '{directory}/replaced-'$number ] || exec '{today}' \"$@\";;\n  esac\ndone\nexec '{released}' \"$@\"\n"
+        "for number in 1 2 3; do\n  case \"$*\" in *node-$number.toml*)\n    \
+         [ ! -e '{directory}/replaced-'$number ] || exec '{today}' \"$@\";;\n  esac\ndone\nexec '{released}' \"$@\""
     );
-    fs::write(&path, script).unwrap();
-    fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
-    path
+    write_script(path, &script)
 }

@@ -21,7 +21,6 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use suite::Suite;
 pub use tidy::{assert_quoted_commands_exist, flag_names};
 
 #[derive(Parser)]
@@ -34,21 +33,13 @@ struct Cli {
 #[derive(Subcommand)]
 enum Task {
     /// Run the unit, journey, compatibility and API tests
-    Test {
-        /// Run only the tests whose names contain this string
-        filter: Option<String>,
-        /// Run the cluster, memory limit and external tests instead
-        #[arg(long)]
-        slow: bool,
-    },
+    Test(suite::TestOptions),
+    /// Check the format, lints, project rules, dependencies and client packages
+    Lint,
     /// Run all checks and tests without changing any file
     ///
     /// Set `BATON_FULL=1` to include the long sweeps and the instruction counts.
-    Verify {
-        /// Leave out the tests that `cargo xtask test` runs
-        #[arg(long)]
-        skip_quick_tests: bool,
-    },
+    Verify,
     /// Format the sources and apply the fixes that lints suggest
     Fix,
     /// Check the project rules that the compiler cannot enforce
@@ -70,11 +61,9 @@ enum Task {
 /// Runs the task that the command line names.
 pub fn run() -> anyhow::Result<ExitCode> {
     let passed = match Cli::parse().task {
-        Task::Test { filter, slow } => {
-            let suite = if slow { Suite::Slow } else { Suite::Quick };
-            suite::test(root(), suite, filter.as_deref())?
-        }
-        Task::Verify { skip_quick_tests } => verify::run(root(), skip_quick_tests)?,
+        Task::Test(options) => suite::test(root(), &options)?,
+        Task::Lint => stage::summarize(&verify::lint(root())?),
+        Task::Verify => verify::run(root())?,
         Task::Fix => fix::run(root())?,
         Task::Tidy => tidy::run(root())?,
         Task::BenchQuick { update } => bench_quick::run(root(), update)?,

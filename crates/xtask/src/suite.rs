@@ -6,7 +6,8 @@
 #[cfg(test)]
 mod tests;
 
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use serde_json::Value;
@@ -28,8 +29,24 @@ const THREADS_PER_CORE: usize = 3;
 const LEFT_OUT: &str = "\
 Not run: the cluster, memory limit and external tests, the format check, the lints, the Kafka build and the
 Python and TypeScript clients. CONTRIBUTING.md lists the tools that they need. To run them:
-  cargo xtask verify --skip-quick-tests
-Both commands include the long sweeps only if you set BATON_FULL=1.";
+  cargo xtask lint
+  cargo xtask test --slow
+The tests include the long sweeps only if you set BATON_FULL=1.";
+
+#[derive(Default, clap::Args)]
+pub struct TestOptions {
+    /// Run only the tests whose names contain this string
+    filter: Option<String>,
+    /// Run the cluster, memory limit and external tests instead
+    #[arg(long)]
+    slow: bool,
+    /// Leave out the tests whose names contain this string
+    #[arg(long, value_name = "FILTER")]
+    skip: Vec<String>,
+    /// Build the tests without running them
+    #[arg(long)]
+    no_run: bool,
+}
 
 #[derive(Clone, Copy)]
 pub enum Suite {
@@ -40,48 +57,68 @@ pub enum Suite {
 }
 
 /// `cargo xtask test`. Returns whether every test passed.
-pub fn test(root: &Path, suite: Suite, filter: Option<&str>) -> anyhow::Result<bool> {
-    let passed = summarize(&suite.run(root, filter)?);
-    if let (Suite::Quick, None) = (suite, filter) {
+pub fn test(root: &Path, options: &TestOptions) -> anyhow::Result<bool> {
+    let suite = if options.slow { Suite::Slow } else { Suite::Quick };
+    let passed = summarize(&suite.run(root, options)?);
+    if let (Suite::Quick, None, false) = (suite, &options.filter, options.no_run) {
         println!("\n{LEFT_OUT}");
     }
     Ok(passed)
 }
 
 impl Suite {
-    /// Builds the binary, and runs the tests whose names contain `filter`.
-    pub fn run(self, root: &Path, filter: Option<&str>) -> anyhow::Result<Vec<StageOutcome>> {
+    /// Builds the binary and the tests, and runs those that `options` select.
+    pub fn run(self, root: &Path, options: &TestOptions) -> anyhow::Result<Vec<StageOutcome>> {
         let build = cargo(root, &[&["build", "--locked"], self.features()].concat())?;
         if !build.passed {
             return Ok(vec![build]);
         }
 
         let targets = self.targets(root)?;
-        let mut selection = [&PACKAGES, self.features(), &["--no-fail-fast"]].concat();
-        selection.extend(targets.iter().map(String::as_str));
-        selection.extend(filter);
         let threads = format!("--test-threads={}", std::thread::available_parallelism()?.get() * THREADS_PER_CORE);
-        let mut arguments = if is_installed(root, "nextest") {
-            [&["nextest", "run"], &selection[..], &[&threads, "--"]].concat()
-        } else {
-            [&["test"], &selection[..], &["--", &threads]].concat()
-        };
-        if filter.is_none() && !is_full() {
+        let uses_nextest = !options.no_run && is_installed(root, "nextest");
+        let mut arguments = if uses_nextest { vec!["nextest", "run"] } else { vec!["test"] };
+        arguments.extend([&PACKAGES, self.features()].concat());
+        arguments.extend(targets.iter().map(String::as_str));
+        arguments.push(if options.no_run { "--no-run" } else { "--no-fail-fast" });
+        arguments.extend(options.filter.as_deref());
+        arguments.extend(if uses_nextest { [threads.as_str(), "--"] } else { ["--", threads.as_str()] });
+        arguments.extend(options.skip.iter().flat_map(|filter| ["--skip", filter]));
+        if options.filter.is_none() && !is_full() {
             arguments.extend(["--skip", LONG_SWEEP]);
         }
 
-        // Without `BATON_BINARY`, each test process would ask Cargo whether the binary is up to date.
-        let binary = std::env::current_exe()?.with_file_name("baton");
         let mut runner = cargo_in(root);
-        runner.args(&arguments).env("BATON_BINARY", binary);
+        // Without `BATON_BINARY`, each test process would ask Cargo whether the binary is up to date.
+        runner.args(&arguments).env("BATON_BINARY", self.keep_binary()?);
+        if let Self::Slow = self {
+            // Otherwise the load of one test would starve the scans and scrubs of another.
+            runner.env("BATON__STORAGE__BACKGROUND_NICE", "0");
+        }
         if std::env::var_os("RUSTC_WRAPPER").is_none() {
             runner.env("RUSTC_WRAPPER", root.join(".cargo/rustc-for-tests"));
         }
         let mut outcomes = vec![build, timed(command(&arguments), || stage::run(&mut runner))?];
-        if let (Self::Quick, None) = (self, filter) {
+        if let (Self::Quick, None, false) = (self, &options.filter, options.no_run) {
             outcomes.push(cargo(root, &[&["test", "--doc", "--quiet", "--no-fail-fast"], &PACKAGES[..]].concat())?);
         }
         Ok(outcomes)
+    }
+
+    /// Links the binary into the suite's own directory, so that another build cannot replace it while the tests run.
+    fn keep_binary(self) -> anyhow::Result<PathBuf> {
+        let built = std::env::current_exe()?.with_file_name("baton");
+        let directory = built.with_file_name(match self {
+            Self::Quick => "quick-suite",
+            Self::Slow => "slow-suite",
+        });
+        let kept = directory.join("baton");
+        fs::create_dir_all(&directory)?;
+        if kept.exists() {
+            fs::remove_file(&kept)?;
+        }
+        fs::hard_link(&built, &kept).or_else(|_| fs::copy(&built, &kept).map(drop))?;
+        Ok(kept)
     }
 
     fn features(self) -> &'static [&'static str] {

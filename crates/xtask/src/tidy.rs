@@ -5,12 +5,12 @@
 //! with its reason in `tables/exceptions.rs`, and unused exceptions are reported.
 
 mod checks;
+mod command_line;
 mod exceptions;
 mod finding;
 mod imports;
 mod markdown;
 mod member;
-mod command_line;
 mod shell;
 mod source;
 mod tables;

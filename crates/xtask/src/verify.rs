@@ -7,8 +7,8 @@ mod dependencies;
 use std::path::Path;
 use std::process::Command;
 
-use crate::stage::{cargo, summarize, timed};
-use crate::suite::{Suite, is_full};
+use crate::stage::{StageOutcome, cargo, summarize, timed};
+use crate::suite::{Suite, TestOptions, is_full};
 use crate::{bench_quick, tidy};
 
 /// Fails if the lock file of `benches/peers` is stale. That workspace is not built here, but it depends on crates of
@@ -22,21 +22,25 @@ const LINTS: [&str; 8] =
 const CLIENTS: &str = "clients/check";
 
 /// Returns whether every stage passed.
-pub fn run(root: &Path, skip_quick_tests: bool) -> anyhow::Result<bool> {
-    let mut outcomes = vec![
+pub fn run(root: &Path) -> anyhow::Result<bool> {
+    let mut outcomes = lint(root)?;
+    for suite in [Suite::Quick, Suite::Slow] {
+        outcomes.extend(suite.run(root, &TestOptions::default())?);
+    }
+    if is_full() {
+        outcomes.push(timed("cargo xtask bench-quick".to_owned(), || bench_quick::run(root, false))?);
+    }
+    Ok(summarize(&outcomes))
+}
+
+/// `cargo xtask lint`: the stages that run no test.
+pub fn lint(root: &Path) -> anyhow::Result<Vec<StageOutcome>> {
+    Ok(vec![
         cargo(root, &["fmt", "--all", "--check"])?,
         timed("cargo xtask tidy".to_owned(), || tidy::run(root))?,
         dependencies::run(root)?,
         cargo(root, &PEERS_LOCK_FILE)?,
         timed(CLIENTS.to_owned(), || Ok(Command::new(root.join(CLIENTS)).status()?.success()))?,
         cargo(root, &LINTS)?,
-    ];
-    if !skip_quick_tests {
-        outcomes.extend(Suite::Quick.run(root, None)?);
-    }
-    outcomes.extend(Suite::Slow.run(root, None)?);
-    if is_full() {
-        outcomes.push(timed("cargo xtask bench-quick".to_owned(), || bench_quick::run(root, false))?);
-    }
-    Ok(summarize(&outcomes))
+    ])
 }

@@ -12,8 +12,27 @@ use crate::tidy::{command_line, shell};
 
 /// Cargo's own subcommands and the plug-ins that the manual may quote.
 const CARGO_SUBCOMMANDS: &[&str] = &[
-    "add", "bench", "build", "check", "clean", "clippy", "deny", "doc", "fetch", "fmt", "fuzz", "install", "metadata",
-    "miri", "nextest", "run", "semver-checks", "test", "tree", "update", "vendor",
+    "add",
+    "bench",
+    "build",
+    "check",
+    "clean",
+    "clippy",
+    "deny",
+    "doc",
+    "fetch",
+    "fmt",
+    "fuzz",
+    "install",
+    "metadata",
+    "miri",
+    "nextest",
+    "run",
+    "semver-checks",
+    "test",
+    "tree",
+    "update",
+    "vendor",
 ];
 /// The package that `cargo run` runs without `-p`.
 const DEFAULT_PACKAGE: &str = "baton";

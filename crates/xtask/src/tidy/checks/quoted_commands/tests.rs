@@ -49,17 +49,18 @@ fn problems(page: &str) -> Vec<String> {
 
 #[test]
 fn commands_are_found_in_prose_tables_and_code_blocks() {
-    let expected = ["7: `baton customer` has no subcommand `stop`",
-"8: `baton status` has no flag `--quiet`",
-"8: `baton` has no flag `--dry-run`",
-"10: `baton customer pause` has no flag `--wet-run`",
-"10: `baton watch` has no flag `-x`",
-"13: `baton watch` has no flag `--dryrun`",
-"19: `baton status` has no flag `--all`",
-"19: `baton` has no subcommand `stat`",
-"19: `baton` has no subcommand `statuses`",
-"22: `baton status` has no flag `-a`",
-];
+    let expected = [
+        "7: `baton customer` has no subcommand `stop`",
+        "8: `baton status` has no flag `--quiet`",
+        "8: `baton` has no flag `--dry-run`",
+        "10: `baton customer pause` has no flag `--wet-run`",
+        "10: `baton watch` has no flag `-x`",
+        "13: `baton watch` has no flag `--dryrun`",
+        "19: `baton status` has no flag `--all`",
+        "19: `baton` has no subcommand `stat`",
+        "19: `baton` has no subcommand `statuses`",
+        "22: `baton status` has no flag `-a`",
+    ];
     assert_eq!(problems(PAGE), expected);
     assert_eq!(problems("baton nonsense\n```text\nbaton nonsense\n```"), [""; 0]);
 }
