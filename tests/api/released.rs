@@ -3,6 +3,8 @@
 //! `released/format-<N>.tar.gz` has both, as written by the release with format N. It also has the node's configuration
 //! and its responses about each customer.
 
+mod routes;
+
 use std::path::Path;
 use std::sync::{LazyLock, Mutex};
 

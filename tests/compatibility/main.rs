@@ -15,6 +15,7 @@ mod merges;
 mod messages;
 mod outbox;
 mod providers;
+mod released;
 mod render_inputs;
 mod revenue;
 mod rules;

@@ -135,6 +135,29 @@ mod tests {
         xtask::assert_quoted_commands_exist(BatonCli::command());
     }
 
+    /// Every spelling of a command and its subcommands, with their flags, the flags' values and their variables.
+    fn spellings(command: &clap::Command) -> Vec<String> {
+        let mut suffixes = vec![String::new()];
+        for flag in command.get_arguments() {
+            let scope = if flag.is_global_set() { " …" } else { "" };
+            let values = if flag.get_action().takes_values() { flag.get_possible_values() } else { Vec::new() };
+            for name in xtask::flag_names(flag) {
+                suffixes.push(format!("{scope} {name}"));
+                let values = values.iter().flat_map(clap::builder::PossibleValue::get_name_and_aliases);
+                suffixes.extend(values.map(|value| format!("{scope} {name} {value}")));
+                suffixes.extend(flag.get_env().map(|variable| format!("{scope} {name} ${}", variable.display())));
+            }
+        }
+        suffixes.extend(command.get_subcommands().flat_map(spellings).map(|line| format!(" {line}")));
+        let names = command.get_all_aliases().chain([command.get_name()]);
+        names.flat_map(|name| suffixes.iter().map(move |suffix| format!("{name}{suffix}"))).collect()
+    }
+
+    #[test]
+    fn no_released_command_or_flag_has_gone() {
+        baton_testkit::released::assert_still_offered("commands.txt", spellings(&BatonCli::command()));
+    }
+
     #[test]
     fn a_wrong_command_line_ends_with_the_code_for_usage() {
         let check = |words: &[&str]| {

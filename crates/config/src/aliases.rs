@@ -7,7 +7,7 @@ use super::error::NodeConfigError;
 use super::raw_value::RawValue;
 
 /// The table (`*` matches any name), the old name of a key in it, and its standard name.
-const ALIASES: [(&str, &str, &str); 3] = [
+pub(super) const ALIASES: [(&str, &str, &str); 3] = [
     ("cluster", "fallback_zone", "fallback_time_zone"),
     ("sources.connections.*", "authority", "ca"),
     ("tls", "authority", "ca"),

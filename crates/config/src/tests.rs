@@ -5,7 +5,7 @@ use std::io::Write;
 
 use serde_json::Value;
 
-use super::aliases::standard_name;
+use super::aliases::{ALIASES, standard_name};
 use super::{ChannelConfig, Config, LoadedConfig};
 
 const PAGE: &str = include_str!("../../../docs/reference/configuration.md");
@@ -81,6 +81,16 @@ fn the_page_has_every_key_with_its_default_and_no_other() {
         code.extend(keys.map(|(key, default)| (format!("{section}.{key}"), format_as_documented(default))));
     }
     compare(&code, |row| row.key.contains('.'));
+}
+
+/// The other tests show that the page has exactly the keys of the code.
+#[test]
+fn no_released_key_has_gone() {
+    let name = |row: DocumentedKey| {
+        if row.key.contains('.') { row.key.to_owned() } else { format!("{}: {}", row.heading, row.key) }
+    };
+    let aliases = ALIASES.map(|(table, old, _)| format!("{table}.{old}"));
+    baton_testkit::released::assert_still_offered("configuration.txt", rows().into_iter().map(name).chain(aliases));
 }
 
 #[test]

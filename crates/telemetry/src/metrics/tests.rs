@@ -521,6 +521,20 @@ fn process_metrics_have_their_standard_names() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn no_released_metric_or_label_has_gone() {
+    let mut offered = Vec::new();
+    for line in populated_metrics().encode().lines() {
+        offered.extend(line.strip_prefix("# TYPE ").map(str::to_owned));
+        if let Some((series, labels)) = line.split_once('{').filter(|_| !line.starts_with('#')) {
+            let labels = labels.split(',').filter_map(|label| label.split_once('='));
+            offered.extend(labels.map(|(label, _)| format!("{series}{{{label}}}")));
+        }
+    }
+    baton_testkit::released::assert_still_offered("metrics.txt", offered);
+}
+
+#[test]
 fn the_plain_format_has_the_same_series() {
     let metrics = populated_metrics();
     let series = |text: &str| -> BTreeSet<String> { text.lines().filter_map(series_name).collect() };

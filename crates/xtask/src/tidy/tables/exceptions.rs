@@ -15,6 +15,12 @@ pub struct TidyException {
 pub const EXCEPTIONS: &[TidyException] = &[
     TidyException {
         check: "banned_calls",
+        path: "crates/testkit/src/released.rs",
+        mentions: "env::var",
+        reason: "only tests call it",
+    },
+    TidyException {
+        check: "banned_calls",
         path: "crates/xtask/src/stage.rs",
         mentions: "Instant::now",
         reason: "shows a person how long a stage took; no decision depends on it",
