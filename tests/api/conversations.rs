@@ -82,6 +82,8 @@ async fn a_hand_over_holds_all_but_transactional_messages_until_it_is_closed() {
     act(&fixture, "reply ada {{customer.email}}{%").await;
     assert_eq!(fixture.deliveries().last().unwrap()["message"]["text"], "{{customer.email}}{%");
     assert_eq!(queue(&fixture, "waiting").await, "ada");
+    assert_eq!(fixture.json("journey stats baton:reply").await["rows"][0]["sent"], 1);
+    assert!(fixture.run("insights").await.contains("baton:reply"));
     act(&fixture, "close ada --cancel-waiting").await;
     act(&fixture, "close cleo").await;
     assert_eq!(fixture.sent(), ["ada: Hello", "ada: News", "ada: Re: Tea", "ben: Offer", "cleo: Hello", "cleo: Offer"]);

@@ -10,6 +10,7 @@ use axum::http::header::AUTHORIZATION;
 use baton_journey::text::edit;
 use baton_journey::text::path::DocumentPath;
 use baton_model::access::SsoUser;
+use baton_model::conversation::AGENT_REPLY_ID;
 use baton_net::ConnectionOrigin;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
@@ -201,6 +202,9 @@ impl ConsoleApi {
 
 /// The name that people have given one of these documents, or else its id.
 pub(crate) fn display_name<'a>(documents: &'a [pb::Definition], kind: &str, id: &'a str) -> &'a str {
+    if id == AGENT_REPLY_ID {
+        return "Agents' replies";
+    }
     documents
         .iter()
         .find(|it| it.id == id && it.kind == kind && !it.name.is_empty())

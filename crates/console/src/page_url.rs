@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use baton_model::conversation::AGENT_REPLY_ID;
 use maud::{Escaper, Render};
 
 /// The prefix of all console paths.
@@ -46,8 +47,9 @@ impl PageUrl {
         Self::new("message").with("customer", customer).with("id", id)
     }
 
+    /// The page of a journey. Agents' replies are counted like a journey, and lead to their conversations.
     pub(crate) fn journey(id: &str) -> Self {
-        Self::new("journey").with("id", id)
+        if id == AGENT_REPLY_ID { Self::new("conversations") } else { Self::new("journey").with("id", id) }
     }
 
     pub(crate) fn document(kind: &str, id: &str) -> Self {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use baton_jobs::results::participants::{ParticipantCounts, selection};
 use baton_jobs::results::{experiments, verdicts};
+use baton_model::conversation::AGENT_REPLY_ID;
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{ChannelId, JourneyId, SegmentId, StepId};
@@ -90,8 +91,9 @@ impl JourneyService {
         let is_newer = is_sliced || query.combined || limit_experiments;
         self.system.check_format(if is_newer { DataFormat::ANALYTICS } else { DataFormat::STATISTICS })?;
         let library = self.definitions.newest();
-        let journey =
-            OptionFuture::from(query.journey.clone().map(|id| self.journey_at(id, query.version))).await.transpose()?;
+        // Agents' replies are counted like a journey, but have no document.
+        let published = query.journey.clone().filter(|id| id.as_str() != AGENT_REPLY_ID);
+        let journey = OptionFuture::from(published.map(|id| self.journey_at(id, query.version))).await.transpose()?;
         query.version = query.version.and(journey.as_ref().map(|(since, _)| *since));
         if let Some(segment) = &query.segment {
             check_segment(&library, segment)?;

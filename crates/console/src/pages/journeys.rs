@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use baton_model::conversation::AGENT_REPLY_ID;
 use baton_wire::pb::v1 as pb;
 use futures::future::join_all;
 use maud::{Markup, html};
@@ -43,7 +44,8 @@ pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Resu
     let days = days.unwrap_or_default();
     let nothing = pb::Figures::default();
     let by_id: BTreeMap<_, _> = totals.iter().flat_map(|totals| &totals.rows).map(|row| (&row.journey, row)).collect();
-    let archived: Vec<_> = by_id.keys().filter(|id| listed.iter().all(|journey| journey.id != ***id)).collect();
+    let is_archived = |id: &str| id != AGENT_REPLY_ID && listed.iter().all(|journey| journey.id != id);
+    let archived: Vec<_> = by_id.keys().filter(|id| is_archived(id)).collect();
     listed.retain(|journey| journey.is_broadcast == (section == NavSection::Broadcasts));
     if section == NavSection::Broadcasts {
         listed.sort_by_key(|journey| (journey.state == "ended", Reverse(journey.version)));

@@ -1,5 +1,6 @@
 //! One message: why it was or was not sent, its content, its delivery attempts, and the forms that send it again.
 
+use baton_model::conversation::AGENT_REPLY_ID;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::explain_request::Subject;
 use maud::{Markup, html};
@@ -141,8 +142,12 @@ fn render_details(message: &pb::Message, others: &[pb::Message], clock: &TimeFor
         section.sheet {
             h2 { "Message" }
             dl {
-                dt { "journey" } dd { a href=(why.with("journey", &message.journey)) { bdi { (message.journey) } } }
-                dt { "step" } dd { a href=(PageUrl::journey(&message.journey).with("step", &message.step)) { bdi { (message.step) } } }
+                @if message.journey == AGENT_REPLY_ID {
+                    dt { "sent by" } dd { "an agent" }
+                } @else {
+                    dt { "journey" } dd { a href=(why.with("journey", &message.journey)) { bdi { (message.journey) } } }
+                    dt { "step" } dd { a href=(PageUrl::journey(&message.journey).with("step", &message.step)) { bdi { (message.step) } } }
+                }
                 dt { "category" } dd { (message.category) }
                 @for (name, at) in times { @if at.is_some() { dt { (name) } dd { (clock.full(at)) } } }
                 @if !first.is_empty() { dt { "resend of" } dd { a href=(PageUrl::message(customer, first)) { "the original message" } } }
