@@ -52,3 +52,11 @@ fn only_the_slow_suite_needs_a_cpp_compiler_and_system_libraries() {
     assert_eq!(native(Suite::Quick), 0);
     assert_eq!(native(Suite::Slow), 3);
 }
+
+#[test]
+fn the_release_has_no_unoptimised_crate() {
+    let manifest: toml::Table = fs::read_to_string(root().join("Cargo.toml")).unwrap().parse().unwrap();
+    for (package, settings) in manifest["profile"]["release"]["package"].as_table().unwrap() {
+        assert_ne!(settings.get("opt-level"), Some(&0.into()), "other crates would run the generic code of {package}");
+    }
+}
