@@ -1,7 +1,7 @@
 //! Tests that data from earlier releases is read intact: the data directory of a killed node, and a backup of it.
 //!
 //! `released/format-<N>.tar.gz` has both, as written by the release with format N. It also has the node's configuration
-//! and its responses about each customer.
+//! and its responses about each customer. From format 9, it has the node's continuous archive too.
 
 mod routes;
 
@@ -17,8 +17,8 @@ use tests::curl::public_address;
 
 use crate::harness::{NodeProcess, eventually, get};
 
-/// The formats that have an archive. A release with a new format adds its own.
-const FORMATS: [u32; 3] = [3, 7, 8];
+/// The formats that have such a file. A release with a new format adds its own.
+const FORMATS: [u32; 4] = [3, 7, 8, 9];
 
 /// Phrases in the summaries that the releases printed, each with its current wording.
 const REWORDED: [(&str, &str); 6] = [
@@ -41,6 +41,28 @@ fn unpacked(format: u32) -> TempDir {
 
 fn recorded_responses(directory: &Path) -> Value {
     normalise_numbers(serde_json::from_slice(&std::fs::read(directory.join("answers.json")).unwrap()).unwrap())
+}
+
+/// Removes the parts of statistics that a restore into other shards does not keep, such as examples of customers.
+fn keep_only_figures(statistics: &mut Value) {
+    match statistics {
+        Value::Object(fields) => {
+            fields.retain(|name, _| {
+                !["customer_ids", "recipient_ids", "periods", "time", "is_adopting"].contains(&name.as_str())
+            });
+            fields.values_mut().for_each(keep_only_figures);
+        }
+        Value::Array(items) => items.iter_mut().for_each(keep_only_figures),
+        _ => {}
+    }
+}
+
+/// The responses to expect after restoring a cluster that had split a shard.
+fn after_resharding(mut answers: Value) -> Value {
+    let commands = answers["commands"].as_array_mut().unwrap().iter_mut();
+    commands.filter(|recorded| recorded["command"][1] == "stats").for_each(keep_only_figures);
+    answers["sync"]["state"] = "unverified".into();
+    answers
 }
 
 /// JSON with the same spelling of equal numbers: to JSON, `1.0` is `1`.
@@ -219,7 +241,13 @@ async fn released_data_directory_opens_intact() {
         let answers = recorded_responses(directory.path());
         let mut node = NodeProcess::open(directory).await;
         check_responses(&node, &answers).await;
-        eventually("customers are converted", async || node.log().contains("converted customers").then_some(())).await;
+        if format < 9 {
+            eventually("customers are converted", async || node.log().contains("converted customers").then_some(()))
+                .await;
+        } else {
+            let listed = json_output(&node, &["feed", "list"]).await;
+            assert!(includes(&listed["consumers"][0], &answers["consumer"]), "{listed}");
+        }
         node.kill().await;
         node.start_again().await;
         check_responses(&node, &answers).await;
@@ -267,8 +295,34 @@ async fn released_backup_is_restored_intact() {
         let backup = released.path().join("backup");
         let restored = node.command(&["cluster", "restore", "--by", "tests", backup.to_str().unwrap()]).await;
         assert!(restored.status.success(), "{}", String::from_utf8_lossy(&restored.stderr));
-        check_responses(&node, &recorded_responses(released.path())).await;
+        let mut answers = recorded_responses(released.path());
+        if format == 9 {
+            // A restore makes idle customers adopt the newest documents. This is what that changed in the release.
+            for (pointer, value) in answers["changed_by_adoption"].take().as_object().unwrap() {
+                *answers.pointer_mut(pointer).unwrap() = value.clone();
+            }
+            answers = after_resharding(answers);
+        }
+        check_responses(&node, &answers).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn released_archive_is_restored_intact() {
+    let released = unpacked(9);
+    let directory = NodeProcess::directory();
+    std::fs::copy(released.path().join("node.toml"), directory.path().join("node.toml")).unwrap();
+    let node = NodeProcess::open(directory).await;
+    let operator = TestCaller::new(node.endpoint().to_owned());
+    operator.run(&format!("restore {}", released.path().join("archive").display())).await;
+    let mut answers = after_resharding(recorded_responses(released.path()));
+    // Syncs start only after the release.
+    answers.as_object_mut().unwrap().remove("sync");
+    check_responses(&node, &answers).await;
+    operator.run("cluster advance-clock 2026-03-11T09:01:00Z").await;
+    operator.run("cluster release --failed-at 2026-03-11T09:00:30Z --yes").await;
+    operator.run("cluster check").await;
+    check_key(&node, &answers).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
