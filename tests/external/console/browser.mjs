@@ -6,7 +6,7 @@ import axe from "axe-core";
 import { chromium } from "playwright-core";
 
 const browser = await chromium.launch({
-  executablePath: execSync("command -v chromium").toString().trim(),
+  executablePath: execSync("command -v chromium-headless-shell || command -v chromium").toString().trim(),
   args: ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
 });
 // Only a failing test waits this long.

@@ -8,7 +8,7 @@ import { chromium } from "playwright-core";
 
 const { baton, endpoint, origin } = JSON.parse(process.env.STAGE);
 const browser = await chromium.launch({
-  executablePath: execSync("command -v chromium").toString().trim(),
+  executablePath: execSync("command -v chromium-headless-shell || command -v chromium").toString().trim(),
   args: ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
 });
 const viewport = { width: 360, height: 740 };
