@@ -35,6 +35,7 @@ impl CallFailure {
         }
         let after = status.get_details_retry_info().and_then(|retry| retry.retry_delay).unwrap_or_default();
         match (status.code(), status.details().is_empty()) {
+            (Code::Aborted, false) if is_revision_conflict(status) => Self::Permanent,
             (Code::Unavailable | Code::ResourceExhausted | Code::Aborted, false) => Self::NotApplied { after },
             (Code::Unknown | Code::DeadlineExceeded | Code::Cancelled, false) => Self::Unknown { after },
             (
@@ -68,6 +69,13 @@ impl CallFailure {
     }
 }
 
+/// Whether the request is based on an outdated revision, which a retry would send again.
+fn is_revision_conflict(status: &Status) -> bool {
+    status
+        .get_details_error_info()
+        .is_some_and(|info| matches!(&*info.reason, "CONVERSATION_CONFLICT" | "DRAFT_CHANGED"))
+}
+
 #[cfg(test)]
 mod tests {
     use tonic_types::ErrorDetails;
@@ -86,6 +94,12 @@ mod tests {
         check(with_retry_info(Code::DeadlineExceeded), CallFailure::Unknown { after });
         check(with_retry_info(Code::Internal), CallFailure::Permanent);
         check(with_retry_info(Code::InvalidArgument), CallFailure::Permanent);
+        let aborted = |reason| {
+            Status::with_error_details(Code::Aborted, "said", ErrorDetails::with_error_info(reason, "baton", []))
+        };
+        check(aborted("CONVERSATION_CONFLICT"), CallFailure::Permanent);
+        check(aborted("DRAFT_CHANGED"), CallFailure::Permanent);
+        check(aborted("MERGED"), CallFailure::NotApplied { after: Duration::ZERO });
         for code in [Code::Unavailable, Code::Unknown, Code::Internal, Code::Cancelled, Code::DeadlineExceeded] {
             check(Status::new(code, "transport error"), CallFailure::ConnectionLost);
         }
