@@ -66,7 +66,7 @@ pub(crate) fn by_journey(journeys: &[pb::JourneyInsight], documents: &[pb::Defin
         }
         td.num { (money(cost(journey))) }
         td.num { (journey.net_value.map_or_else(|| "–".to_owned(), |net| money(net.estimate))) }
-        td { (finding(journey)) }
+        td { (finding(journey, documents)) }
     } } };
     let currency = journeys.first().map_or("", |journey| &journey.currency);
     let [credited, caused, cost, net] =
@@ -77,11 +77,12 @@ pub(crate) fn by_journey(journeys: &[pb::JourneyInsight], documents: &[pb::Defin
     }
 }
 
-fn finding(journey: &pb::JourneyInsight) -> Markup {
+fn finding(journey: &pb::JourneyInsight, documents: &[pb::Definition]) -> Markup {
     let (tone, words) = match journey.finding.as_str() {
-        "no_holdout" => {
+        "no_holdout" if documents.iter().any(|published| published.id == journey.journey) => {
             return html! { a href=(PageUrl::editor("Journey", &journey.journey)) { "Add a hold-out" } };
         }
+        "no_holdout" => ("off", "No hold-out"),
         "pays_off" => ("good", "Pays off"),
         "better" => ("good", "Causes goals"),
         "does_not_pay" => ("bad", "Does not pay"),

@@ -64,7 +64,9 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     } else {
         html! { div.empty {
             h2 { "The steps and settings have not changed" }
-            p { "After you " a href=(PageUrl::editor("Journey", id)) { "edit the journey" } ", changes appear here." }
+            @if journey.state != "deleted" {
+                p { "After you " a href=(PageUrl::editor("Journey", id)) { "edit the journey" } ", changes appear here." }
+            }
         } }
     };
     let rows = html! { @for one in &journey.versions {

@@ -56,7 +56,7 @@ pub(super) async fn detail(api: &ConsoleApi, view: &JourneyView<'_>, step: &pb::
                 }
                 @for (what, count) in now { @if count > 0 { dt { (what) } dd.num { (number(count)) } } }
             }
-            @if is_message {
+            @if is_message && view.journey.state != "deleted" {
                 p.onward {
                     a.button href=(PageUrl::new("audience").with("journey", journey).with("step", &step.id)) {
                         "Who would get this?"
