@@ -5,6 +5,7 @@
 //! * `journeys` runs scenario files against the pure core.
 //! * `api` tests one real node through its public API, and kills it at random moments.
 //! * `cluster` injects process and network faults into a three-node cluster.
+//! * `company` uses every feature on one cluster for a simulated quarter.
 //! * `compatibility` reads the stored bytes of every released data format.
 //! * `limits` checks that memory and work stay bounded for generated input.
 //! * `external` needs additional software on the machine, and reports the tests that it skipped.

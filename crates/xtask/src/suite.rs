@@ -27,7 +27,7 @@ const LONG_SWEEP: &str = "long_sweep_";
 const THREADS_PER_CORE: usize = 3;
 
 const LEFT_OUT: &str = "\
-Not run: the cluster, memory limit and external tests, the format check, the lints, the Kafka build and the
+Not run: the company, cluster, memory limit and external tests, the format check, the lints, the Kafka build and the
 Python and TypeScript clients. CONTRIBUTING.md lists the tools that they need. To run them:
   cargo xtask lint
   cargo xtask test --slow
@@ -37,7 +37,7 @@ The tests include the long sweeps only if you set BATON_FULL=1.";
 pub struct TestOptions {
     /// Run only the tests whose names contain this string
     filter: Option<String>,
-    /// Run the cluster, memory limit and external tests instead
+    /// Run the company, cluster, memory limit and external tests instead
     #[arg(long)]
     slow: bool,
     /// Leave out the tests whose names contain this string

@@ -1,0 +1,107 @@
+//! Every report of Baton agrees with the providers' records and with the company's ledger.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
+
+use flate2::read::MultiGzDecoder;
+use serde_json::{Value, json};
+
+use crate::company::{Company, items, text};
+use crate::providers::Delivery;
+
+pub(crate) async fn balance(company: &Company) {
+    let statistics = company.call("JourneyService/Stats", json!({})).await;
+    let insights = company.call("InsightService/GetInsights", json!({"days": 100})).await;
+    check_counts(company, &statistics, &insights).await;
+    check_message_ids(company);
+    check_revenue(company, &statistics, &insights);
+}
+
+async fn check_counts(company: &Company, statistics: &Value, insights: &Value) {
+    let deliveries = company.providers.deliveries();
+    let by_journey = count(deliveries.iter().map(Delivery::journey));
+    let by_channel = count(deliveries.iter().map(|delivery| delivery.channel.as_str()));
+    println!("sent: {by_journey:?}");
+    assert_eq!(sent_by("journey", &statistics["rows"]), by_journey, "statistics");
+    assert_eq!(sent_by("journey", &insights["journeys"]), by_journey, "Insights");
+    assert_eq!(sent_by("channel", &insights["channels"]), by_channel, "Insights");
+    for (journey, sent) in &by_journey {
+        let own = company.call("JourneyService/Stats", json!({"journey": journey})).await;
+        assert_eq!(own["rows"][0]["sent"], *sent, "the statistics of {journey}");
+    }
+    for id in ["january", "february", "march", "sale"] {
+        let progress = &company.call("BroadcastService/List", json!({"id": id})).await["broadcasts"][0]["progress"];
+        assert_eq!([&progress["sent"], &progress["waiting"]], [by_journey.get(id).unwrap_or(&0), &0], "{id}");
+    }
+}
+
+/// The feed and the export name the very messages that the providers have accepted, each with its journey.
+fn check_message_ids(company: &Company) {
+    let mut deliveries = company.providers.deliveries();
+    let is_accepted = |row: &&Value| row["fate"].as_str().is_some_and(|fate| fate.starts_with("accepted"));
+    assert_same_messages(
+        "the export",
+        &deliveries,
+        exported(company, "decisions").iter().filter(is_accepted),
+        "message_id",
+    );
+
+    // The feed tells no consumer about a sign-up before it is confirmed.
+    deliveries.retain(|delivery| delivery.journey() != "sign-up");
+    let messages = company.changes.iter().filter(|change| change["type"] == "message").map(|change| &change["message"]);
+    assert_same_messages("the feed", &deliveries, messages.filter(|message| message["state"] == "accepted"), "id");
+}
+
+fn assert_same_messages<'r>(report: &str, deliveries: &[Delivery], rows: impl Iterator<Item = &'r Value>, id: &str) {
+    let delivered: BTreeSet<_> = deliveries.iter().map(|delivery| (delivery.journey(), delivery.id.as_str())).collect();
+    let reported: BTreeSet<_> = rows.map(|row| (text(&row["journey"]), text(&row[id]))).collect();
+    assert!(
+        reported == delivered,
+        "{report} lacks {:?}, and adds {:?}",
+        &delivered - &reported,
+        &reported - &delivered
+    );
+}
+
+fn check_revenue(company: &Company, statistics: &Value, insights: &Value) {
+    let ledger = &company.ledger;
+    assert_sum(
+        "statistics",
+        items(&statistics["rows"]).map(|row| &row["last_touch"]["value"]),
+        ledger.reminded_revenue,
+    );
+    for table in ["journeys", "channels", "days", "months"] {
+        assert_sum(table, items(&insights[table]).map(|row| &row["credited"]["value"]), ledger.reminded_revenue);
+    }
+    let orders = exported(company, "events").into_iter().filter(|event| event["name"] == "Order Completed");
+    let orders: Vec<Value> = orders.map(|event| text(&event["properties"]).parse().unwrap()).collect();
+    assert_eq!(orders.len(), ledger.orders, "exported orders");
+    assert_sum("the export", orders.iter().map(|order| &order["total"]), ledger.order_total);
+}
+
+fn assert_sum<'a>(report: &str, amounts: impl Iterator<Item = &'a Value>, cents: u32) {
+    let sum: f64 = amounts.filter_map(Value::as_f64).sum();
+    assert!(
+        cents > 0 && (sum * 100.0 - f64::from(cents)).abs() < 0.5,
+        "{report}: {sum}, but the ledger has {cents} cents"
+    );
+}
+
+fn count<'n>(names: impl Iterator<Item = &'n str>) -> BTreeMap<&'n str, u64> {
+    let mut counts = BTreeMap::new();
+    for name in names {
+        *counts.entry(name).or_default() += 1;
+    }
+    counts
+}
+
+fn sent_by<'r>(field: &str, rows: &'r Value) -> BTreeMap<&'r str, u64> {
+    items(rows).map(|row| (text(&row[field]), row["sent"].as_u64().unwrap())).filter(|(_, sent)| *sent > 0).collect()
+}
+
+fn exported(company: &Company, dataset: &str) -> Vec<Value> {
+    let files = fs::read_dir(company.file(&format!("export/{dataset}"))).unwrap();
+    let readers = files.map(|file| BufReader::new(MultiGzDecoder::new(File::open(file.unwrap().path()).unwrap())));
+    readers.flat_map(BufRead::lines).map(|line| line.unwrap().parse().unwrap()).collect()
+}

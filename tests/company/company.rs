@@ -1,0 +1,186 @@
+//! The company's cluster of three nodes, and the ways in which its people and services reach it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use baton_client::{Answer, Channel, Client};
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig, LocalNode};
+use baton_testkit::seeded::SimRng;
+use baton_wire::json::JsonMethod;
+use baton_wire::methods::METHODS;
+use baton_wire::pb::v1 as pb;
+use jiff::civil::Weekday;
+use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
+use serde_json::{Value, json};
+use tests::binary::baton;
+use tests::caller::TestCaller;
+use tests::curl::{curl, public_address};
+use tests::events::track;
+use tests::waiting::eventually;
+use tonic::client::Grpc;
+use tonic::{Code, Request};
+
+use crate::providers::Providers;
+
+const FIRST_MONDAY: &str = "2026-01-05T09:00:00Z";
+
+/// How often each method has succeeded, by names such as `CustomerService/Get`.
+pub(crate) type CallCounts = BTreeMap<String, u64>;
+
+pub(crate) struct Company {
+    pub(crate) cluster: LocalCluster,
+    pub(crate) providers: Providers,
+    pub(crate) cli: TestCaller,
+    pub(crate) rng: SimRng,
+    /// The customer time.
+    pub(crate) now: Timestamp,
+    pub(crate) ledger: Ledger,
+    /// The API key of the shop's webhooks.
+    pub(crate) shop_key: String,
+    /// Everything that the warehouse has read from the change feed.
+    pub(crate) changes: Vec<Value>,
+    pub(crate) channel: Channel,
+    client: Client,
+    event_ids: AtomicUsize,
+}
+
+/// What the company knows without asking Baton. Amounts are in cents.
+#[derive(Default)]
+pub(crate) struct Ledger {
+    pub(crate) orders: usize,
+    pub(crate) order_total: u32,
+    /// The orders that followed a cart reminder, less their refunds.
+    pub(crate) reminded_revenue: u32,
+    pub(crate) erased: BTreeSet<&'static str>,
+}
+
+impl Company {
+    pub(crate) async fn start(seed: u64) -> Self {
+        let providers = Providers::start().await;
+        let mut config = LocalClusterConfig::new(baton(), 3);
+        config.shard_count = 2;
+        config.elections = Some(ElectionTimeouts::RELAXED);
+        let settings = format!(
+            "telemetry.json = true
+             clock.test_start = '{FIRST_MONDAY}'
+             public = {{listen = '127.0.0.1:0', url = 'https://news.shop.example'}}
+             delivery.attempts_max = 2
+             delivery.retry_wait_ms = 10
+             {}",
+            providers.settings()
+        );
+        config.every_node.settings = settings.parse().unwrap();
+        let cluster = LocalCluster::start(config).await.unwrap();
+        let cli = TestCaller::new(cluster.node(1).endpoint());
+        cli.until_settled().await;
+        Self {
+            channel: cli.channel().await,
+            client: cli.client(),
+            cluster,
+            providers,
+            cli,
+            rng: SimRng::new(seed),
+            now: FIRST_MONDAY.parse().unwrap(),
+            ledger: Ledger::default(),
+            shop_key: String::new(),
+            changes: Vec::new(),
+            event_ids: AtomicUsize::new(0),
+        }
+    }
+
+    /// Calls a method such as `CustomerService/Get`, which must succeed. Like any client, it waits out an election.
+    pub(crate) async fn call(&self, name: &str, request: Value) -> Value {
+        let path = METHODS.iter().find(|method| method.path.ends_with(&format!(".{name}"))).expect(name).path;
+        let method = JsonMethod::at(path).unwrap();
+        let encoded = method.request(request.to_string().as_bytes()).expect(name);
+        eventually(name, async || {
+            match method.call(Grpc::new(self.channel.clone()), Request::new(encoded.clone())).await {
+                Ok(response) => Some(response.into_inner()),
+                Err(status) if status.code() == Code::Unavailable => None,
+                Err(status) => panic!("{name} {request}: {}", status.message()),
+            }
+        })
+        .await
+    }
+
+    /// Calls a method that records who has called it.
+    pub(crate) async fn act(&self, name: &str, mut request: Value) -> Value {
+        request["by"] = "mara".into();
+        self.call(name, request).await
+    }
+
+    pub(crate) async fn publish(&self, documents: &str) {
+        self.act("DefinitionService/Apply", json!({"files": files(documents)})).await;
+    }
+
+    pub(crate) async fn ingest(&self, events: Vec<pb::Event>) {
+        let answers = self.client.ingest(events).await;
+        assert!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_) | Answer::Duplicate)), "{answers:?}");
+    }
+
+    /// Builds an event with a new id.
+    pub(crate) fn event(&self, customer: &str, name: &str, properties: &Value) -> pb::Event {
+        track(customer, &self.event_ids.fetch_add(1, Ordering::Relaxed).to_string(), name, properties)
+    }
+
+    /// Sends one event, and gives its messages time to leave.
+    pub(crate) async fn track(&mut self, customer: &str, name: &str, properties: Value) {
+        self.ingest(vec![self.event(customer, name, &properties)]).await;
+        self.advance_hours(1).await;
+    }
+
+    /// Requests a path of the public listener with further arguments for curl, and returns the body.
+    pub(crate) async fn visit(&self, path: &str, arguments: &[&str]) -> String {
+        let url = format!("http://{}{path}", public_address(self.node().log()));
+        let response = curl(&[&[url.as_str()], arguments].concat(), b"").await;
+        assert_eq!(response.status, 200, "{path}: {}", response.body);
+        response.body
+    }
+
+    /// Advances the clock, and waits for every message that becomes due.
+    pub(crate) async fn advance_hours(&mut self, hours: i64) {
+        self.now += SignedDuration::from_hours(hours);
+        self.act("ClusterService/AdvanceClock", json!({"to": self.now, "settle": true})).await;
+    }
+
+    pub(crate) async fn advance_to_monday(&mut self) {
+        let monday = self.now.to_zoned(TimeZone::UTC).nth_weekday(1, Weekday::Monday).unwrap();
+        let morning = monday.with().hour(9).build().unwrap().timestamp();
+        self.advance_hours(morning.duration_since(self.now).as_hours()).await;
+    }
+
+    /// The node that everyone calls. It is never restarted, so its metrics cover the whole quarter.
+    pub(crate) fn node(&self) -> &LocalNode {
+        self.cluster.node(1)
+    }
+
+    /// The path of one of the company's own files.
+    pub(crate) fn file(&self, name: &str) -> String {
+        self.cluster.directory().join(name).display().to_string()
+    }
+
+    pub(crate) async fn successful_calls(&self) -> CallCounts {
+        let metrics = self.cli.get(self.node().http(), "/metrics").await.1;
+        let count = |line: &str| {
+            let (method, count) = line.strip_prefix("baton_calls_total{method=\"")?.split_once("\",code=\"ok\"} ")?;
+            Some((method.to_owned(), count.parse().unwrap()))
+        };
+        metrics.lines().filter_map(count).collect()
+    }
+}
+
+/// The field `files` of a request.
+pub(crate) fn files(documents: &str) -> Value {
+    json!([{"name": "company.yaml", "text": documents}])
+}
+
+#[track_caller]
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().expect("the field is a string")
+}
+
+/// The items of a list, which a response leaves out if it is empty.
+pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}

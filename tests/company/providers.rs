@@ -1,0 +1,112 @@
+//! The service that delivers the company's messages and keeps its advertising lists. It has its own records.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use baton_model::conversation::AGENT_REPLY_ID;
+use serde_json::Value;
+use tests::fake_http::{FakeHttpServer, FakeResponse, RecordedRequest};
+
+use crate::company::text;
+
+/// Test sends go to this address, and count nowhere.
+pub(crate) const PROOFREADER: &str = "proofs@shop.example";
+
+/// A message that was accepted.
+#[derive(Debug, Clone)]
+pub(crate) struct Delivery {
+    pub(crate) id: String,
+    pub(crate) customer: String,
+    pub(crate) channel: String,
+    pub(crate) text: String,
+}
+
+impl Delivery {
+    /// Every template begins with its journey and a colon. Agents use no template.
+    pub(crate) fn journey(&self) -> &str {
+        self.text.split_once(':').map_or(AGENT_REPLY_ID, |(journey, _)| journey)
+    }
+
+    /// The path of the link that ends the text.
+    pub(crate) fn link(&self) -> &str {
+        self.text.rsplit_once("news.shop.example").expect(&self.text).1.trim()
+    }
+}
+
+pub(crate) struct Providers {
+    server: FakeHttpServer,
+    records: Arc<Mutex<ProviderRecords>>,
+}
+
+#[derive(Default)]
+struct ProviderRecords {
+    deliveries: Vec<Delivery>,
+    /// The HTTP status for a customer or a list, if it is not 200.
+    statuses: BTreeMap<String, u16>,
+}
+
+impl Providers {
+    pub(crate) async fn start() -> Self {
+        let records = Arc::new(Mutex::new(ProviderRecords::default()));
+        let shared = Arc::clone(&records);
+        let respond =
+            move |request| FakeResponse { status: shared.lock().unwrap().receive(&request), ..FakeResponse::default() };
+        Self { server: FakeHttpServer::start(respond).await, records }
+    }
+
+    /// The nodes' configuration of the providers `gateway` and `ads`.
+    pub(crate) fn settings(&self) -> String {
+        let provider = format!(
+            "{{type = 'webhook', url = '{}', secret = 'whsec_dGhlIHRlc3QgY29tcGFueQ=='}}",
+            self.server.origin()
+        );
+        format!("delivery.providers = {{gateway = {provider}, ads = {provider}}}")
+    }
+
+    /// Responds with this status to all further requests about a customer or a list.
+    pub(crate) fn respond(&self, subject: &str, status: u16) {
+        self.records.lock().unwrap().statuses.insert(subject.to_owned(), status);
+    }
+
+    /// An inbox has no provider, so the shop's app records what it has shown.
+    pub(crate) fn record_inbox_message(&self, customer: &str, message: &Value) {
+        let [id, channel, text] = ["id", "channel", "text"].map(|field| text(&message[field]).to_owned());
+        self.records.lock().unwrap().deliveries.push(Delivery { id, customer: customer.to_owned(), channel, text });
+    }
+
+    /// The accepted messages, oldest first.
+    pub(crate) fn deliveries(&self) -> Vec<Delivery> {
+        self.records.lock().unwrap().deliveries.clone()
+    }
+
+    pub(crate) fn deliveries_of(&self, journey: &str) -> Vec<Delivery> {
+        self.deliveries().into_iter().filter(|delivery| delivery.journey() == journey).collect()
+    }
+
+    /// The last message that a customer got from a journey.
+    pub(crate) fn last(&self, journey: &str, customer: &str) -> Delivery {
+        let found = self.deliveries_of(journey).into_iter().rfind(|delivery| delivery.customer == customer);
+        found.unwrap_or_else(|| panic!("{customer} got no message from {journey}"))
+    }
+}
+
+impl ProviderRecords {
+    fn receive(&mut self, request: &RecordedRequest) -> u16 {
+        let body: Value = serde_json::from_slice(&request.body).unwrap();
+        let data = &body["data"];
+        let subject = text(data.get("list").unwrap_or(&data["customer_id"]));
+        let status = self.statuses.get(subject).copied().unwrap_or(200);
+        // The send id is the idempotency key.
+        let is_repeated = self.deliveries.iter().any(|delivery| data["send_id"] == delivery.id);
+        let message = &data["message"];
+        if status == 200 && body["type"] == "message.send" && !is_repeated && message["to"] != PROOFREADER {
+            self.deliveries.push(Delivery {
+                id: text(&data["send_id"]).to_owned(),
+                customer: subject.to_owned(),
+                channel: text(&data["channel"]).to_owned(),
+                text: text(message.get("text").unwrap_or(&message["body"])).to_owned(),
+            });
+        }
+        status
+    }
+}
