@@ -44,15 +44,15 @@ fn recorded_responses(directory: &Path) -> Value {
 }
 
 /// Removes the parts of statistics that a restore into other shards does not keep, such as examples of customers.
-fn keep_only_figures(statistics: &mut Value) {
+fn keep_only_counts(statistics: &mut Value) {
     match statistics {
         Value::Object(fields) => {
             fields.retain(|name, _| {
                 !["customer_ids", "recipient_ids", "periods", "time", "is_adopting"].contains(&name.as_str())
             });
-            fields.values_mut().for_each(keep_only_figures);
+            fields.values_mut().for_each(keep_only_counts);
         }
-        Value::Array(items) => items.iter_mut().for_each(keep_only_figures),
+        Value::Array(items) => items.iter_mut().for_each(keep_only_counts),
         _ => {}
     }
 }
@@ -60,7 +60,7 @@ fn keep_only_figures(statistics: &mut Value) {
 /// The responses to expect after restoring a cluster that had split a shard.
 fn after_resharding(mut answers: Value) -> Value {
     let commands = answers["commands"].as_array_mut().unwrap().iter_mut();
-    commands.filter(|recorded| recorded["command"][1] == "stats").for_each(keep_only_figures);
+    commands.filter(|recorded| recorded["command"][1] == "stats").for_each(keep_only_counts);
     answers["sync"]["state"] = "unverified".into();
     answers
 }

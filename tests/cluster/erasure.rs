@@ -91,7 +91,7 @@ async fn a_scrub_under_load_waits_for_an_absent_node_and_covers_a_replica_that_h
         eventually("the absent node is named", is_named).await;
         assert!(!receipt().await);
         fixture.cluster.node_mut(4).start().unwrap();
-        // Each node in turn rewrites its files at low priority, which is slow while the load keeps the cores busy.
+        // Each node in turn rewrites its files, which is slow while the load keeps the cores busy.
         operator.run("cluster scrub --status --wait=5m").await;
     };
     fixture.phase("scrub", scrub).await;

@@ -1,4 +1,4 @@
-//! A test that does not run is never reported as passed.
+//! In CI, a test that does not run is never reported as passed.
 
 use std::path::Path;
 

@@ -156,7 +156,7 @@ impl ModelService {
         &self.publisher.definitions
     }
 
-    /// Checks the workspace and the data format, and returns the call's deadline.
+    /// Checks the workspace and the data format.
     fn check_request(&self, workspace: u32) -> Result<(), RpcError> {
         check_workspace(workspace)?;
         Ok(self.publisher.system.check_format(DataFormat::LEARNING)?)
