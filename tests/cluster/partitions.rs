@@ -54,8 +54,12 @@ async fn the_controller_is_unreachable(fixture: &mut ClusterFixture, callers: us
     let seen = view(cluster, 1).await;
     let node = number_of(cluster, &seen, seen.controller);
     assert!(leaders.count_for(node) > 0, "node {node} leads no shard");
-    let elections = || logged(cluster, "this node leads the shard").len();
-    let elections_before = elections();
+    // Every election starts a term, whether or not it has a winner.
+    let highest_term = || {
+        let wins = logged(cluster, "this node leads the shard");
+        wins.iter().filter_map(|win| win["term"].as_u64()).max().unwrap()
+    };
+    let term_before = highest_term();
     cluster.links().towards(node).take(callers).for_each(|relay| relay.set_both(RelayMode::Drop));
     let began = Instant::now();
     eventually("the others lead all shards", async || {
@@ -69,8 +73,8 @@ async fn the_controller_is_unreachable(fixture: &mut ClusterFixture, callers: us
     })
     .await;
     println!("node {node} gave up its shards after {:?}", began.elapsed());
-    let won = elections() - elections_before;
-    assert!((1..=2 * SHARDS as usize).contains(&won), "moving its shards took {won} elections");
+    let elections = highest_term() - term_before;
+    assert!(elections <= 4, "moving a shard took {elections} elections");
     let blame = format!("cannot connect to this node at {}", cluster.node(node).peer());
     let is_blamed = async || get(cluster.node(node).http(), "/readyz").await.unwrap().body.contains(&blame);
     if callers == 2 {
