@@ -26,6 +26,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     let api = &context.visitor.api;
     let pending = if is_pending { proposed::with_broadcasts(api, &details).await? } else { Vec::new() };
     let broadcasts = proposed::broadcasts(api, context.page, &pending).await;
+    let documents = api.documents("Journey").await?;
     let body = html! { div.with-side {
         div {
             section.sheet {
@@ -43,7 +44,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                 (panels::recipient_panels(&PageUrl::new("panel").with("proposal", context.page.get("id")), &details.messages))
             @if proposal.state == APPROVED && !details.insights_since.is_empty() { section.sheet {
                 h2 { "Since its approval" }
-                (results(&details.insights_since, &details.experiments_since))
+                (results(&details.insights_since, &details.experiments_since, &documents))
                 p.soft.onward { "Only a difference from a control group is an effect. The other figures merely followed the change." }
             } }
             @for change in &details.changes { section.sheet {
@@ -54,7 +55,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             @if !proposal.is_note || !details.insights.is_empty() { section.sheet {
                 h2 { "Evidence" }
                 p.typed { bdi { (details.evidence) } }
-                (results(&details.insights, &details.experiments))
+                (results(&details.insights, &details.experiments, &documents))
                 @if details.evidence.is_empty() && details.insights.is_empty() { p.soft { "None was given, and there are no statistics yet." } }
             } }
             @if is_editable(&proposal) { section.sheet {
@@ -114,14 +115,18 @@ fn headline_stats(proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Mar
     html! { @if !all.is_empty() { (tiles(&all)) } }
 }
 
-fn results(insights: &[pb::JourneyInsight], of_journeys: &[pb::JourneyExperiment]) -> Markup {
+fn results(
+    insights: &[pb::JourneyInsight],
+    of_journeys: &[pb::JourneyExperiment],
+    documents: &[pb::Definition],
+) -> Markup {
     html! {
         @for (journey, experiment) in of_journeys.iter().filter_map(|it| Some((&it.journey, it.experiment.as_ref()?))) { div.item {
             p { b { bdi { (journey) } " · " (experiments::title(experiment)) } }
             @for arm in &experiment.arms { (lift(experiment, arm)) }
             (experiments::results(experiment))
         } }
-        @if !insights.is_empty() { div.item { (by_journey(insights, &[])) } }
+        @if !insights.is_empty() { div.item { (by_journey(insights, documents)) } }
     }
 }
 

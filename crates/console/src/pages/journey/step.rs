@@ -107,8 +107,12 @@ async fn message_preview(api: &ConsoleApi, journey: &pb::Journey, step: &pb::Jou
     }
     html! {
         section.sheet {
-            h2 { "Template " a href=(PageUrl::editor("Template", &step.template)) { bdi { (step.template) } } }
-            @if let Some(shown) = shown { (shown) }
+            @if let Some(shown) = shown {
+                h2 { "Template " a href=(PageUrl::editor("Template", &step.template)) { bdi { (step.template) } } }
+                (shown)
+            } @else {
+                h2 { "Template " bdi { (step.template) } }
+            }
         }
     }
 }
