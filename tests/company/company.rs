@@ -141,7 +141,7 @@ impl Company {
     /// Advances the clock, and waits for every message that becomes due.
     pub(crate) async fn advance_hours(&mut self, hours: i64) {
         self.now += SignedDuration::from_hours(hours);
-        self.act("ClusterService/AdvanceClock", json!({"to": self.now, "settle": true})).await;
+        self.act("ClusterService/AdvanceClock", json!({"to": self.now})).await;
     }
 
     pub(crate) async fn advance_to_monday(&mut self) {

@@ -40,12 +40,10 @@ async fn check_counts(company: &Company, statistics: &Value, insights: &Value) {
 fn check_message_ids(company: &Company) {
     let mut deliveries = company.providers.deliveries();
     let is_accepted = |row: &&Value| row["fate"].as_str().is_some_and(|fate| fate.starts_with("accepted"));
-    assert_same_messages(
-        "the export",
-        &deliveries,
-        exported(company, "decisions").iter().filter(is_accepted),
-        "message_id",
-    );
+    let decisions = exported(company, "decisions");
+    let accepted = decisions.iter().filter(is_accepted);
+    assert_same_messages("the export", &deliveries, accepted.clone(), "message_id");
+    assert_eq!(accepted.count(), deliveries.len(), "the export has each message once");
 
     // The feed tells no consumer about a sign-up before it is confirmed.
     deliveries.retain(|delivery| delivery.journey() != "sign-up");
@@ -66,9 +64,15 @@ fn assert_same_messages<'r>(report: &str, deliveries: &[Delivery], rows: impl It
 
 fn check_revenue(company: &Company, statistics: &Value, insights: &Value) {
     let ledger = &company.ledger;
+    let of_reminders = |rows| items(rows).filter(|row| row["journey"] == "cart-reminder");
     assert_sum(
         "statistics",
-        items(&statistics["rows"]).map(|row| &row["last_touch"]["value"]),
+        of_reminders(&statistics["rows"]).map(|row| &row["last_touch"]["value"]),
+        ledger.reminded_revenue,
+    );
+    assert_sum(
+        "Insights",
+        of_reminders(&insights["journeys"]).map(|row| &row["credited"]["value"]),
         ledger.reminded_revenue,
     );
     for table in ["journeys", "channels", "days", "months"] {

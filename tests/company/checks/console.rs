@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use baton_local_cluster::get;
 use tests::curl::curl;
+use tests::waiting::eventually;
 
 use crate::company::Company;
 
@@ -13,7 +14,12 @@ pub(crate) async fn follow_every_link(company: &Company) {
     let mut queue = VecDeque::from([(start, String::new())]);
     let mut failures = Vec::new();
     while let Some((path, source)) = queue.pop_front() {
-        let page = get(company.node().http(), &path).await.unwrap();
+        // A page that is unavailable during an election recovers.
+        let page = eventually(&format!("{path} is available"), async || {
+            let page = get(company.node().http(), &path).await.unwrap();
+            (page.status != 503 && !page.body.contains("currently unavailable")).then_some(page)
+        })
+        .await;
         if page.status == 303 {
             let url = format!("http://{}{path}", company.node().http());
             let location = curl(&[&url], b"").await.header("location").unwrap().to_owned();
@@ -23,6 +29,9 @@ pub(crate) async fn follow_every_link(company: &Company) {
         if page.status != 200 {
             failures.push(format!("{path}, which {source} links to, has the status {}", page.status));
             continue;
+        }
+        if let Some((_, alert)) = page.body.split_once(r#"<p class="note bad" role="alert">"#) {
+            failures.push(format!("{path}, which {source} links to, shows an error: {alert:.200}"));
         }
         for link in links(&page.body) {
             if seen.insert(link.clone()) {

@@ -73,7 +73,7 @@ pub(crate) async fn send_a_newsletter(company: &mut Company, id: &str) {
 pub(crate) async fn revise_the_journeys(company: &Company) {
     let winner = json!({"journey": "cart-reminder", "experiment": "channel", "variant": "email"});
     company.act("DefinitionService/RollOut", winner).await;
-    let old = json!({"names": ["Journey/welcome", "Journey/january"], "running": "RUNNING_EXIT"});
+    let old = json!({"names": ["Journey/welcome", "Template/hello", "Journey/january"], "running": "RUNNING_EXIT"});
     company.act("DefinitionService/Delete", old).await;
     company.publish(&newsletter(company, "sale")).await;
     company.act("BroadcastService/Cancel", json!({"id": "sale"})).await;

@@ -28,6 +28,8 @@ category: transactional
 entry: {api: true}
 steps: [{id: ask, message: {channel: email, template: confirm, confirm: {purpose: marketing, topic: news, form: true}}}]
 ---
+{kind: Template, id: hello, subject: Welcome, text: '{{ message.journey }}: to leave, visit {{ unsubscribe_url }}'}
+---
 kind: Journey
 id: welcome
 category: marketing
@@ -35,7 +37,7 @@ topic: news
 purpose: marketing
 entry: {segment: {enters: buyers}}
 steps:
-  - {id: hello, message: {channel: email, template: news}}
+  - {id: hello, message: {channel: email, template: hello}}
   - {id: wait, delay: {for: 180d}}
   - {id: again, message: {channel: email, template: news}}
 ---
