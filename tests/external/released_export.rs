@@ -1,4 +1,4 @@
-//! An export that the command of the release in `BATON_RELEASED` began continues, and gains the new datasets.
+//! An export that the command of the release in `BATON_RELEASED` began continues, and repeats no row.
 
 use serde_json::Value;
 use tests::caller::TestCaller;
@@ -17,6 +17,6 @@ pub(crate) async fn it_continues() -> Result<String, Skipped> {
     shell::run(directory.path(), &format!("'{}' {export} --endpoint {}", released.display(), node.endpoint())).await;
     caller.run("event send ben Seen").await;
     let result: Value = caller.run(&export).await.parse().unwrap();
-    assert_eq!([&result["rows"]["events"], &result["rows"]["profiles"]], [1, 2]);
-    Ok("one new event, and both profiles".to_owned())
+    assert_eq!([&result["rows"]["events"], &result["rows"]["profiles"]], [1, 1]);
+    Ok("one new event and one new profile".to_owned())
 }
