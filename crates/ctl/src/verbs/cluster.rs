@@ -60,8 +60,12 @@ pub enum ClusterVerb {
     ///
     /// Checks that every enrolment has something that will wake it, and that rows and counters agree.
     Check,
-    /// List the background jobs of all nodes
-    Jobs,
+    /// List the background jobs of all nodes, failing jobs first
+    Jobs {
+        /// Also list routine jobs that work normally. JSON output always has every job
+        #[arg(long)]
+        all: bool,
+    },
     /// Show or change the cluster-wide settings
     Settings(settings::ClusterSettingsArgs),
     /// Plan the moves that would make the cluster fully replicated and balanced
@@ -148,7 +152,7 @@ impl ClusterVerb {
             Self::Diagnose(verb) => verb.run(connection).await,
             Self::Status => status::run(connection).await,
             Self::Health(_) => health::report(connection, process_env.now).await,
-            Self::Jobs => jobs::run(connection).await,
+            Self::Jobs { all } => jobs::run(connection, all).await,
             Self::Rebuild(verb) => verb.run(connection).await,
             Self::Release(verb) => verb.run(connection, process_env).await,
             Self::Archive(verb) => verb.run(connection).await,
