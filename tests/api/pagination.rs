@@ -23,14 +23,24 @@ steps:
   - {id: ask, approval: {who: care, timeout: 1d}}
 ";
 
-const CUSTOMERS: usize = 7;
+/// Enough that the children of a split shard both have some.
+const CUSTOMERS: usize = 48;
+
+/// Reads one page, and retries while a shard has no leader.
+async fn read_page(caller: &TestCaller, method: &str, request: &Value) -> Value {
+    let body = request.to_string();
+    let reply =
+        eventually("a page", async || Some(caller.post(method, &body).await).filter(|reply| reply.status != 503)).await;
+    assert_eq!(reply.status, 200, "{method}: {}", reply.body);
+    reply.json()
+}
 
 /// The items in the field `items` of all pages of that size.
 async fn read(caller: &TestCaller, method: &str, items: &str, mut request: Value, page_size: usize) -> Vec<Value> {
     let mut all = Vec::new();
     request["page_size"] = page_size.into();
     loop {
-        let mut page = caller.post(method, &request.to_string()).await.json();
+        let mut page = read_page(caller, method, &request).await;
         let listed = page[items].as_array().cloned().unwrap_or_default();
         assert!(listed.len() <= page_size, "{method}: {page}");
         all.extend(listed);
@@ -89,4 +99,39 @@ async fn pages_add_up_to_the_list_and_their_tokens_fit_no_other() {
             assert!(refused["message"].as_str().is_some_and(|text| text.starts_with(field)), "{method}: {refused}");
         }
     }
+    check_lists_continue_after_splits(caller).await;
+}
+
+async fn check_lists_continue_after_splits(caller: &TestCaller) {
+    let mut begun = Vec::new();
+    for (method, items, mut request) in [
+        ("/baton.v1.CustomerService/ListMembers", "members", json!({"segment": "visitors"})),
+        ("/baton.v1.CustomerService/Search", "customers", json!({"text": "customer"})),
+        ("/baton.v1.MessageService/List", "messages", json!({"channel": "app"})),
+        ("/baton.v1.ApprovalService/List", "approvals", json!({})),
+    ] {
+        request["page_size"] = 1.into();
+        let mut page = read_page(caller, method, &request).await;
+        request["page_token"] = page["next_page_token"].take();
+        begun.push((method, items, request, page[items].as_array().cloned().unwrap_or_default()));
+    }
+    let count = "/baton.v1.JourneyService/GetAudience";
+    let mut audience = read_page(caller, count, &json!({"segment": "visitors"})).await;
+
+    caller.run("cluster split 0 --wait").await;
+    caller.run("cluster split 1 --wait").await;
+
+    let mut expected: Vec<_> = (0..CUSTOMERS).map(|number| format!("customer {number}")).collect();
+    expected.sort_unstable();
+    for (method, items, request, mut all) in begun {
+        all.extend(read(caller, method, items, request, 1).await);
+        let mut customers: Vec<_> = all.iter().map(|item| item["customer_id"].as_str().unwrap()).collect();
+        customers.sort_unstable();
+        assert_eq!(customers, expected, "{method}");
+    }
+    while audience["next_page_token"].as_str().is_some_and(|token| !token.is_empty()) {
+        let request = json!({"segment": "visitors", "page_token": audience["next_page_token"]});
+        audience = read_page(caller, count, &request).await;
+    }
+    assert_eq!(audience["sent"][0]["count"], CUSTOMERS, "{audience}");
 }

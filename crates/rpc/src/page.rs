@@ -6,7 +6,6 @@
 
 use std::str::FromStr;
 
-use baton_model::slots::SlotTable;
 use baton_wire::limits::{PAGE_SIZE_DEFAULT, PAGE_SIZE_MAX};
 
 use crate::request::{RequestError, invalid_field};
@@ -25,12 +24,6 @@ pub fn size(requested: i32) -> Result<usize, RequestError> {
     }
 }
 
-/// Returns the name for a list that is ordered by shard. Splitting a shard changes that order, so the name then
-/// includes the shard count, which invalidates older tokens.
-pub fn sharded_list_name(list: String, slots: &SlotTable) -> String {
-    if slots.was_split() { format!("{list}{SHARD_COUNT_SEPARATOR}{}", slots.count()) } else { list }
-}
-
 /// Encodes a cursor as a page token. `list` must identify the list and all of its filters.
 pub fn encode_token(list: &str, cursor: &str) -> String {
     hex::encode(cursor) + &hex::encode(checksum(list, cursor).to_be_bytes())
@@ -41,24 +34,7 @@ pub fn decode_token(list: &str, token: &str) -> Result<Option<String>, RequestEr
     if token.is_empty() {
         return Ok(None);
     }
-    match decode(list, token) {
-        None if is_from_before_split(list, token) => Err(invalid_field(
-            "page_token",
-            "has expired, because a shard was split while the list was read: start again",
-        )),
-        cursor => cursor.map(Some).ok_or_else(invalid_token),
-    }
-}
-
-fn is_from_before_split(list: &str, token: &str) -> bool {
-    let Some((name, Ok(count))) =
-        list.rsplit_once(SHARD_COUNT_SEPARATOR).map(|(name, count)| (name, count.parse::<u32>()))
-    else {
-        return false;
-    };
-    let earlier =
-        (count.saturating_sub(SPLITS_RECOGNISED)..count).map(|count| format!("{name}{SHARD_COUNT_SEPARATOR}{count}"));
-    earlier.chain([name.to_owned()]).any(|list| decode(&list, token).is_some())
+    decode(list, token).map(Some).ok_or_else(invalid_token)
 }
 
 /// Like [`decode_token`], for a cursor that is a number.
@@ -78,12 +54,6 @@ fn decode(list: &str, token: &str) -> Option<String> {
     let cursor = String::from_utf8(hex::decode(cursor).ok()?).ok()?;
     (checksum(list, &cursor) == sum).then_some(cursor)
 }
-
-/// Precedes the number of shards in the name of a list.
-const SHARD_COUNT_SEPARATOR: &str = "\0shards ";
-
-/// A token from more than this many splits ago is reported as invalid instead of expired.
-const SPLITS_RECOGNISED: u32 = 16;
 
 /// The length of the checksum in hexadecimal digits.
 const CHECKSUM_DIGITS: usize = 8;

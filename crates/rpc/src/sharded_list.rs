@@ -1,10 +1,12 @@
-//! Pagination of lists that span all shards, ordered by shard, customer and item id. Each node returns a page for the
-//! shards that it leads, and [`merge`] combines those pages.
+//! Pagination of lists that span all shards. Each node returns a page for the shards that it leads, and [`merge`]
+//! combines those pages.
+//!
+//! Items are ordered by [initial shard](initial_shard), customer and item id, so a split does not change their order.
 
 use std::fmt::Display;
 use std::str::FromStr;
 
-use baton_model::ids::ShardId;
+use baton_model::ids::{ShardId, Slot, WorkspaceId};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::QueryError;
 
@@ -13,6 +15,11 @@ use crate::request::RequestError;
 
 /// The position of an item in a list. `I` is the type of the item's id.
 pub type ListCursor<I> = (ShardId, CustomerId, I);
+
+/// Returns the shard that a customer belonged to when the cluster was initialised with `initial_count` shards.
+pub fn initial_shard(customer: &CustomerId, initial_count: u32) -> ShardId {
+    Slot::for_customer(WorkspaceId(0), customer).initial_shard(initial_count)
+}
 
 /// Formats a cursor as `<shard> <item id> <customer>`. The customer id comes last because it may contain spaces.
 pub fn format_cursor<I: Display>(cursor: &ListCursor<I>) -> String {
@@ -41,9 +48,10 @@ pub struct ShardedPage<I, T> {
     end: Option<ListCursor<I>>,
 }
 
-impl<I: Clone + Display, T> ShardedPage<I, T> {
-    /// Creates a page of the first `limit` of the sorted `items`. If there are more, another page follows.
-    pub fn first(items: Vec<(ListCursor<I>, T)>, limit: usize) -> Self {
+impl<I: Ord + Clone + Display, T> ShardedPage<I, T> {
+    /// Sorts `items`, and creates a page of the first `limit`. If there are more, another page follows.
+    pub fn first(mut items: Vec<(ListCursor<I>, T)>, limit: usize) -> Self {
+        items.sort_by(|(one, _), (other, _)| one.cmp(other));
         let mut page = Self { items, end: None };
         page.truncate(limit);
         page

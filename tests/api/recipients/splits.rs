@@ -38,7 +38,6 @@ async fn lists_counts_and_backups_are_complete_after_splits() {
     for number in 0..12 {
         shop.operator.run(&format!("customer erase gone{number} --reason asked")).await;
     }
-    let members = shop.call("Customer/ListMembers", &json!({"segment": "pro", "page_size": 10})).await;
     let mut erasures = shop.call("Customer/ListErasures", &json!({"page_size": 1})).await;
 
     let preview = shop.operator.run("cluster split --to-count 7 --dry-run").await;
@@ -49,7 +48,9 @@ async fn lists_counts_and_backups_are_complete_after_splits() {
     let backup = format!("backup {} --keep 1", directory.path().display());
     eventually("the splits end", async || {
         let is_done = shard_ids(&shop).await.len() == 7;
-        tokio::join!(shop.operator.run(&backup), set_plans(&shop, 2));
+        let (checked, ..) =
+            tokio::join!(json_of(&shop, "cluster check"), shop.operator.run(&backup), set_plans(&shop, 2));
+        assert_eq!(checked["customers"], 300);
         set_plans(&shop, 3).await;
         is_done.then_some(())
     })
@@ -64,10 +65,6 @@ async fn lists_counts_and_backups_are_complete_after_splits() {
             .contains("shard 0 was already split into shards 3 and 4")
     );
 
-    let stale = json!({"segment": "pro", "page_token": members["next_page_token"]}).to_string();
-    assert!(
-        shop.operator.post("/baton.v1.CustomerService/ListMembers", &stale).await.body.contains("a shard was split")
-    );
     let mut ids = Vec::new();
     loop {
         ids.extend(erasures["erasures"].as_array().into_iter().flatten().map(|erasure| erasure["id"].to_string()));

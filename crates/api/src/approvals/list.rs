@@ -1,4 +1,4 @@
-//! Lists pending approvals, ordered by shard, customer and enrolment.
+//! Lists pending approvals, ordered by initial shard, customer and enrolment.
 
 use baton_customer::Customer;
 use baton_model::ids::{EnrolmentId, ShardId};
@@ -17,6 +17,7 @@ use baton_wire::{fields, instant};
 use tonic::Request;
 
 use super::{ApprovalService, pending_approval};
+use crate::led_shards;
 
 /// Index rows that are read at once.
 const ROWS_AT_ONCE: usize = 100;
@@ -43,8 +44,8 @@ impl ApprovalService {
         let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
         let pb::ListApprovalsRequest { workspace, who, journey, page_size, page_token } = request.get_ref();
         check_workspace(*workspace)?;
-        let list =
-            page::sharded_list_name(format!("approvals {who}\0{journey}"), &self.customers.system.topology().slots);
+        let list = format!("approvals {who}\0{journey}");
+        let initial_count = self.customers.system.topology().initial_shard_count();
         let who = Some(who.clone()).filter(|who| !who.is_empty());
         let filter = ApprovalFilter { who, journey: parse_optional_id("journey", journey, JourneyId::new)? };
         let after = sharded_list::cursor_from_token(&list, page_token)?;
@@ -56,7 +57,7 @@ impl ApprovalService {
         let here = async { Ok(response(self.list_here(&filter, after, limit).await?)) };
         let merge = |pages: Vec<pb::ListApprovalsResponse>| {
             let pages = pages.into_iter().map(|page| (page.approvals, page.next_page_token));
-            Ok(response(sharded_list::merge(&list, pages, cursor_of, limit)?))
+            Ok(response(sharded_list::merge(&list, pages, |approval| cursor_of(approval, initial_count), limit)?))
         };
         self.forwarder
             .query_all_leaders(deadline, request.get_ref(), here, method!(ApprovalServiceClient::list), merge)
@@ -71,17 +72,23 @@ impl ApprovalService {
     ) -> Result<ShardedPage<EnrolmentId, pb::Approval>, QueryError> {
         let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
         let mut found = Vec::new();
-        for served in self.customers.led().into_iter().filter(|served| served.shard >= first_shard) {
-            let shard = served.shard;
-            let mut after = after.clone().filter(|cursor| cursor.0 == shard).map(|(_, customer, id)| (customer, id));
-            // Read in batches, so that other readers are not blocked.
-            while found.len() <= limit {
-                let filter = filter.clone();
-                let (more, last) =
-                    served.read(move |records| read_batch(records, shard, &filter, after.as_ref())).await?;
-                found.extend(more);
-                let Some(last) = last else { break };
-                after = Some(last);
+        for (initial, shards) in led_shards::by_initial_shard(&self.customers, first_shard)? {
+            let wanted = (limit + 1).saturating_sub(found.len());
+            for served in shards {
+                let shard = served.shard;
+                let mut after =
+                    after.clone().filter(|cursor| cursor.0 == initial).map(|(_, customer, id)| (customer, id));
+                let enough = found.len() + wanted;
+                // Read in batches, so that other readers are not blocked.
+                while found.len() < enough {
+                    let filter = filter.clone();
+                    let (more, last) = served
+                        .read(move |records| read_batch(records, shard, initial, &filter, after.as_ref()))
+                        .await?;
+                    found.extend(more);
+                    let Some(last) = last else { break };
+                    after = Some(last);
+                }
             }
         }
         Ok(ShardedPage::first(found, limit))
@@ -92,6 +99,7 @@ impl ApprovalService {
 fn read_batch(
     records: &dyn Records,
     shard: ShardId,
+    initial: ShardId,
     filter: &ApprovalFilter,
     after: Option<&ApprovalKey>,
 ) -> Result<(Vec<ListedApproval>, Option<ApprovalKey>), ReadRowError> {
@@ -103,7 +111,7 @@ fn read_batch(
             customer = load_customer(records, id)?;
         }
         let approval = customer.as_ref().and_then(|customer| approval(shard, customer, *enrolment, filter));
-        found.extend(approval.map(|approval| ((shard, id.clone(), *enrolment), approval)));
+        found.extend(approval.map(|approval| ((initial, id.clone(), *enrolment), approval)));
     }
     let last = rows.last().filter(|_| rows.len() == ROWS_AT_ONCE).cloned();
     Ok((found, last))
@@ -134,6 +142,7 @@ fn approval(
     })
 }
 
-fn cursor_of(approval: &pb::Approval) -> Option<ListCursor<EnrolmentId>> {
-    Some((ShardId(approval.shard?), CustomerId::new(&approval.customer_id).ok()?, approval.id.parse().ok()?))
+fn cursor_of(approval: &pb::Approval, initial_count: u32) -> Option<ListCursor<EnrolmentId>> {
+    let customer = CustomerId::new(&approval.customer_id).ok()?;
+    Some((sharded_list::initial_shard(&customer, initial_count), customer, approval.id.parse().ok()?))
 }

@@ -4,18 +4,21 @@
 //! The scan keeps one customer in memory at a time. It searches for orphaned rows only if there are more rows than the
 //! customers account for.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use baton_customer::Customer;
 use baton_jobs::today;
-use baton_model::ids::ShardId;
+use baton_model::ids::{ShardId, Slot};
 use baton_model::send::SendState;
 use baton_model::text_id::CustomerId;
 use baton_model::time::saturating_add;
 use baton_ports::errors::{ClusterError, QueryError};
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::SCAN_TIMEOUT_MAX;
+use baton_ports::routing::{LeaderRoute, RETRY_WITHOUT_LEADER};
+use baton_rpc::deadline::{CallDeadline, SCAN_TIMEOUT_MAX};
+use baton_rpc::forward::fan_out::with_shards;
 use baton_rpc::method;
 use baton_rpc::status::RpcError;
 use baton_stats::{CounterKey, CounterValue, StatsJournalEntry, StatsSubject};
@@ -29,6 +32,7 @@ use baton_worker::customers::EnvironmentSnapshot;
 use baton_worker::job_runner::Job;
 use baton_worker::shards::ServedShard;
 use jiff::SignedDuration;
+use tokio::time::{Instant, sleep};
 use tonic::Request;
 
 use super::ClusterService;
@@ -39,18 +43,64 @@ const VIOLATIONS_MAX: usize = 1_000;
 /// How often a node checks whether a daily check is due. A node that has just taken over a shard also waits this long.
 const POLL_EVERY: Duration = Duration::from_mins(1);
 
+/// How long the check of a shard is retried, which covers an election or the end of a split. Then the call fails.
+const RETRY_MAX: Duration = Duration::from_secs(10);
+
 impl ClusterService {
     pub(super) async fn check_all(&self, request: Request<pb::CheckRequest>) -> Result<pb::CheckResponse, RpcError> {
         let deadline = self.forwarder.deadline_as_leader(request.metadata(), SCAN_TIMEOUT_MAX)?;
         let here = async {
             let mut total = pb::CheckResponse::default();
-            for served in self.customers.led() {
-                total = sum([total, self.check_shard(&served).await.map_err(ClusterError::unavailable)?]);
+            let topology = self.system.topology();
+            let listed = self.forwarder.listed_shards(request.metadata());
+            let shards = listed.unwrap_or_else(|| self.customers.led().iter().map(|served| served.shard).collect());
+            for shard in shards {
+                let slots = topology
+                    .slots
+                    .slots(shard)
+                    .ok_or_else(|| QueryError::unavailable(shard, "it has just been split"))?;
+                total = sum([total, self.check_slots(slots, deadline).await?]);
             }
             Ok(total)
         };
         let there = method!(ClusterServiceClient::check);
         self.forwarder.query_all_leaders(deadline, request.get_ref(), here, there, |reports| Ok(sum(reports))).await
+    }
+
+    /// Checks the shards that now own the slots of a shard, which may have been split or moved since the call began.
+    async fn check_slots(
+        &self,
+        mut unchecked: Range<Slot>,
+        deadline: CallDeadline,
+    ) -> Result<pb::CheckResponse, RpcError> {
+        let mut total = pb::CheckResponse::default();
+        let mut first_failure: Option<Instant> = None;
+        loop {
+            let next = self.system.topology().slots.within(unchecked.clone()).next();
+            let Some((shard, slots)) = next else { return Ok(total) };
+            match self.check_on_leader(shard, deadline).await {
+                Ok(report) => {
+                    total = sum([total, report]);
+                    unchecked.start = slots.end;
+                    first_failure = None;
+                }
+                Err(error) if first_failure.is_some_and(|at| at.elapsed() >= RETRY_MAX) => return Err(error),
+                Err(_) => {
+                    first_failure.get_or_insert_with(Instant::now);
+                    sleep(RETRY_WITHOUT_LEADER).await;
+                }
+            }
+        }
+    }
+
+    async fn check_on_leader(&self, shard: ShardId, deadline: CallDeadline) -> Result<pb::CheckResponse, RpcError> {
+        if let LeaderRoute::Peer(node) = self.forwarder.routing.shard_leader(shard) {
+            let there = method!(ClusterServiceClient::check);
+            let call = |channel, request: Request<pb::CheckRequest>| there(channel, with_shards(request, &[shard]));
+            return Ok(self.forwarder.peer(node).call(deadline, pb::CheckRequest {}, call).await?);
+        }
+        let served = self.customers.served(shard)?;
+        Ok(self.check_shard(&served).await.map_err(ClusterError::unavailable)?)
     }
 
     /// Scans a shard, logs its violations, and counts the enrolments that nothing will wake.

@@ -6,10 +6,10 @@ mod text;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use baton_control::system::topology::Topology;
 use baton_customer::Customer;
-use baton_model::ids::{DefinitionsVersion, SendId, ShardId};
+use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::printable::one_line;
-use baton_model::slots::SlotTable;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
@@ -21,6 +21,7 @@ use baton_storage::records::{CustomerScan, GaugeCoverage, ScanDetail, gauge_cove
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use jiff::Timestamp;
+use serde_json::{Value, json};
 use tonic::{Request, Response, Status};
 
 use self::text::{folded, in_events, plain};
@@ -28,6 +29,7 @@ use super::CustomerService;
 use super::overview::parking_to_pb;
 use crate::messages::list::{ListedSend, MessageFilter, SendView, load_views, matching, parse_filter};
 use crate::page_budget;
+use crate::scan_cursor::ScanCursor;
 
 /// The most bytes of the search text.
 const TEXT_BYTES_MAX: usize = 256;
@@ -55,12 +57,7 @@ struct SearchQuery {
     parked: bool,
     /// The customer must have a message that matches the filter, and the id if there is one.
     messages: Option<(MessageFilter, Option<SendId>)>,
-    /// The shard to scan.
-    shard: ShardId,
-    /// The number of shards before `shard`.
-    position: u32,
-    /// The last customer that was scanned.
-    after: Option<CustomerId>,
+    cursor: ScanCursor,
     /// The page ends at this many customers or messages.
     limit: usize,
 }
@@ -81,16 +78,20 @@ impl CustomerService {
         request: Request<pb::SearchCustomersRequest>,
     ) -> Result<Response<pb::SearchCustomersResponse>, Status> {
         let topology = self.system.topology();
-        let shard_count = topology.slots.count();
-        let list = page::sharded_list_name(list_name(request.get_ref()), &topology.slots);
-        let (search, before) = parse(request.get_ref(), &list, &topology.slots).map_err(RpcError::from)?;
-        let SearchQuery { shard, position, .. } = search;
+        let shard_count = topology.initial_shard_count();
+        let list = list_name(request.get_ref());
+        let (search, before) = parse(request.get_ref(), &list, &topology).map_err(RpcError::from)?;
+        let cursor = search.cursor.clone();
+        let shard = cursor.shard;
         let here = |_| async move {
             let SearchPage { found, searched, after } = self.search_shard(search).await?;
             let searched_count = before.saturating_add(searched);
-            let searched_shards = position + u32::from(after.is_none());
-            let cursor =
-                format!("{searched_shards} {searched_count} {}", after.as_ref().map_or("", CustomerId::as_str));
+            let (searched_shards, progress) = cursor.advance(after);
+            let cursor = if progress.is_array() {
+                json!([searched_shards, searched_count, progress]).to_string()
+            } else {
+                format!("{searched_shards} {searched_count} {}", progress.as_str().unwrap_or_default())
+            };
             Ok(pb::SearchCustomersResponse {
                 customers: found,
                 next_page_token: if searched_shards < shard_count {
@@ -107,7 +108,7 @@ impl CustomerService {
     }
 
     async fn search_shard(&self, mut search: SearchQuery) -> Result<SearchPage, QueryError> {
-        let served = self.customers.served(search.shard)?;
+        let served = self.customers.served(search.cursor.shard)?;
         let version = self.definitions.version();
         let clock = Arc::clone(&self.clock);
         search.text = folded(&search.text);
@@ -115,9 +116,9 @@ impl CustomerService {
             let wants_dead =
                 search.messages.as_ref().is_some_and(|(filter, _)| filter.state.as_deref() == Some("dead"));
             let scan = if (search.parked || wants_dead) && gauge_coverage(records)? == Some(GaugeCoverage::Complete) {
-                CustomerScan::needing_attention(records, search.after.as_ref())
+                CustomerScan::needing_attention(records, search.cursor.after.as_ref())
             } else {
-                CustomerScan::new(records, search.after.as_ref(), ScanDetail::State)
+                CustomerScan::new(records, search.cursor.after.as_ref(), ScanDetail::State)
             };
             let mut scan = scan.with_budget(page_budget(clock));
             let mut page = SearchPage::default();
@@ -143,7 +144,7 @@ impl CustomerService {
             }
             page.after = scan.into_cursor();
             for (customer, found, sends) in hits {
-                let mut sends = load_views(records, search.shard, &customer, sends)?;
+                let mut sends = load_views(records, search.cursor.shard, &customer, sends)?;
                 for view in &mut sends {
                     view.attempts.drain(..view.attempts.len().saturating_sub(1));
                 }
@@ -166,7 +167,7 @@ fn list_name(request: &pb::SearchCustomersRequest) -> String {
 fn parse(
     request: &pb::SearchCustomersRequest,
     list: &str,
-    slots: &SlotTable,
+    topology: &Topology,
 ) -> Result<(SearchQuery, u64), RequestError> {
     let pb::SearchCustomersRequest { workspace, text, trait_name, parked, messages, page_size, page_token, in_events } =
         request.clone();
@@ -186,19 +187,23 @@ fn parse(
         Ok((filter, (!id.is_empty()).then(|| id.parse()).transpose().map_err(|error| invalid_field("id", error))?))
     });
     let cursor = page::decode_token(list, &page_token)?.unwrap_or_else(|| "0 0 ".to_owned());
-    let read = || {
+    let read = || -> Option<(u32, u64, Value)> {
+        if cursor.starts_with('[') {
+            return serde_json::from_str(&cursor).ok();
+        }
         let mut parts = cursor.splitn(3, ' ');
-        Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?, parts.next()?.parse().ok()))
+        let position = parts.next()?.parse().ok()?;
+        let searched = parts.next()?.parse().ok()?;
+        let after = parts.next().filter(|id| !id.is_empty());
+        Some((position, searched, json!(after)))
     };
-    let (position, searched, after) = read().ok_or_else(page::invalid_token)?;
-    let shard = slots.get(position).ok_or_else(page::invalid_token)?;
+    let (position, searched, progress) = read().ok_or_else(page::invalid_token)?;
+    let cursor = ScanCursor::parse(position, progress, &topology.slots, topology.initial_shard_count())
+        .ok_or_else(page::invalid_token)?;
     let trait_name = Some(trait_name).filter(|name| !name.is_empty());
     let limit = page::size(page_size)?;
     let messages = messages.transpose()?;
-    Ok((
-        SearchQuery { text, trait_name, in_events, newest, before, parked, messages, shard, position, after, limit },
-        searched,
-    ))
+    Ok((SearchQuery { text, trait_name, in_events, newest, before, parked, messages, cursor, limit }, searched))
 }
 
 /// Returns the customer and their matching messages, or `None` if the customer does not match.

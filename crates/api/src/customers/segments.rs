@@ -22,6 +22,7 @@ use tonic::Request;
 
 use super::CustomerService;
 use crate::audit::audit_export;
+use crate::led_shards;
 use crate::not_found::check_segment;
 
 /// Fills the last part of a list cursor, which is unused because the customer id alone identifies a member.
@@ -82,7 +83,8 @@ impl CustomerService {
         if !request.trait_names.is_empty() {
             self.system.check_format(DataFormat::MEMBER_TRAITS)?;
         }
-        let list = page::sharded_list_name(format!("members {segment}"), &self.customers.system.topology().slots);
+        let list = format!("members {segment}");
+        let initial_count = self.customers.system.topology().initial_shard_count();
         let after = sharded_list::cursor_from_token(&list, &request.page_token)?;
         let limit = page::size(request.page_size)?;
         let response = |mut page: ShardedPage<u8, _>| {
@@ -92,8 +94,10 @@ impl CustomerService {
         };
         let here = async { Ok(response(self.members_here(&segment, &request.trait_names, after, limit).await?)) };
         let merge = |pages: Vec<pb::ListMembersResponse>| {
-            let cursor_of =
-                |member: &pb::Member| Some((ShardId(member.shard), member.customer_id.parse().ok()?, NO_SUBKEY));
+            let cursor_of = |member: &pb::Member| {
+                let customer: CustomerId = member.customer_id.parse().ok()?;
+                Some((sharded_list::initial_shard(&customer, initial_count), customer, NO_SUBKEY))
+            };
             let pages = pages.into_iter().map(|page| (page.members, page.next_page_token));
             Ok(response(sharded_list::merge(&list, pages, cursor_of, limit)?))
         };
@@ -110,29 +114,36 @@ impl CustomerService {
         limit: usize,
     ) -> Result<ShardedPage<u8, pb::Member>, QueryError> {
         let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
-        let mut found = Vec::new();
-        let mut bytes = 0;
-        for served in self.customers.led().into_iter().filter(|served| served.shard >= first_shard) {
-            let shard = served.shard;
-            let segment = segment.clone();
-            let traits = traits.to_vec();
-            let behind = after.clone().filter(|cursor| cursor.0 == shard).map(|(_, customer, _)| customer);
-            // It reads one member more than fits, which shows that another page follows.
-            let read = move |records: &dyn Records| {
-                for customer in members(records, &segment, behind.as_ref(), limit + 1 - found.len())? {
-                    let is_full = found.len() == limit || bytes > PAGE_BYTES_MAX;
-                    let member = member(records, shard, &customer, &traits)?;
-                    bytes += encoded_bytes(&member);
-                    found.push(((shard, customer, NO_SUBKEY), member));
-                    if is_full {
-                        return Ok((found, bytes, true));
+        let mut found: Vec<(ListCursor<u8>, pb::Member)> = Vec::new();
+        for (initial, shards) in led_shards::by_initial_shard(&self.customers, first_shard)? {
+            // Each shard returns one member more than fits, which shows that another page follows.
+            let wanted = limit + 1 - found.len();
+            for served in shards {
+                let shard = served.shard;
+                let segment = segment.clone();
+                let traits = traits.to_vec();
+                let behind = after.clone().filter(|cursor| cursor.0 == initial).map(|(_, customer, _)| customer);
+                let read = move |records: &dyn Records| {
+                    let mut part = Vec::new();
+                    let mut bytes = 0;
+                    for customer in members(records, &segment, behind.as_ref(), wanted)? {
+                        let is_full = bytes > PAGE_BYTES_MAX;
+                        let member = member(records, shard, &customer, &traits)?;
+                        bytes += encoded_bytes(&member);
+                        part.push(((initial, customer, NO_SUBKEY), member));
+                        if is_full {
+                            break;
+                        }
                     }
-                }
-                Ok((found, bytes, false))
-            };
-            let is_full;
-            (found, bytes, is_full) = served.read(read).await?;
-            if is_full {
+                    Ok(part)
+                };
+                found.extend(served.read(read).await?);
+            }
+            if found.len() > limit {
+                break;
+            }
+            found.sort_by(|(one, _), (other, _)| one.cmp(other));
+            if count_fitting(found.iter().map(|(_, member)| member)) < found.len() {
                 break;
             }
         }

@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_control::definitions::requests::ApplyRequest;
+use baton_control::system::topology::Topology;
 use baton_customer::{DecisionEnvironment, SegmentQuery};
 use baton_journey::journey::Journey;
 use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
-use baton_model::slots::SlotTable;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId, StepId};
 use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
@@ -33,6 +33,7 @@ use super::rows::{add_counts, count};
 use crate::definitions::warning_details;
 use crate::not_found::no_journey;
 use crate::page_budget;
+use crate::scan_cursor::ScanCursor;
 
 /// A token includes example customers only while it stays short enough for a URL.
 const TOKEN_EXAMPLES_BYTES_MAX: usize = 1_500;
@@ -64,11 +65,7 @@ enum AudienceSubject {
 /// What to count, and where the scan continues.
 struct AudienceRequest {
     subject: AudienceSubject,
-    shard: ShardId,
-    /// The number of shards before `shard`.
-    position: u32,
-    /// The last customer that was scanned.
-    after: Option<CustomerId>,
+    cursor: ScanCursor,
 }
 
 /// Customers by reason.
@@ -94,12 +91,12 @@ impl JourneyService {
         &self,
         request: Request<pb::GetAudienceRequest>,
     ) -> Result<Response<pb::Audience>, Status> {
-        let slots = &self.system.topology().slots;
+        let topology = &self.system.topology();
         if !self.forwarder.may_forward() {
-            return self.audience_of_one_shard(slots, request).await;
+            return self.audience_of_one_shard(topology, request).await;
         }
         let query = request.get_ref().clone();
-        let mut audience = self.audience_of_shards(slots, request).await?.into_inner();
+        let mut audience = self.audience_of_shards(topology, request).await?.into_inner();
         let pb::Audience { sent, held, not_sent, kept_out, next_page_token, .. } = &audience;
         let customers = [sent, held, not_sent, kept_out].into_iter().flatten().map(|count| count.count).sum();
         audience.sample = Some(pb::CustomerSample { customers, is_partial: !next_page_token.is_empty() });
@@ -122,23 +119,25 @@ impl JourneyService {
 
     async fn audience_of_one_shard(
         &self,
-        slots: &SlotTable,
+        topology: &Topology,
         request: Request<pb::GetAudienceRequest>,
     ) -> Result<Response<pb::Audience>, Status> {
-        let shard_count = slots.count();
-        let list = list_name(request.get_ref(), slots);
-        let (query, found) = parse(request.get_ref(), &list, slots).map_err(RpcError::from)?;
-        let AudienceRequest { shard, position, .. } = query;
+        let shard_count = topology.initial_shard_count();
+        let list = list_name(request.get_ref());
+        let (AudienceRequest { subject, cursor }, found) =
+            parse(request.get_ref(), &list, topology).map_err(RpcError::from)?;
+        let shard = cursor.shard;
+        let after = cursor.after.clone();
         if !request.get_ref().files.is_empty() {
             self.system.check_format(DataFormat::BROADCASTS).map_err(RpcError::from)?;
         }
         let here = |pb::GetAudienceRequest { files, .. }| async move {
             let snapshot = self.snapshot_for(&files).await?;
-            let AudiencePage { counts, after } = match query.subject {
-                AudienceSubject::Segment(segment) => self.count_segment(shard, query.after, snapshot, segment).await?,
+            let AudiencePage { counts, after } = match subject {
+                AudienceSubject::Segment(segment) => self.count_segment(shard, after, snapshot, segment).await?,
                 AudienceSubject::Message(journey, step) => {
                     let journey = find_journey(&snapshot, &journey, step.as_ref())?;
-                    self.forecast(shard, query.after, snapshot, journey, step).boxed().await?
+                    self.forecast(shard, after, snapshot, journey, step).boxed().await?
                 }
             };
             let mut all = from_token(found);
@@ -148,8 +147,8 @@ impl JourneyService {
             if self.system.format() < DataFormat::CAMPAIGNS {
                 all[MISSING..].iter_mut().for_each(Vec::clear);
             }
-            let searched_shards = position + u32::from(after.is_none());
-            let cursor = serde_json::json!([searched_shards, after, for_token(&all)]).to_string();
+            let (searched_shards, progress) = cursor.advance(after);
+            let cursor = serde_json::json!([searched_shards, progress, for_token(&all)]).to_string();
             let next_page_token =
                 if searched_shards < shard_count { page::encode_token(&list, &cursor) } else { String::new() };
             Ok(pb::Audience { next_page_token, searched_shards, shard_count, ..response(all) })
@@ -212,8 +211,8 @@ fn response([sent, held, not_sent, kept_out, mut missing_values, charges]: Audie
     pb::Audience { sent, held, not_sent, kept_out, missing_values, charges, ..Default::default() }
 }
 
-fn list_name(request: &pb::GetAudienceRequest, slots: &SlotTable) -> String {
-    page::sharded_list_name(format!("audience {}\0{}{}", request.journey, request.step, request.segment), slots)
+fn list_name(request: &pb::GetAudienceRequest) -> String {
+    format!("audience {}\0{}{}", request.journey, request.step, request.segment)
 }
 
 fn from_token(found: TokenCounts) -> AudienceTotals {
@@ -242,7 +241,7 @@ fn for_token(all: &AudienceTotals) -> TokenCounts {
 fn parse(
     request: &pb::GetAudienceRequest,
     list: &str,
-    slots: &SlotTable,
+    topology: &Topology,
 ) -> Result<(AudienceRequest, TokenCounts), RequestError> {
     check_workspace(request.workspace)?;
     let subject = match parse_optional_id("segment", &request.segment, SegmentId::new)? {
@@ -253,8 +252,9 @@ fn parse(
         ),
     };
     let cursor = page::decode_token(list, &request.page_token)?.map(|cursor| serde_json::from_str(&cursor));
-    let (position, after, found): (u32, _, TokenCounts) =
+    let (position, progress, found): (u32, serde_json::Value, TokenCounts) =
         cursor.transpose().map_err(|_| page::invalid_token())?.unwrap_or_default();
-    let shard = slots.get(position).ok_or_else(page::invalid_token)?;
-    Ok((AudienceRequest { subject, shard, position, after }, found))
+    let cursor = ScanCursor::parse(position, progress, &topology.slots, topology.initial_shard_count())
+        .ok_or_else(page::invalid_token)?;
+    Ok((AudienceRequest { subject, cursor }, found))
 }

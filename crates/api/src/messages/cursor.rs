@@ -12,8 +12,8 @@ const BY_TIME: &str = "time ";
 /// Where a page of sends ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum MessageCursor {
-    /// In the order of shard, customer and send id. One customer's list also uses this order if it began while some
-    /// node supported no other.
+    /// In the order of initial shard, customer and send id. One customer's list also uses this order if it began while
+    /// some node supported no other.
     ById(ShardId, CustomerId, SendId),
     /// Within one customer's sends, newest first: the decision time and the id of the last send.
     ByTime(Timestamp, SendId),

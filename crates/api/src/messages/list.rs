@@ -6,14 +6,13 @@ use baton_model::attempt_summary::AttemptSummary;
 use baton_model::format::DataFormat;
 use baton_model::ids::{SendId, ShardId};
 use baton_model::send::{MessageStatus, OutboundMessage, SendState};
-use baton_model::slots::SlotTable;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
 use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CALL_TIMEOUT_MAX;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_id};
 use baton_rpc::status::RpcError;
-use baton_rpc::{method, page};
+use baton_rpc::{method, page, sharded_list};
 use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, attempts, load_customer, load_customer_lazily};
 use baton_wire::message;
 use baton_wire::pb::v1 as pb;
@@ -24,7 +23,7 @@ use tonic::Request;
 
 use super::cursor::MessageCursor;
 use super::{MessageService, cursor, merge};
-use crate::string_or_empty;
+use crate::{led_shards, string_or_empty};
 
 /// A send, with the ids of the send that it repeats and of its latest retry.
 pub(crate) struct ListedSend {
@@ -99,12 +98,15 @@ impl MessageService {
     ) -> Result<pb::ListMessagesResponse, RpcError> {
         let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
         let request = request.into_inner();
-        let list = list_name(&request, &self.system.topology().slots);
+        let list = list_name(&request);
         let limit = page::size(request.page_size)?;
+        let initial_count = self.system.topology().initial_shard_count();
         let here = self.list_here(request.clone());
         let there = method!(MessageServiceClient::list);
         self.forwarder
-            .query_all_leaders(deadline, &request, here, there, |pages| merge::pages(&list, limit, pages))
+            .query_all_leaders(deadline, &request, here, there, |pages| {
+                merge::pages(&list, limit, initial_count, pages)
+            })
             .await
     }
 
@@ -112,7 +114,7 @@ impl MessageService {
         &self,
         request: pb::ListMessagesRequest,
     ) -> Result<pb::ListMessagesResponse, RpcError> {
-        let list = list_name(&request, &self.system.topology().slots);
+        let list = list_name(&request);
         let (mut sends, next) = self.stored_messages(parse_filter(request, &list)?).await?;
         let waiting = self.providers.waiting.all();
         let now = self.clock.now();
@@ -124,8 +126,10 @@ impl MessageService {
     }
 
     async fn stored_messages(&self, filter: MessageFilter) -> Result<MessagePage, QueryError> {
+        let initial_count = self.system.topology().initial_shard_count();
+        let by_id = move |view: &SendView| cursor_by_id(view, initial_count);
         let Some(customer) = &filter.customer else {
-            return Ok(truncate_to_page(self.scan_led_shards(&filter).await?, filter.limit, cursor_by_id));
+            return Ok(truncate_to_page(self.scan_led_shards(&filter).await?, filter.limit, by_id));
         };
         let by_time = match filter.after {
             Some(MessageCursor::ByTime(..)) => true,
@@ -134,7 +138,7 @@ impl MessageService {
             None => self.system.topology().format() >= Some(DataFormat::MESSAGES_BY_TIME),
         };
         let sends = self.sends_of(customer, &filter, by_time).await?;
-        Ok(truncate_to_page(sends, filter.limit, if by_time { cursor_by_time } else { cursor_by_id }))
+        Ok(truncate_to_page(sends, filter.limit, |view| if by_time { cursor_by_time(view) } else { by_id(view) }))
     }
 
     async fn sends_of(
@@ -173,17 +177,24 @@ impl MessageService {
         };
         let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
         let mut sends = Vec::new();
-        for served in self.customers.led().into_iter().filter(|served| served.shard >= first_shard) {
+        for (initial, shards) in led_shards::by_initial_shard(&self.customers, first_shard)? {
             let wanted = filter.limit + 1 - sends.len();
             if wanted == 0 {
                 break;
             }
-            let shard = served.shard;
-            let filter = filter.clone();
-            let after =
-                after.clone().filter(|(after, _, _)| *after == shard).map(|(_, customer, send)| (customer, send));
-            let read = move |records: &dyn Records| scan_shard(records, shard, &filter, after.as_ref(), wanted);
-            sends.extend(served.scan(read).await?);
+            let mut group: Vec<SendView> = Vec::new();
+            for served in shards {
+                let shard = served.shard;
+                let filter = filter.clone();
+                let after =
+                    after.clone().filter(|(after, _, _)| *after == initial).map(|(_, customer, send)| (customer, send));
+                let read = move |records: &dyn Records| scan_shard(records, shard, &filter, after.as_ref(), wanted);
+                group.extend(served.scan(read).await?);
+                // The sort is stable, so each customer's sends stay in the order of their ids.
+                group.sort_by(|one, other| one.customer.cmp(&other.customer));
+                group.truncate(wanted);
+            }
+            sends.extend(group);
         }
         Ok(sends)
     }
@@ -257,7 +268,11 @@ pub(crate) fn load_views(
 }
 
 /// Cuts the sends to one page, and returns a cursor if any were cut off.
-fn truncate_to_page(mut sends: Vec<SendView>, limit: usize, cursor: fn(&SendView) -> MessageCursor) -> MessagePage {
+fn truncate_to_page(
+    mut sends: Vec<SendView>,
+    limit: usize,
+    cursor: impl Fn(&SendView) -> MessageCursor,
+) -> MessagePage {
     let fitting = merge::count_fitting(sends.iter().map(|view| view.attempts.len())).min(limit);
     let more = sends.len() > fitting;
     sends.truncate(fitting);
@@ -265,8 +280,9 @@ fn truncate_to_page(mut sends: Vec<SendView>, limit: usize, cursor: fn(&SendView
     (sends, next)
 }
 
-fn cursor_by_id(view: &SendView) -> MessageCursor {
-    MessageCursor::ById(view.shard, view.customer.clone(), view.listed.send.id)
+fn cursor_by_id(view: &SendView, initial_count: u32) -> MessageCursor {
+    let initial = sharded_list::initial_shard(&view.customer, initial_count);
+    MessageCursor::ById(initial, view.customer.clone(), view.listed.send.id)
 }
 
 fn cursor_by_time(view: &SendView) -> MessageCursor {
@@ -288,10 +304,9 @@ pub(crate) fn why_waiting(
 }
 
 /// Returns the scope of page tokens. It includes the filters, so a token is not valid for another list.
-fn list_name(request: &pb::ListMessagesRequest, slots: &SlotTable) -> String {
+fn list_name(request: &pb::ListMessagesRequest) -> String {
     let pb::ListMessagesRequest { customer_id, journey, channel, state, .. } = request;
-    let list = format!("messages {customer_id}\0{journey}\0{channel}\0{state}");
-    if customer_id.is_empty() { page::sharded_list_name(list, slots) } else { list }
+    format!("messages {customer_id}\0{journey}\0{channel}\0{state}")
 }
 
 pub(crate) fn parse_filter(request: pb::ListMessagesRequest, list: &str) -> Result<MessageFilter, RequestError> {

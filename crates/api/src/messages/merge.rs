@@ -1,6 +1,6 @@
 //! Merges several nodes' pages of messages into one page.
 
-use baton_model::ids::{SendId, ShardId};
+use baton_model::ids::SendId;
 use baton_model::text_id::CustomerId;
 use baton_rpc::sharded_list::{self, ListCursor};
 use baton_rpc::status::RpcError;
@@ -22,17 +22,19 @@ pub(super) fn count_fitting(attempts: impl IntoIterator<Item = usize>) -> usize 
 pub(super) fn pages(
     list: &str,
     limit: usize,
+    initial_count: u32,
     pages: Vec<pb::ListMessagesResponse>,
 ) -> Result<pb::ListMessagesResponse, RpcError> {
     let pages = pages.into_iter().map(|page| (page.messages, page.next_page_token));
-    let mut page = sharded_list::merge(list, pages, cursor_of, limit)?;
+    let mut page = sharded_list::merge(list, pages, |message| cursor_of(message, initial_count), limit)?;
     page.truncate(count_fitting(page.items().map(|message| message.attempts.len())));
     let (messages, next_page_token) = page.into_items_and_token(list);
     Ok(pb::ListMessagesResponse { messages, next_page_token })
 }
 
-fn cursor_of(message: &pb::Message) -> Option<ListCursor<SendId>> {
-    Some((ShardId(message.shard?), CustomerId::new(&message.customer_id).ok()?, message.id.parse().ok()?))
+fn cursor_of(message: &pb::Message, initial_count: u32) -> Option<ListCursor<SendId>> {
+    let customer = CustomerId::new(&message.customer_id).ok()?;
+    Some((sharded_list::initial_shard(&customer, initial_count), customer, message.id.parse().ok()?))
 }
 
 #[cfg(test)]

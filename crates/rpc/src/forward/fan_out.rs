@@ -126,10 +126,7 @@ impl Forwarder {
         let includes_this_node = nodes.remove(&this.node).is_some();
         let remote = &remote;
         let outgoing = nodes.into_values().map(|NodeShards { node, shards }| async move {
-            let call_with_shards = |channel, mut outgoing: Request<Q>| {
-                outgoing.metadata_mut().insert(SHARDS_KEY, shards_header(&shards));
-                remote(channel, outgoing)
-            };
+            let call_with_shards = |channel, outgoing: Request<Q>| remote(channel, with_shards(outgoing, &shards));
             let result = self.peer(node.clone()).call(deadline, request.clone(), call_with_shards).await;
             NodeResponse { node, result: result.map_err(RpcError::from) }
         });
@@ -163,11 +160,7 @@ impl Forwarder {
     /// that this node leads every shard that the request lists.
     pub fn deadline_as_leader(&self, metadata: &MetadataMap, timeout_max: Duration) -> Result<CallDeadline, RpcError> {
         let deadline = CallDeadline::from_metadata(metadata, timeout_max)?;
-        let Some(header) = metadata.get(SHARDS_KEY).filter(|_| !self.may_forward()) else {
-            return Ok(deadline);
-        };
-        let shards = header.to_str().unwrap_or_default().split(',').filter_map(|shard| shard.parse().ok());
-        for shard in shards.map(ShardId) {
+        for shard in self.listed_shards(metadata).unwrap_or_default() {
             if self.routing.shard_leader(shard) != LeaderRoute::Local {
                 let reason = format!("node {} is not its leader", self.routing.local_node().node);
                 return Err(QueryError::Unavailable { shard, reason, after: RETRY_WITHOUT_LEADER }.into());
@@ -175,11 +168,28 @@ impl Forwarder {
         }
         Ok(deadline)
     }
+
+    /// Returns the shards that a forwarded query lists, or `None` if the query was not forwarded.
+    pub fn listed_shards(&self, metadata: &MetadataMap) -> Option<Vec<ShardId>> {
+        let header = metadata.get(SHARDS_KEY).filter(|_| !self.may_forward())?;
+        Some(
+            header
+                .to_str()
+                .unwrap_or_default()
+                .split(',')
+                .filter_map(|shard| shard.parse().ok())
+                .map(ShardId)
+                .collect(),
+        )
+    }
 }
 
-fn shards_header(shards: &[ShardId]) -> tonic::metadata::AsciiMetadataValue {
+/// Lists the shards that the receiver of a query is expected to lead.
+pub fn with_shards<Q>(mut request: Request<Q>, shards: &[ShardId]) -> Request<Q> {
     let names: Vec<_> = shards.iter().map(ShardId::to_string).collect();
-    names.join(",").parse().expect("digits and commas are a valid metadata value")
+    let header = names.join(",").parse().expect("digits and commas are a valid metadata value");
+    request.metadata_mut().insert(SHARDS_KEY, header);
+    request
 }
 
 /// Turns an "outcome unknown" error into "`node` is unreachable". A read has no effects, so it can simply be retried.

@@ -13,11 +13,11 @@ fn message(shard: u32, customer: &str, id: u128) -> pb::Message {
 /// Simulates one node's page: at most `limit` of its sends, in order, after the cursor in `token`.
 fn node_page(sends: &[pb::Message], token: &str, limit: usize) -> pb::ListMessagesResponse {
     let after = page::decode_token("all", token).unwrap().map(|text| sharded_list::parse_cursor(&text).unwrap());
-    let rest = sends.iter().filter(|send| after.as_ref().is_none_or(|after| cursor_of(send).unwrap() > *after));
+    let rest = sends.iter().filter(|send| after.as_ref().is_none_or(|after| cursor_of(send, 1).unwrap() > *after));
     let mut messages: Vec<_> = rest.take(limit + 1).cloned().collect();
     let more = messages.len() > limit;
     messages.truncate(limit);
-    let last = messages.last().filter(|_| more).map(|last| cursor_of(last).unwrap());
+    let last = messages.last().filter(|_| more).map(|last| cursor_of(last, 1).unwrap());
     let next_page_token =
         last.map(|last| page::encode_token("all", &sharded_list::format_cursor(&last))).unwrap_or_default();
     pb::ListMessagesResponse { messages, next_page_token }
@@ -27,14 +27,14 @@ fn node_page(sends: &[pb::Message], token: &str, limit: usize) -> pb::ListMessag
 fn reading_page_by_page_gives_every_send_once_in_order() {
     let one = [message(0, "a", 1), message(0, "a", 2), message(0, "b", 1), message(3, "z", 9)];
     let other = [message(1, "a b", 1), message(1, "c", 1), message(2, "d", 1)];
-    let expected: Vec<_> = [&one[..3], &other[..], &one[3..]].concat();
+    let expected: Vec<_> = [&one[..2], &other[..1], &one[2..3], &other[1..], &one[3..]].concat();
     for limit in 1..=8 {
         let mut token = String::new();
         let mut read = Vec::new();
         let mut count = 0;
         loop {
             let parts = [&one[..], &other[..]].map(|sends| node_page(sends, &token, limit));
-            let page = pages("all", limit, parts.into()).unwrap();
+            let page = pages("all", limit, 1, parts.into()).unwrap();
             assert!(page.messages.len() <= limit);
             read.extend(page.messages);
             token = page.next_page_token;
@@ -54,11 +54,11 @@ fn a_merged_page_ends_where_a_node_stopped_early() {
         messages: vec![message(0, "a", 1)],
         next_page_token: page::encode_token(
             "all",
-            &sharded_list::format_cursor(&cursor_of(&message(0, "a", 1)).unwrap()),
+            &sharded_list::format_cursor(&cursor_of(&message(0, "a", 1), 1).unwrap()),
         ),
     };
     let whole = pb::ListMessagesResponse { messages: vec![message(1, "b", 1)], next_page_token: String::new() };
-    let merged = pages("all", 10, vec![whole, early.clone()]).unwrap();
+    let merged = pages("all", 10, 1, vec![whole, early.clone()]).unwrap();
     assert_eq!(merged, early, "sends may be missing between the pages of the two nodes");
 }
 
@@ -67,18 +67,16 @@ fn messages_with_many_attempts_come_on_more_pages() {
     let attempts = vec![pb::Attempt::default(); ATTEMPTS_MAX / 2];
     let messages = (1..=3).map(|id| pb::Message { attempts: attempts.clone(), ..message(0, "a", id) });
     let whole = pb::ListMessagesResponse { messages: messages.collect(), next_page_token: String::new() };
-    let merged = pages("all", 10, vec![whole]).unwrap();
-    let end = sharded_list::format_cursor(&cursor_of(&merged.messages[1]).unwrap());
+    let merged = pages("all", 10, 1, vec![whole]).unwrap();
+    let end = sharded_list::format_cursor(&cursor_of(&merged.messages[1], 1).unwrap());
     assert_eq!((merged.messages.len(), merged.next_page_token), (2, page::encode_token("all", &end)));
 }
 
 #[test]
 fn a_malformed_page_is_an_error() {
-    for broken in
-        [pb::Message { shard: None, ..message(0, "a", 1) }, pb::Message { id: "x".to_owned(), ..message(0, "a", 1) }]
-    {
+    for broken in [message(0, "", 1), pb::Message { id: "x".to_owned(), ..message(0, "a", 1) }] {
         let page = pb::ListMessagesResponse { messages: vec![broken], next_page_token: String::new() };
-        assert!(pages("all", 10, vec![page]).is_err());
+        assert!(pages("all", 10, 1, vec![page]).is_err());
     }
 }
 
@@ -88,5 +86,5 @@ fn a_send_reported_by_two_leaders_is_listed_once() {
         messages: vec![message(0, "a", 1), message(0, "b", 2)],
         next_page_token: String::new(),
     };
-    assert_eq!(pages("all", 10, vec![response(), response()]).unwrap(), response());
+    assert_eq!(pages("all", 10, 1, vec![response(), response()]).unwrap(), response());
 }
