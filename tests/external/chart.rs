@@ -29,6 +29,7 @@ const EVERYTHING: &str = "--set serviceMonitor.enabled=true,backup.location=/bac
 /// What platforms and parent charts commonly set.
 const PLATFORM: &str = "--set enabled=true,podLabels.team=growth,serviceAccountName=mailer,userId=auto \
     --set 'archive.location=s3://shop/archive,archive.recipients={age1a,age1b},archive.envSecret=bucket' \
+    --set 'env[0].name=TMPDIR,env[0].value=/scratch' \
     --set 'extraVolumes[0].name=bundle,extraVolumes[0].configMap.name=roots' \
     --set 'extraVolumeMounts[0].name=bundle,extraVolumeMounts[0].mountPath=/bundle' \
     --set 'affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=rack'";
@@ -55,6 +56,9 @@ pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
         assert!(customised.contains(&format!("\"{value}\"")), "{value}");
     }
     assert!(!customised.contains("runAsUser"));
+    let copies = if run(directory, "helm version --short").await.starts_with("v3") { 2 } else { 1 };
+    assert!(customised.matches("TMPDIR").count() == copies && customised.contains("/scratch"), "{customised}");
+    upgrades_need_ready_pods(directory).await;
     assert_eq!(
         node(&release)["spec"]["containers"][0]["lifecycle"]["preStop"]["exec"]["command"],
         json!(["sleep", "15"])
@@ -132,6 +136,35 @@ pub(crate) async fn it_runs_a_secured_cluster() -> Result<String, Skipped> {
     let _pods = [0, 1, 2].map(|ordinal| start(&release, ordinal));
     assert_ne!(until_healthy(&release).await, first);
     Ok("it kept its data after a volume was replaced".to_owned())
+}
+
+/// Renders a copy of the chart that looks up Kubernetes objects in the value `global`.
+async fn upgrades_need_ready_pods(directory: &Path) {
+    let copy = r#"cp -r "$SOURCES/cluster/helm/baton" copy
+        sed -i -E 's/lookup .*Release.Namespace/get $.Values.global/' copy/templates/upgradecheck.yaml"#;
+    run(directory, copy).await;
+    let pod = |status: &str| json!({"status": {"conditions": [{"type": "Ready", "status": status}]}});
+    let mut terminating = pod("True");
+    terminating["metadata"] = json!({"deletionTimestamp": "2026-01-01T00:00:00Z"});
+    for (last, values, is_allowed) in [
+        (pod("True"), "replicas=5", true),
+        (pod("False"), "replicas=4", false),
+        (terminating, "replicas=4", false),
+        (json!({}), "replicas=4", false),
+        (pod("False"), "replicas=3", true),
+        (pod("False"), "replicas=4,repairRevision=1", true),
+        (pod("False"), "replicas=4,repairRevision=2", false),
+    ] {
+        let objects = json!({"global": {"baton": {"spec": {"replicas": 4}},
+            "baton-0": pod("True"), "baton-1": pod("True"), "baton-2": pod("True"), "baton-3": last}});
+        fs::write(directory.join("objects.json"), objects.to_string()).unwrap();
+        let upgrade =
+            format!("helm template baton copy --is-upgrade -f objects.json --set tls.existingSecret=tls,{values}");
+        match try_run(directory, &upgrade).await {
+            Ok(_) => assert!(is_allowed, "{values}: {last}"),
+            Err(error) => assert!(!is_allowed && error.contains("pod baton-3 is not ready"), "{values}: {error}"),
+        }
+    }
 }
 
 async fn keys_work(release: &HelmRelease) {

@@ -10,13 +10,17 @@ image:
 # The number of nodes. Decommission nodes before you lower it.
 replicas: 3
 
+# An upgrade is refused while a pod is not ready. For a repair, set this to the revision that the error names. It
+# applies only to that revision, so later upgrades are checked again.
+repairRevision: 0
+
 # The nodes' configuration in TOML, such as providers and channels. The chart sets the listeners, TLS, storage.dir,
 # node.zone, actors.memory_mib and everything that nodes need to join. It is visible in the pods, so use `configSecret`
 # for secrets.
 config: ""
 # A Secret whose entries `config` can name as files, as in `password_file = "relay-password"`.
 configSecret: ""
-# Further environment variables of the nodes, as in a container's `env`.
+# Further environment variables of the nodes, as in a container's `env`. They override the chart's, except POD_NAME.
 env: []
 
 # API keys by name. The chart generates the Secret RELEASE-key-NAME for each, unless you name an `existingSecret`. The

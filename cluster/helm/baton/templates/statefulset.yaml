@@ -1,12 +1,19 @@
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,44}$" .Release.Name) }}
 {{- fail "the release name is part of DNS names: expected a letter, followed by up to 44 letters, digits or hyphens" }}
 {{- end }}
-{{- $domain := include "baton.nodesDomain" . }}
 {{- /* `helm upgrade --reuse-values` does not bring the defaults of newer values. */}}
 {{- $preStop := hasKey .Values "preStopSeconds" | ternary .Values.preStopSeconds 15 | int }}
-{{- $seeds := list }}
-{{- range until (int .Values.replicas) }}
-{{- $seeds = append $seeds (printf "%s-%d.%s:7401" $.Release.Name . $domain) }}
+{{- /*
+Helm 4's server-side apply refuses duplicate variables, so overridden ones are left out. Existing duplicates must stay,
+because a client-side patch that removes one of them removes both.
+*/}}
+{{- $keepsDuplicates := semverCompare "<4.0.0-0" .Capabilities.HelmVersion.Version }}
+{{- range lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "template" "spec" "containers" list }}
+{{- $names := list }}
+{{- range .env }}
+{{- $keepsDuplicates = or $keepsDuplicates (has .name $names) }}
+{{- $names = append $names .name }}
+{{- end }}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -53,53 +60,15 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: BATON__NODE__ZONE
-              {{- /* From 1.35 on, Kubernetes copies the zone label of a host to its pods. */}}
-              {{- if and (eq .Values.failureZone "zone") (semverCompare ">=1.35.0-0" .Capabilities.KubeVersion.Version) }}
-              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
-              {{- else }}
-              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
-              {{- end }}
-            - { name: BATON__NODE__GRPC, value: "0.0.0.0:7400" }
-            - { name: BATON__NODE__PEER, value: "0.0.0.0:7401" }
-            - { name: BATON__NODE__HTTP, value: "0.0.0.0:7402" }
-            - { name: BATON__PUBLIC__LISTEN, value: "0.0.0.0:7403" }
-            {{- with .Values.public.url }}
-            - { name: BATON__PUBLIC__URL, value: {{ quote . }} }
+            {{- $variables := concat (include "baton.nodeEnv" . | fromYaml).env (.Values.env | default list) }}
+            {{- $last := dict }}
+            {{- range $index, $variable := $variables }}
+            {{- $_ := set $last .name $index }}
             {{- end }}
-            - { name: BATON__NODE__ADVERTISE_GRPC, value: "$(POD_NAME).{{ $domain }}:7400" }
-            - { name: BATON__NODE__ADVERTISE_PEER, value: "$(POD_NAME).{{ $domain }}:7401" }
-            - { name: BATON__CLUSTER__BOOTSTRAP, value: "true" }
-            - { name: BATON__CLUSTER__SEEDS, value: {{ join "," $seeds | quote }} }
-            - name: BATON__CLUSTER__JOIN_TOKEN
-              valueFrom:
-                secretKeyRef:
-                  name: {{ .Values.joinToken.existingSecret | default (print .Release.Name "-join") }}
-                  key: token
-            {{- range $name, $key := include "baton.keys" . | fromJson }}
-            {{- $prefix := print "BATON__KEYS__" ($name | upper | replace "-" "_") }}
-            - { name: {{ $prefix }}__ROLES, value: "[{{ join "," $key.roles }}]" }
-            - name: {{ $prefix }}__SECRET
-              valueFrom: { secretKeyRef: { name: {{ $key.secret }}, key: key } }
-            - name: {{ $prefix }}__PREVIOUS
-              valueFrom: { secretKeyRef: { name: {{ $key.secret }}, key: previous, optional: true } }
-            {{- end }}
-            - { name: BATON__TLS__CERTIFICATE, value: /etc/baton/tls/tls.crt }
-            - { name: BATON__TLS__KEY, value: /etc/baton/tls/tls.key }
-            - { name: BATON__TLS__CA, value: /etc/baton/tls/ca.crt }
-            - { name: BATON__STORAGE__DIR, value: /var/lib/baton }
-            - { name: BATON__ACTORS__MEMORY_MIB, value: "{{ int .Values.customerMemoryMiB }}" }
-            - { name: BATON__TELEMETRY__JSON, value: "true" }
-            - { name: CREDENTIALS_DIRECTORY, value: /etc/baton/secrets }
-            # For `baton` commands that you run inside a pod.
-            - { name: BATON_ENDPOINT, value: "unix:/var/lib/baton/admin.sock" }
-            {{- if (.Values.archive).location }}
-            - { name: TMPDIR, value: /var/lib/baton }
-            - { name: BATON__ARCHIVE__LOCATION, value: {{ quote .Values.archive.location }} }
-            - { name: BATON__ARCHIVE__RECIPIENTS, value: "[{{ join "," .Values.archive.recipients }}]" }
-            {{- end }}
-            {{- range .Values.env }}
+            {{- range $index, $variable := $variables }}
+            {{- if or $keepsDuplicates (and (eq $index (get $last .name)) (ne .name "POD_NAME")) }}
             - {{ toJson . }}
+            {{- end }}
             {{- end }}
           {{- with (.Values.archive).envSecret }}
           envFrom:
