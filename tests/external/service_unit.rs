@@ -11,6 +11,9 @@ pub(crate) fn systemd_accepts_it() -> Result<String, Skipped> {
     let unit = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster/systemd/baton.service");
     let text = std::fs::read_to_string(unit).unwrap();
     assert!(text.contains("\nStartLimitIntervalSec=0\n"), "it gives up after five quick ends:\n{text}");
+    for setting in ["CapabilityBoundingSet=", "SystemCallFilter=@system-service", "UMask=0077"] {
+        assert!(text.lines().any(|line| line.starts_with(setting)), "{setting}");
+    }
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path().join("baton.service");
     std::fs::write(&here, text.replace("ExecStart=baton", &format!("ExecStart={}", baton().display()))).unwrap();
