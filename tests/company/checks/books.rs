@@ -30,6 +30,8 @@ async fn check_counts(company: &Company, statistics: &Value, insights: &Value) {
         let own = company.call("JourneyService/Stats", json!({"journey": journey})).await;
         assert_eq!(own["rows"][0]["sent"], *sent, "the statistics of {journey}");
     }
+    let before_any_reply = company.call("JourneyService/Stats", json!({"journey": "baton:reply", "version": 1})).await;
+    assert_eq!(items(&before_any_reply["rows"]).count(), 0);
     for id in ["january", "february", "march", "sale"] {
         let progress = &company.call("BroadcastService/List", json!({"id": id})).await["broadcasts"][0]["progress"];
         assert_eq!([&progress["sent"], &progress["waiting"]], [by_journey.get(id).unwrap_or(&0), &0], "{id}");

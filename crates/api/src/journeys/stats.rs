@@ -94,7 +94,7 @@ impl JourneyService {
         // Agents' replies are counted like a journey, but have no document.
         let published = query.journey.clone().filter(|id| id.as_str() != AGENT_REPLY_ID);
         let journey = OptionFuture::from(published.map(|id| self.journey_at(id, query.version))).await.transpose()?;
-        query.version = query.version.and(journey.as_ref().map(|(since, _)| *since));
+        query.version = query.version.map(|version| journey.as_ref().map_or(version, |(since, _)| *since));
         if let Some(segment) = &query.segment {
             check_segment(&library, segment)?;
         }

@@ -157,7 +157,7 @@ fn row(context: PageContext<'_>, message: &pb::Message, name: &str) -> Markup {
         tr data-earlier=(next_page_url(context.page, message)) {
             td { a href=(PageUrl::message(&message.customer_id, &message.id)) { bdi { (message.channel) } " " bdi { (message.template) } } }
             td { (customer_link(&message.customer_id, name)) }
-            td { bdi { (message.journey) } }
+            td { bdi { (crate::api::display_name(&[], "Journey", &message.journey)) } }
             td {
                 (message_status::pill(message)) " " span.soft { (message_status::reason(message)) }
                 @if message.state == "render_error" && message.retried_as.is_empty() {

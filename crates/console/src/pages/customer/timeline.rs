@@ -2,6 +2,7 @@
 //!
 //! All decisions about one message share one line, at the position of the first.
 
+use baton_model::conversation::AGENT_REPLY_ID;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
@@ -189,5 +190,8 @@ pub(in crate::pages) fn describe_decision(
 
 /// Renders a link to the page that explains why the customer is or is not in a journey or segment.
 pub(super) fn explain_link(customer: &str, kind: &str, id: &str) -> Markup {
+    if id == AGENT_REPLY_ID {
+        return html! { "an agent" };
+    }
     html! { a href=(PageUrl::new("why").with("customer", customer).with(kind, id)) { bdi { (id) } } }
 }
