@@ -102,7 +102,8 @@ pub(super) async fn replay(
         let sign_ins = events.iter().filter(|event| !event.anonymous_id.is_empty());
         let signing_in: Vec<String> = sign_ins.map(|event| event.customer_id.clone()).collect();
         for outcome in cluster.connection.client().ingest(events).await {
-            if !matches!(outcome, Answer::Accepted(_)) {
+            // The client repeats a call whose response is late.
+            if !matches!(outcome, Answer::Accepted(_) | Answer::Duplicate) {
                 bail!("an event was not accepted: {outcome:?}");
             }
         }
