@@ -20,7 +20,7 @@ use rustls::{CertificateError, ClientConfig, CommonState, Error, RootCertStore, 
 
 use crate::pem::{PemFile, TlsError};
 
-/// An offset from now at which every certificate has expired.
+/// A Unix time at which every certificate has expired.
 const FAR_FUTURE: Duration = Duration::from_secs(1 << 40);
 
 /// The paths of a node's PEM files.
@@ -92,14 +92,18 @@ impl NodeCertificates {
         Ok(true)
     }
 
-    /// Returns when the node's own certificate expires.
+    /// Returns when the node's certificate, or an intermediate one that it depends on, expires.
     pub fn expiry(&self) -> Option<Timestamp> {
         let loaded = self.loaded();
-        // rustls reveals the expiry only in the error for an expired certificate.
-        match loaded.verify(&loaded.own, FAR_FUTURE) {
-            Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => instant(not_after),
+        let CertificateChain { leaf, intermediates } = &loaded.own;
+        // rustls reveals an expiry only in the error for an expired certificate. A certificate is still valid in its
+        // last second, so an error at that time names one that expires earlier.
+        let expiry_before = |at: &UnixTime| match loaded.verifier.verify_client_cert(leaf, intermediates, *at) {
+            Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => Some(not_after),
             _ => None,
-        }
+        };
+        let of_leaf = expiry_before(&UnixTime::since_unix_epoch(FAR_FUTURE));
+        instant(std::iter::successors(of_leaf, expiry_before).take(1 + intermediates.len()).last()?)
     }
 
     /// Returns why other nodes would now reject this node's certificate, if they would.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use baton_model::access::CallerTransport;
 use futures::StreamExt;
 use jiff::{SignedDuration, Timestamp};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use rustls::pki_types::UnixTime;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -130,6 +131,26 @@ fn files_tolerate_editor_artefacts_and_reload_as_a_set() {
     assert_eq!((certificates.reload().ok(), days_left(), certificates.generation()), (None, 1, 0));
     fs::write(&files.certificate, new.certificate).unwrap();
     assert_eq!((certificates.reload(), days_left(), certificates.generation()), (Ok(true), 3, 1));
+}
+
+#[test]
+fn a_chain_expires_with_its_first_certificate_to_do_so() {
+    let certificate = |name: &str, year| {
+        let mut params = CertificateParams::new([HOST.to_owned()]).unwrap();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = if name == "node" { IsCa::NoCa } else { IsCa::Ca(BasicConstraints::Unconstrained) };
+        params.not_after = rcgen::date_time_ymd(year, 1, 1);
+        params
+    };
+    let new_key = || KeyPair::generate().unwrap();
+    for (node_year, intermediate_year) in [(2100, 2101), (2101, 2100)] {
+        let root = CertifiedIssuer::self_signed(certificate("root", 2200), new_key()).unwrap();
+        let middle = CertifiedIssuer::signed_by(certificate("middle", intermediate_year), new_key(), &root).unwrap();
+        let key = new_key();
+        let leaf = certificate("node", node_year).signed_by(&key, &middle).unwrap();
+        let own = IssuedCertificate { certificate: leaf.pem() + &middle.pem(), key: key.serialize_pem() };
+        assert_eq!(node(&own, &root.pem()).expiry(), "2100-01-01T00:00:00Z".parse().ok());
+    }
 }
 
 #[tokio::test]
