@@ -2,7 +2,8 @@
 //! leaders.
 //!
 //! The balancer acts only on a problem that has persisted for a configured delay, its *patience*, because a node may
-//! just be restarting or under maintenance.
+//! just be restarting or under maintenance. Urgent moves then start whatever else is happening, and the others only in
+//! a stable cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +12,7 @@ use baton_model::ids::NodeId;
 use jiff::Timestamp;
 
 use crate::layout::ClusterLayout;
-use crate::plan::{is_busy, plan};
+use crate::plan::{PlanScope, has_skewed_load, plan, plan_within};
 
 /// A node that is silent for this long may be failing, so the balancer does not even out the cluster meanwhile.
 pub const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -67,7 +68,7 @@ pub struct ClusterView<'a> {
     pub version: u64,
     /// The time since each node last responded.
     pub silence: BTreeMap<NodeId, Duration>,
-    /// Whether any replica is being moved.
+    /// Whether any replica is being moved, or any split is unfinished.
     pub has_running_moves: bool,
 }
 
@@ -76,38 +77,59 @@ pub struct ClusterView<'a> {
 pub struct BalancerState {
     /// The layout version that was found to be uneven, and when that was first seen.
     uneven_since: Option<(u64, Duration)>,
+    /// Since when urgent moves have been necessary.
+    urgent_since: Option<Duration>,
     cooldown_until: Duration,
+}
+
+/// The plan that the balancer wants to start.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BalancerAction {
+    /// The nodes whose replicas must be recreated elsewhere.
+    pub lost: BTreeSet<NodeId>,
+    /// Which changes may start.
+    pub scope: PlanScope,
 }
 
 impl BalancerState {
     /// Decides whether to rebalance. `now` is measured from any fixed instant.
-    ///
-    /// Returns `None` to do nothing, or the lost nodes that the new plan must exclude. The set is empty if the plan
-    /// only evens out the cluster.
-    pub fn evaluate(&mut self, now: Duration, patience: Duration, view: ClusterView<'_>) -> Option<BTreeSet<NodeId>> {
+    pub fn evaluate(&mut self, now: Duration, patience: Duration, view: ClusterView<'_>) -> Option<BalancerAction> {
         let ClusterView { layout, version, mut silence, has_running_moves } = view;
         // Neither kind of node that may not lead counts as lost: one in maintenance keeps its replicas, and a
         // decommissioned one has already given them up.
         let in_maintenance = layout.nodes.values().any(|spec| spec.takes_replicas && !spec.may_lead);
         silence.retain(|node, _| layout.nodes.get(node).is_some_and(|spec| spec.may_lead));
+        // A node that is gone and has no replicas left is no reason to act or to wait.
+        let replicas = layout.replica_counts();
+        silence.retain(|node, silence| *silence < patience || replicas[node] > 0);
         let lost: BTreeSet<NodeId> =
             silence.iter().filter(|(_, silence)| **silence >= patience).map(|(node, _)| *node).collect();
-        let moves = |layout: &ClusterLayout| !plan(layout).moves.is_empty();
-        if !lost.is_empty() && moves(&layout.without(&lost)) {
-            return Some(lost);
-        }
         let is_stable = !has_running_moves && !in_maintenance && silence.values().all(|silence| *silence < SILENCE_MAX);
-        let since = self.uneven_since.filter(|(before, _)| *before == version).unwrap_or((version, now));
-        let plan = is_stable.then(|| plan(layout)).filter(|plan| !plan.is_empty());
-        self.uneven_since = plan.as_ref().map(|_| since);
-        let in_cooldown = plan?.moves.is_empty() && now < self.cooldown_until && is_busy(layout);
-        if in_cooldown || now.saturating_sub(since.1) < patience {
-            return None;
+
+        let urgent = plan_within(&layout.without(&lost), PlanScope::Urgent).moves;
+        self.urgent_since = (!urgent.is_empty()).then(|| self.urgent_since.unwrap_or(now));
+        let is_urgent = urgent.iter().any(|change| change.from.is_some_and(|from| lost.contains(&from)))
+            || self.urgent_since.is_some_and(|since| now.saturating_sub(since) >= patience);
+        if !is_stable {
+            self.uneven_since = None;
+            return is_urgent.then_some(BalancerAction { lost, scope: PlanScope::Urgent });
         }
-        if is_busy(layout) {
+        let acts = is_urgent || self.should_even_out(now, patience, layout, version);
+        acts.then_some(BalancerAction { lost, scope: PlanScope::All })
+    }
+
+    fn should_even_out(&mut self, now: Duration, patience: Duration, layout: &ClusterLayout, version: u64) -> bool {
+        let since = self.uneven_since.filter(|(before, _)| *before == version).unwrap_or((version, now));
+        let plan = plan(layout);
+        self.uneven_since = (!plan.is_empty()).then_some(since);
+        let in_cooldown = plan.moves.is_empty() && now < self.cooldown_until && has_skewed_load(layout);
+        if plan.is_empty() || in_cooldown || now.saturating_sub(since.1) < patience {
+            return false;
+        }
+        if has_skewed_load(layout) {
             self.cooldown_until = now + LOAD_COOLDOWN;
         }
-        Some(BTreeSet::new())
+        true
     }
 }
 
@@ -117,6 +139,8 @@ mod tests {
 
     use super::*;
     use crate::layout::NodeSpec;
+    use crate::observed::{NodeStatus, RaftGroup, ReplicaStatus};
+    use crate::split::SplitState;
 
     const PATIENCE: Duration = Duration::from_mins(5);
 
@@ -136,7 +160,7 @@ mod tests {
         version: impl Fn(u64) -> u64,
         silent_node: u64,
         has_running_moves: bool,
-    ) -> Option<BTreeSet<NodeId>> {
+    ) -> Option<BalancerAction> {
         let mut state = BalancerState::default();
         let evaluate = |minute| {
             let now = Duration::from_mins(minute);
@@ -152,10 +176,13 @@ mod tests {
 
     #[test]
     fn a_node_that_stays_silent_is_lost() {
-        assert_eq!(evaluate_until_patience_ends(&layout(), |_| 1, 2, false), Some([NodeId(2)].into()));
+        assert_eq!(
+            evaluate_until_patience_ends(&layout(), |_| 1, 2, false),
+            Some(BalancerAction { lost: [NodeId(2)].into(), scope: PlanScope::Urgent })
+        );
         assert_eq!(
             evaluate_until_patience_ends(&layout(), |_| 1, 2, true),
-            Some([NodeId(2)].into()),
+            Some(BalancerAction { lost: [NodeId(2)].into(), scope: PlanScope::Urgent }),
             "running moves do not delay a repair"
         );
         let mut in_maintenance = layout();
@@ -171,8 +198,38 @@ mod tests {
     }
 
     #[test]
+    fn a_full_disk_is_relieved_in_an_unstable_cluster() {
+        let mut layout = layout();
+        layout.nodes.get_mut(&NodeId(2)).unwrap().may_lead = false;
+        let replicas =
+            [(RaftGroup::Shard(ShardId(0)), ReplicaStatus { bytes: 100, ..ReplicaStatus::default() })].into();
+        layout.observed.statuses.insert(NodeId(3), NodeStatus { replicas, ..NodeStatus::default() });
+        let action = evaluate_until_patience_ends(&layout, |minute| minute, 0, true);
+        assert_eq!(action, Some(BalancerAction { lost: BTreeSet::new(), scope: PlanScope::Urgent }));
+    }
+
+    #[test]
+    fn a_lost_node_without_replicas_makes_nothing_urgent() {
+        let mut layout = layout();
+        layout.nodes.insert(NodeId(5), layout.nodes[&NodeId(4)].clone());
+        assert_eq!(evaluate_until_patience_ends(&layout, |_| 1, 4, true), None);
+    }
+
+    #[test]
+    fn only_a_repair_ends_a_split_and_none_waits_for_a_sealing_one() {
+        let splits = [(ShardId(0), SplitState::Sealing), (ShardId(1), SplitState::Copying)].into();
+        let layout = ClusterLayout { splits, ..layout() };
+        assert_eq!(plan(&layout).moves, []);
+        let repairs = plan(&layout.without(&[NodeId(2)].into())).moves;
+        assert_eq!(repairs.iter().map(|change| change.shard).collect::<Vec<_>>(), [ShardId(1)]);
+    }
+
+    #[test]
     fn replicas_that_stay_uneven_are_evened_out() {
-        assert_eq!(evaluate_until_patience_ends(&layout(), |_| 1, 0, false), Some(BTreeSet::new()));
+        assert_eq!(
+            evaluate_until_patience_ends(&layout(), |_| 1, 0, false),
+            Some(BalancerAction { lost: BTreeSet::new(), scope: PlanScope::All })
+        );
         assert_eq!(
             evaluate_until_patience_ends(&layout(), |minute| minute / 3, 0, false),
             None,

@@ -6,6 +6,7 @@ use std::ops::AddAssign;
 use baton_model::ids::{NodeId, ShardId};
 
 use crate::observed::ObservedState;
+use crate::split::SplitState;
 
 /// The largest capacity of a node. The smallest is 1.
 pub const CAPACITY_MAX: u32 = 1_000;
@@ -19,6 +20,8 @@ pub struct ClusterLayout {
     pub shards: BTreeMap<ShardId, Vec<NodeId>>,
     /// Shards whose preferred leader an operator has chosen.
     pub pinned: BTreeMap<ShardId, NodeId>,
+    /// The shards that are being split. Moving one of their replicas ends the split.
+    pub splits: BTreeMap<ShardId, SplitState>,
     /// Reachability, disk space and load. A node that is unreachable or short of space keeps its replicas, but gets no
     /// new ones.
     pub observed: ObservedState,

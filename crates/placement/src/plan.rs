@@ -9,7 +9,8 @@
 //! * Even out the data by size.
 //! * Choose the preferred leaders.
 //!
-//! The first three phases are *repairs*. The plan is the difference between the original and the edited layout.
+//! The first three phases are *repairs*. They and the fourth are *urgent*, and only they may end a split. The plan is
+//! the difference between the original and the edited layout.
 
 mod leaders;
 
@@ -24,7 +25,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::balancer::BalancerSettings;
 use crate::layout::ClusterLayout;
 
-pub use leaders::{is_busy, replacement_leaders, successors};
+pub use leaders::{has_skewed_load, replacement_leaders, successors};
 
 /// The number of replicas per shard, if there are enough nodes. Three keep a quorum when one is lost.
 pub const REPLICAS: usize = 3;
@@ -70,7 +71,7 @@ impl PlacementPlan {
             "the shard is pinned"
         } else if before.shards[&shard].first().is_some_and(|leader| !before.may_lead(*leader)) {
             "its leader is down or must not lead"
-        } else if is_busy(before) {
+        } else if has_skewed_load(before) {
             "evens out the load"
         } else {
             "evens out the number of leaders"
@@ -102,21 +103,39 @@ impl PlacementPlan {
     }
 }
 
+/// Which changes a plan includes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PlanScope {
+    /// Repairs, and the relief of full disks.
+    Urgent,
+    /// Those, and evening out data and leaders.
+    All,
+}
+
 /// Computes the plan that repairs and balances `before`.
 pub fn plan(before: &ClusterLayout) -> PlacementPlan {
+    plan_within(before, PlanScope::All)
+}
+
+/// Computes the changes to `before` that `scope` includes.
+pub fn plan_within(before: &ClusterLayout, scope: PlanScope) -> PlacementPlan {
     let mut planner = Planner::new(before);
     planner.evacuate_nodes();
     planner.add_missing_replicas();
     planner.spread_across_zones();
     planner.relieve_full_disks();
-    planner.even_out();
+    if scope == PlanScope::All {
+        planner.even_out();
+    }
     let moves = moves_between(before, &planner.layout);
     let mut moved = before.clone();
     for change in &moves {
         moved.apply_move(change);
     }
     let mut after = moved.clone();
-    leaders::even_out_leaders(&mut after);
+    if scope == PlanScope::All {
+        leaders::even_out_leaders(&mut after);
+    }
     let first = |layout: &ClusterLayout, shard| layout.shards.get(shard).and_then(|nodes| nodes.first().copied());
     let leaders = after.shards.keys().filter(|shard| first(&moved, shard) != first(&after, shard));
     let leaders = leaders.filter_map(|shard| Some((*shard, first(&after, shard)?))).collect();
@@ -263,6 +282,7 @@ impl Planner {
         fullest.into_iter().find_map(|from| {
             let source_shards = self.layout.shards.iter().filter(|(_, nodes)| nodes.contains(&from));
             let mut source_shards: Vec<_> = source_shards.map(|(shard, _)| *shard).collect();
+            source_shards.retain(|shard| !self.layout.splits.contains_key(shard));
             source_shards.sort_by_key(|shard| self.tie_breaker(*shard, from));
             emptiest.iter().take_while(|to| self.is_worthwhile(BYTES_MIN, from, **to)).find_map(|to| {
                 let shard = source_shards.iter().find(|shard| {
@@ -292,7 +312,7 @@ impl Planner {
     }
 
     /// Chooses the node for a new replica, which replaces the one on `replaced`, if given. Prefers a zone without a
-    /// replica, then a disk with room, then the emptiest node.
+    /// replica, then a disk with room, then a node that is not in maintenance, then the emptiest node.
     fn best_target(&self, shard: ShardId, replaced: Option<NodeId>) -> Option<NodeId> {
         let nodes = &self.layout.shards[&shard];
         let others: BTreeSet<&str> =
@@ -306,6 +326,7 @@ impl Planner {
             (
                 shares_zone,
                 self.exceeds_disk_percent(*node, self.sizes[&shard], TARGET_PERCENT_MAX),
+                self.layout.observed.in_maintenance.contains(node),
                 self.utilisation(*node, self.weight(shard)),
                 self.tie_breaker(shard, *node),
                 *node,
@@ -331,8 +352,10 @@ impl Planner {
         shift(&mut self.replicas, from, to, 1);
     }
 
+    /// Returns the shards whose replicas can move. Those of a shard that may be sealed move later, as its children's.
     fn shards(&self) -> Vec<ShardId> {
-        self.layout.shards.keys().copied().collect()
+        let can_move = |shard: &ShardId| self.layout.splits.get(shard).is_none_or(|split| split.may_be_cancelled());
+        self.layout.shards.keys().copied().filter(can_move).collect()
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::ids::NodeId;
-use baton_placement::balancer::{BalancerState, ClusterView};
+use baton_placement::balancer::{BalancerAction, BalancerState, ClusterView};
 use baton_rpc::audit_actor::AuditActor;
 use tokio::time::sleep;
 
@@ -36,10 +36,10 @@ pub async fn balance(system: Arc<SystemGroup>) {
         // Observations from an earlier Raft term are discarded.
         let before = state_by_term.take().filter(|(known, _)| *known == term);
         let (_, state) = state_by_term.insert(before.unwrap_or((term, BalancerState::default())));
-        let Some(lost) = evaluate(&system, &topology, led_for, state) else { continue };
+        let Some(BalancerAction { lost, scope }) = evaluate(&system, &topology, led_for, state) else { continue };
         match system
             .administer(AuditedCall::new(audit_action(&lost), &AuditActor::component(AUDIT_ACTOR)), |update| {
-                update.balance(&lost, AUDIT_ACTOR)
+                update.balance(&lost, scope, AUDIT_ACTOR)
             })
             .await
         {
@@ -49,13 +49,13 @@ pub async fn balance(system: Arc<SystemGroup>) {
     }
 }
 
-/// Returns `Some` if replicas should move now, with the nodes to treat as lost (none for a plain rebalance).
+/// Returns the plan that should start now, if any.
 fn evaluate(
     system: &SystemGroup,
     topology: &Topology,
     led_for: Duration,
     state: &mut BalancerState,
-) -> Option<BTreeSet<NodeId>> {
+) -> Option<BalancerAction> {
     let silence = system.silence(topology);
     let layout = topology.observed_layout(system.observed(topology));
     let moving = topology.operations.values().any(|operation| operation.state.may_change_membership())

@@ -53,7 +53,14 @@ impl Topology {
             .keys()
             .map(|shard| (*shard, self.planned_replicas(*shard).into_iter().map(|location| location.node).collect()));
         let pinned = self.placement.pins.iter().map(|pin| (pin.shard, pin.node)).collect();
-        ClusterLayout { nodes: nodes.collect(), shards: shards.collect(), pinned, observed: ObservedState::default() }
+        let splits = self.running_splits().map(|split| (split.shard, split.state)).collect();
+        ClusterLayout {
+            nodes: nodes.collect(),
+            shards: shards.collect(),
+            pinned,
+            splits,
+            observed: ObservedState::default(),
+        }
     }
 
     /// The replicas that a shard will have when its operations have ended, the preferred leader first.

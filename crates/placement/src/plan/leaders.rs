@@ -1,5 +1,5 @@
 //! Chooses each shard's preferred leader, which is the first node in its replica list. Relative to their capacity,
-//! nodes lead equally many shards while all shards are quiet, and carry equal load otherwise.
+//! nodes lead equally many shards while all shards are about equally busy, and carry equal load otherwise.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -8,9 +8,12 @@ use baton_model::ids::{NodeId, ShardId};
 
 use crate::layout::ClusterLayout;
 
-/// A quieter shard counts as having this load, in microseconds of work per second. Balancing by count and by load
-/// therefore agree at the threshold between them.
-const LOAD_MIN: u64 = 20_000;
+/// A quieter shard counts as having this load, in microseconds of work per second. Only decisions are measured,
+/// which are a small part of what a shard costs its leader.
+const LOAD_MIN: u64 = 2_000;
+
+/// The load is skewed if the busiest shard has more than this percentage of the quietest one's.
+const SKEW_PERCENT: u64 = 150;
 
 /// Leadership moves for load only if a node is this far from the mean.
 const TOLERANCE_PERCENT: u128 = 25;
@@ -79,7 +82,7 @@ pub(super) fn even_out_leaders(layout: &mut ClusterLayout) {
         // If no other node may lead, the shard keeps its preferred leader.
         let _ = reassign_leader(layout, &mut leader_counts, shard);
     }
-    if is_busy(layout) {
+    if has_skewed_load(layout) {
         return even_out_load(layout);
     }
     while let Some(path) = path_that_evens_leaders(layout) {
@@ -141,14 +144,19 @@ fn path_from(
     None
 }
 
-/// Returns whether any shard has enough load for leadership to be balanced by load instead of by count.
-pub fn is_busy(layout: &ClusterLayout) -> bool {
-    layout.shards.keys().any(|shard| layout.observed.shard_load(*shard) > LOAD_MIN)
+/// Returns whether the shards differ enough for leadership to be balanced by load instead of by count.
+pub fn has_skewed_load(layout: &ClusterLayout) -> bool {
+    let weights = load_weights(layout);
+    let extremes = weights.values().min().zip(weights.values().max());
+    extremes.is_some_and(|(least, most)| *most > least.saturating_mul(SKEW_PERCENT) / 100)
+}
+
+fn load_weights(layout: &ClusterLayout) -> BTreeMap<ShardId, u64> {
+    layout.shards.keys().map(|shard| (*shard, layout.observed.shard_load(*shard).max(LOAD_MIN))).collect()
 }
 
 fn even_out_load(layout: &mut ClusterLayout) {
-    let weights: BTreeMap<_, _> =
-        layout.shards.keys().map(|shard| (*shard, layout.observed.shard_load(*shard).max(LOAD_MIN))).collect();
+    let weights = load_weights(layout);
     let before = imbalance(layout, &weights, TOLERANCE_PERCENT);
     if before == 0 {
         return;

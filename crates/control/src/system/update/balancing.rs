@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use baton_model::ids::NodeId;
 use baton_placement::balancer::{BalancerPause, BalancerSettings};
 use baton_placement::operation::MoveOperation;
-use baton_placement::plan::plan;
+use baton_placement::plan::{PlanScope, plan_within};
 use baton_ports::errors::ClusterError;
 use baton_storage::records::balancer_write;
 
@@ -13,8 +13,13 @@ use super::requests::BalancerRequest;
 use super::{TopologyUpdate, refused};
 
 impl TopologyUpdate {
-    /// Starts the moves that restore full replication and an even load, assuming that the `lost` nodes never return.
-    pub(crate) fn balance(&mut self, lost: &BTreeSet<NodeId>, by: &str) -> Result<Vec<MoveOperation>, ClusterError> {
+    /// Starts the moves that `scope` includes, assuming that the `lost` nodes never return.
+    pub(crate) fn balance(
+        &mut self,
+        lost: &BTreeSet<NodeId>,
+        scope: PlanScope,
+        by: &str,
+    ) -> Result<Vec<MoveOperation>, ClusterError> {
         // The balancer may have been paused since it decided to act.
         if self.topology.balancer.paused_at(self.at).is_some() {
             return Err(refused("the balancer is paused".to_owned()));
@@ -24,7 +29,7 @@ impl TopologyUpdate {
         for operation in self.cancel_where_possible(targets_lost_node)? {
             self.put_operation(MoveOperation { target_lost: true, ..operation });
         }
-        let plan = plan(&self.layout().without(lost));
+        let plan = plan_within(&self.layout().without(lost), scope);
         self.start_plan(&plan, by)
     }
 

@@ -199,7 +199,8 @@ impl TopologyUpdate {
     pub(super) fn refuse_while_splitting(&self, shard: ShardId) -> Result<(), ClusterError> {
         match self.topology.running_splits().find(|split| split.shard == shard) {
             Some(split) => {
-                Err(refused(format!("shard {shard} is being split: wait for operation {}, or cancel it", split.id)))
+                let or_cancel = if split.state.may_be_cancelled() { ", or cancel it" } else { "" };
+                Err(refused(format!("shard {shard} is being split: wait for operation {}{or_cancel}", split.id)))
             }
             None => Ok(()),
         }

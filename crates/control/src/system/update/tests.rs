@@ -7,6 +7,7 @@ use baton_model::audit::AuditChange;
 use baton_model::ids::ClusterId;
 use baton_placement::balancer::BalancerSettings;
 use baton_placement::observed::RaftGroup;
+use baton_placement::plan::PlanScope;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::peer::clock::AdvertisedConfig;
 use baton_storage::records::{ClusterRecord, NodeRecord, ShardRecord};
@@ -258,17 +259,20 @@ fn audit_entry_records_the_changes_or_the_refusal() {
 #[test]
 fn balancer_moves_replicas_off_a_lost_node() {
     let mut update = cluster();
-    let begun = update.balance(&[NodeId(2)].into(), "balancer").unwrap();
+    let begun = update.balance(&[NodeId(2)].into(), PlanScope::Urgent, "balancer").unwrap();
     let moved = |operation: &MoveOperation| (operation.from.unwrap().node.0, operation.to.node.0);
     assert_eq!(begun.iter().map(moved).collect::<Vec<_>>(), [(2, 4), (2, 1)]);
-    assert!(update.balance(&[NodeId(2)].into(), "balancer").unwrap().is_empty(), "running moves are not repeated");
+    assert!(
+        update.balance(&[NodeId(2)].into(), PlanScope::Urgent, "balancer").unwrap().is_empty(),
+        "running moves are not repeated"
+    );
 }
 
 #[test]
 fn balancer_cancels_moves_to_a_lost_node() {
     let mut update = cluster();
     let first = update.begin_move(&move_request(1, 4)).unwrap();
-    let begun = update.balance(&[NodeId(4)].into(), "balancer").unwrap();
+    let begun = update.balance(&[NodeId(4)].into(), PlanScope::Urgent, "balancer").unwrap();
     let first = update.topology.operations[&first.id].clone();
     assert!(first.cancelled && first.target_lost);
     assert_eq!(update.topology.layout().shards[&SHARD], [1, 2, 3].map(NodeId));
@@ -342,7 +346,7 @@ fn throttle_changes_only_the_given_limits_and_a_pause_expires() {
     assert_eq!(balancer, expected);
     let pause = BalancerRequest::Pause { reason: "new disks".to_owned(), duration: SignedDuration::from_secs(60) };
     let balancer = update.set_balancer("ada".to_owned(), pause);
-    assert_refused(update.balance(&[NodeId(2)].into(), "balancer"), "the balancer is paused");
+    assert_refused(update.balance(&[NodeId(2)].into(), PlanScope::Urgent, "balancer"), "the balancer is paused");
     let at = |second| Timestamp::from_second(second).unwrap();
     assert!(balancer.paused_at(at(59)).is_some() && balancer.paused_at(at(60)).is_none());
     assert_eq!(update.set_balancer("ada".to_owned(), BalancerRequest::Resume), expected);

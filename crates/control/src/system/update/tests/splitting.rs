@@ -44,7 +44,7 @@ fn a_repair_ends_a_split_and_those_of_its_children_but_a_manual_move_is_refused(
     assert!(advance(&mut update, 2, SplitState::Copying).is_err());
     assert!(update.begin_move(&move_request(1, 4)).unwrap_err().to_string().contains("is being split"));
     let child = update.topology.replica_on(ShardId(2), NodeId(2)).unwrap();
-    update.balance(&[NodeId(1)].into(), "balancer").unwrap();
+    update.balance(&[NodeId(1)].into(), PlanScope::Urgent, "balancer").unwrap();
     assert_eq!(split_states(&update), ["failed", "pending", "failed"]);
     assert!(update.topology.has_left(ShardId(2), NodeId(2), child));
 }
