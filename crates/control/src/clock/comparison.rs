@@ -14,7 +14,8 @@ use super::signed;
 pub(crate) const STEP_MIN: SignedDuration = SignedDuration::from_millis(500);
 
 /// A reading with a longer round trip is too imprecise, because the clock may have been read at any point during it.
-const ROUND_TRIP_MAX: Duration = Duration::from_millis(200);
+/// The error is at most half of the round trip, so it cannot make a correct clock differ by `STEP_MIN`.
+const ROUND_TRIP_MAX: Duration = Duration::from_millis(400);
 
 /// The result of reading the clocks of all nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -18,7 +18,8 @@ use baton_ports::record_store::Records;
 use baton_rpc::peer::suppressions::{GroupConfirmation, confirm};
 use baton_storage::records::suppression_list::{self as rows, ListGroup};
 use baton_storage::records::{NodeRecord, cluster, kill_switches, kill_switches_write};
-use futures::future::join_all;
+use futures::future::{join, join_all};
+use futures::stream::{self, StreamExt};
 use tokio::time::{Instant, sleep, timeout};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -32,6 +33,10 @@ use crate::system::topology::Topology;
 const AGE_MAX: Duration = Duration::from_millis(750);
 
 const CONFIRM_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Rounds overlap, so that on a slow network the next confirmation arrives before the last one expires. This many cover
+/// the time for which a round waits for nodes that do not respond.
+const ROUNDS_IN_FLIGHT_MAX: usize = 16;
 
 /// How long one step of a confirmation may take.
 const STEP_TIMEOUT: Duration = Duration::from_millis(500);
@@ -82,6 +87,14 @@ enum CopyStatus {
     Current(Instant),
 }
 
+/// The result of confirming both copies.
+struct ConfirmationRound {
+    /// The status of the worse copy.
+    status: CopyStatus,
+    ended: Instant,
+    reads_system: bool,
+}
+
 impl SuppressionList {
     /// Returns whether the copies are current enough to send a message of this category.
     pub fn allows(&self, category: Category) -> bool {
@@ -113,39 +126,39 @@ impl SuppressionList {
 
     /// Confirms the local copies periodically, until the node stops.
     pub async fn run_confirmations(self: Arc<Self>) {
+        let ticks = stream::repeat(CONFIRM_INTERVAL).then(sleep);
+        let mut rounds = ticks.map(|()| self.confirm_both()).buffered(ROUNDS_IN_FLIGHT_MAX).boxed();
         let mut without_quorum_since = None;
-        loop {
-            let began = Instant::now();
-            let system_status = self.confirm_copy(self.system.group(), false).await;
-            // Read after confirming the system group, so that it shows a list that was created or migrated before
-            // `began`.
-            let topology = self.system.topology();
-            let list_status = match (&topology.list_group, self.group()) {
-                (None, _) => system_status,
-                (Some(_), Some(group)) => self.confirm_copy(&group, true).await,
-                (Some(_), None) => CopyStatus::Behind,
-            };
-            let worst = system_status.min(list_status);
+        while let Some(ConfirmationRound { status, ended, reads_system }) = rounds.next().await {
             let mut next = *self.freshness.borrow();
-            without_quorum_since = (worst == CopyStatus::WithoutQuorum).then(|| without_quorum_since.unwrap_or(began));
-            let confirmed = match worst {
+            without_quorum_since = (status == CopyStatus::WithoutQuorum).then(|| without_quorum_since.unwrap_or(ended));
+            let confirmed = match status {
                 CopyStatus::Current(as_of) => {
                     next.as_of = Some(as_of);
                     next.as_of
                 }
-                // Extend into the future, because polling unreachable nodes is slow, and no write can be acknowledged
-                // meanwhile.
-                _ => without_quorum_since
-                    .filter(|since| since.elapsed() >= NO_QUORUM_AFTER)
-                    .map(|_| Instant::now() + STEP_TIMEOUT),
+                _ => without_quorum_since.filter(|since| ended >= *since + NO_QUORUM_AFTER).map(|_| ended),
             };
             if confirmed.is_some() {
                 next.last_known_as_of = confirmed;
-                next.reads_system = reads_system(&topology);
+                next.reads_system = reads_system;
                 self.freshness.send_replace(next);
             }
-            sleep(CONFIRM_INTERVAL).await;
         }
+    }
+
+    async fn confirm_both(&self) -> ConfirmationRound {
+        let before = self.system.topology();
+        let confirm_list = async {
+            before.list_group.as_ref()?;
+            let Some(group) = self.group() else { return Some(CopyStatus::Behind) };
+            Some(self.confirm_copy(&group, true).await)
+        };
+        let (system, list) = join(self.confirm_copy(self.system.group(), false), confirm_list).await;
+        // If the list was created or migrated meanwhile, its confirmation may predate the opt-outs that it received.
+        let is_unchanged = self.system.topology().list_group == before.list_group;
+        let status = if is_unchanged { system.min(list.unwrap_or(system)) } else { CopyStatus::Behind };
+        ConfirmationRound { status, ended: Instant::now(), reads_system: reads_system(&before) }
     }
 
     /// Waits until the local copy of the list contains every write that was acknowledged before the call.
@@ -192,7 +205,7 @@ impl SuppressionList {
         let requested_at = Instant::now();
         let (response, is_from_leader) = match LeaderLocation::for_group(group) {
             LeaderLocation::Local => (Some(self.confirmation(for_list).await), false),
-            LeaderLocation::Remote(address) => confirm(&self.peers, &address, for_list, STEP_TIMEOUT)
+            LeaderLocation::Remote(address) => confirm(&self.peers, &address, for_list, AGE_MAX)
                 .await
                 .map_or((Some(GroupConfirmation::default()), false), |response| (response, true)),
             LeaderLocation::Unknown => (Some(GroupConfirmation::default()), false),
@@ -272,7 +285,7 @@ impl SuppressionList {
         let topology = self.system.topology();
         let others = topology.nodes.values().filter(|node| node.node != self.system.node());
         let responses =
-            join_all(others.map(|node| confirm(&self.peers, &node.peer_address, for_list, STEP_TIMEOUT / 2))).await;
+            join_all(others.map(|node| confirm(&self.peers, &node.peer_address, for_list, STEP_TIMEOUT))).await;
         responses.into_iter().flatten().flatten().any(|response| response.has_quorum)
     }
 }

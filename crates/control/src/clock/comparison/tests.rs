@@ -33,12 +33,12 @@ fn comparison_needs_readings_from_a_majority() {
 
 #[test]
 fn reading_assumes_the_middle_of_the_round_trip() {
-    // A reading is the peer's wall time (5,000) minus the local monotonic time. Round trips over 200 ms are discarded.
+    // A reading is the peer's wall time (5,000) minus the local monotonic time. Round trips over 400 ms are discarded.
     let read = |sent_at, received_at| {
         let at = |millis| Duration::from_millis(millis);
         reading(at(sent_at), at(received_at), from_millis(5_000)).map(Timestamp::as_millisecond)
     };
     assert_eq!(read(1_000, 1_000), Some(4_000));
-    assert_eq!(read(1_000, 1_200), Some(3_900));
-    assert_eq!(read(1_000, 1_201), None);
+    assert_eq!(read(1_000, 1_400), Some(3_800));
+    assert_eq!(read(1_000, 1_401), None);
 }
