@@ -5,6 +5,7 @@
 //! committed. A *decision* is a customer's reaction to one event, timer or command. It follows the published
 //! *documents* (journeys, segments and so on), whose compiled form is called *definitions*.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use actix::{Actor, Addr, Message};
@@ -14,6 +15,7 @@ use baton_model::erasure::Tombstone;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_ports::attempts::UnsettledAttempt;
+use baton_ports::clock::MachineTime;
 use baton_ports::events::{DecisionPosition, EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
 use baton_shard_protocol::entry::RowWrite;
 use baton_telemetry::trace::Trace;
@@ -29,6 +31,7 @@ use crate::shard::{
     AdoptDocuments, EraseCustomer, FollowLeadership, ForgetExamples, IngestCall, ListUnsettledAttempts, PauseDelivery,
     RunCommand, ShardActor, StepShardClock, StopShard, WriteRows, retry,
 };
+use crate::stall::WorkStage;
 
 /// How long [`ShardHandle::submit_or_wait`] waits for a busy shard. Other messages fail at once if the mailbox is full.
 const MAILBOX_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -71,6 +74,8 @@ pub struct ShardStatus {
     pub adopting: bool,
     /// Whether the shard is catching up after a restore: storing events, or applying the stored ones.
     pub catching_up: bool,
+    /// Since when each stage has had work without finishing any. Empty unless `leading`.
+    pub stalled_since: BTreeMap<WorkStage, MachineTime>,
 }
 
 /// Why a command was not carried out.

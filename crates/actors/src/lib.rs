@@ -28,6 +28,7 @@ mod memory;
 mod merges;
 mod ports;
 mod shard;
+mod stall;
 mod standby;
 mod traffic;
 mod waiting_sends;
@@ -38,6 +39,7 @@ pub use handle::{CommandError, DeliveryPause, ShardHandle, ShardStatus};
 pub use memory::CustomerMemory;
 pub use ports::{ActorObserver, MergeWork, ShardLimit, ShardPorts, WaitingSendGroup};
 pub use shard::render_request;
+pub use stall::WorkStage;
 pub use traffic::IngestTraffic;
 pub use waiting_sends::WaitingSends;
 

@@ -1,16 +1,19 @@
 //! Schedules a shard's work: a periodic tick, and a pass over all stages whenever some work completes. Most of it runs
 //! only during an *epoch*, one activation of the shard by its leader.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Context;
 use baton_model::ids::{DefinitionsVersion, Epoch};
+use baton_ports::clock::MachineTime;
 
 use crate::handle::ShardStatus;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
+use crate::stall::WorkStage;
 use crate::standby::StandbySize;
 
 /// How often a shard does its housekeeping.
@@ -87,8 +90,29 @@ impl ShardActor {
         self.continue_clock_step(ctx);
     }
 
+    /// Returns since when each stage has had work without finishing any.
+    fn observe_stalls(&mut self) -> BTreeMap<WorkStage, MachineTime> {
+        let Some(context) = self.leading_context() else {
+            self.in_flight.stall.record_progress();
+            self.timers.stall.record_progress();
+            return BTreeMap::new();
+        };
+        let now = context.machine_now();
+        // A catch-up and a step of the test clock hold timers and messages back on purpose.
+        let is_running = !self.is_catching_up() && self.clock_step.is_none();
+        let has_commands = self.in_flight.len() + self.call_queue.events() > 0;
+        let has_due_timers = is_running && self.timers.due(context.now()) > 0;
+        // An idle shard reports this moment, which grows old if the actor's thread hangs.
+        let events = self.in_flight.stall.observe(has_commands, now).unwrap_or(now);
+        let mut stalls = BTreeMap::from([(WorkStage::Events, events)]);
+        stalls.extend(self.timers.stall.observe(has_due_timers, now).map(|since| (WorkStage::Timers, since)));
+        stalls.extend(self.observe_outbox(is_running, now).map(|since| (WorkStage::Messages, since)));
+        stalls
+    }
+
     /// Publishes the shard's status and metrics.
-    pub(super) fn publish_status(&self) {
+    pub(super) fn publish_status(&mut self) {
+        let stalled_since = self.observe_stalls();
         let leading = self.leading_context();
         let outbox = &self.deliveries.outbox;
         let epoch = leading.as_ref().map_or(Epoch(0), |context| context.epoch);
@@ -107,8 +131,9 @@ impl ShardActor {
             oldest_request: self.requests.oldest(),
             adopting: self.adoption.is_in_progress(),
             catching_up: leading.is_some() && self.is_catching_up(),
+            stalled_since,
         };
-        self.status.send_if_modified(|current| std::mem::replace(current, status.clone()) != status);
+        self.status.send_replace(status);
         let due =
             leading.as_ref().filter(|_| !self.is_catching_up()).map_or(0, |context| self.timers.due(context.now()));
         self.ports.observer.timers_due(due);

@@ -24,6 +24,7 @@ use baton_telemetry::trace::Span;
 use crate::customer::BusyGuard;
 use crate::shard::ShardActor;
 use crate::shard::counts::{CountChange, count_changes};
+use crate::stall::StallTimer;
 
 /// The sequence number of a command, counted since the shard's actor started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -165,6 +166,7 @@ pub(crate) struct CommandsInFlight {
     replies: BTreeMap<CommandNumber, InFlightCommand>,
     undecided: usize,
     last: u64,
+    pub(super) stall: StallTimer,
 }
 
 impl CommandsInFlight {

@@ -21,6 +21,7 @@ use crate::shard::context::ShardContext;
 use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 use crate::shard::near_timers::NearTimers;
 use crate::shard::parked::ParkedCustomers;
+use crate::stall::StallTimer;
 
 /// The timers that a shard has in memory, because they are due or nearly due.
 #[derive(Default)]
@@ -31,6 +32,7 @@ pub(crate) struct ShardTimers {
     /// Timers whose wake must be retried. Their rows still exist.
     refused: Vec<ArmedTimer>,
     pub(crate) parked: ParkedCustomers,
+    pub(super) stall: StallTimer,
     reading: bool,
     /// The due time of the earliest timer, and the callback that is scheduled for it.
     alarm: Option<(Timestamp, SpawnHandle)>,
@@ -117,7 +119,7 @@ impl ShardActor {
         match outcome {
             // The timer fired or its failed decision was set aside as a dead letter, so its row is deleted. If setting
             // it aside failed too, the shard's next activation retries.
-            CommandOutcome::Applied(..) | CommandOutcome::Failed(_) => {}
+            CommandOutcome::Applied(..) | CommandOutcome::Failed(_) => self.timers.stall.record_progress(),
             CommandOutcome::Retry(RetryReason::CustomerParked) => {
                 self.timers.refused.extend(self.timers.parked.keep_timer(timer));
             }

@@ -21,6 +21,7 @@ use baton_shard_protocol::entry::{ApplyOutcome, GroupEntry, RowBatch, RowWrite};
 use baton_shard_protocol::outcome::{CommitStatus, ProposalOutcome};
 use baton_stats::CounterDelta;
 use baton_storage::records::feed::customers::{self as feed, CustomerFeedEntry};
+use tokio::time::timeout;
 
 use super::counts::CountChange;
 use crate::config::ActorsConfig;
@@ -40,6 +41,10 @@ const LINGER: Duration = Duration::from_millis(5);
 /// How long a batch lingers if it has only delivery outcomes, which no caller waits for. If a crash loses them, their
 /// sends are attempted again under the same id.
 const LINGER_UNAWAITED: Duration = Duration::from_millis(25);
+
+/// How long a batch that has timed out may still get its outcome. On a disk that hangs it never does, and the next
+/// leader would wait forever for the attempts that it permits.
+const LATE_OUTCOME_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Notifies the shard that its customers have queued decisions.
 #[derive(Message)]
@@ -243,9 +248,11 @@ impl ShardActor {
         if decisions > 0 {
             self.ports.observer.proposed(decisions);
         }
-        let applied = self.ports.replica.propose(GroupEntry::Batch(batch)).into_actor(self);
+        let proposal = self.ports.replica.propose(GroupEntry::Batch(batch));
+        let applied = timeout(self.config.proposal_timeout + LATE_OUTCOME_WAIT_MAX, proposal).into_actor(self);
         let batch_context = Rc::clone(context);
         ctx.spawn(applied.map(move |result, actor, ctx| {
+            let result = result.unwrap_or_else(|elapsed| Err(ProposeError::Unknown { reason: elapsed.to_string() }));
             actor.on_batch_outcome(&batch_context, seq, proposal_outcome(result), ctx);
         }));
     }
@@ -347,6 +354,7 @@ impl ShardActor {
 
     /// Performs the effects of the items that waited for batch `seq`.
     fn take_effect(&mut self, context: &Rc<ShardContext>, seq: Seq, items: Vec<BatchItem>, ctx: &mut Context<Self>) {
+        self.in_flight.stall.record_progress();
         let position = self.position(context, seq);
         for item in items {
             match item {

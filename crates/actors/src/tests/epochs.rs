@@ -15,9 +15,9 @@ use tokio::sync::oneshot;
 
 use super::fixture::{DOCUMENTS, Fixture, config, sleep_briefly};
 use super::replica::BatchFault;
-use crate::ActorsConfig;
 use crate::memory::MemoryShare;
 use crate::shard::{RETRY_DURING_TRANSFER, retry};
+use crate::{ActorsConfig, WorkStage};
 
 const NEXT_DAY: &str = "2024-01-09T09:00:01Z";
 
@@ -115,6 +115,36 @@ fn a_proposal_timeout_ends_the_epoch() {
     fixture.replica.resume_applying();
     assert!(matches!(fixture.wait(call).unwrap()[..], [EventOutcome::Accepted(_)]));
     fixture.until("the next epoch", || fixture.shard.status().leading);
+}
+
+#[test]
+fn a_permit_whose_batch_never_ends_is_given_back_to_the_next_leader() {
+    let fixture = Fixture::with(ActorsConfig { proposal_timeout: Duration::from_millis(500), ..config() }, DOCUMENTS);
+    fixture.ingest(&[("bob", "m0")]);
+    fixture.until_attempts(1);
+    fixture.until_settled();
+    let epoch = fixture.shard.status().epoch;
+    fixture.replica.pause_applying();
+    assert_eq!(fixture.ingest(&[("ana", "m1")]), [EventOutcome::Unknown]);
+    let attempts = fixture.wait(fixture.shard.unsettled_attempts(epoch)).unwrap();
+    assert!(matches!(&attempts[..], [attempt] if attempt.end.is_some()), "{attempts:?}");
+}
+
+#[test]
+fn commands_and_due_timers_stall_until_their_batch_is_applied() {
+    let fixture = Fixture::with(ActorsConfig { proposal_timeout: Duration::from_mins(1), ..config() }, DOCUMENTS);
+    let since = |stage| fixture.shard.status().stalled_since.get(&stage).copied();
+    fixture.ingest(&[("ana", "m1")]);
+    fixture.until_attempts(1);
+    fixture.until_settled();
+    fixture.replica.pause_applying();
+    fixture.clock.step_to(NEXT_DAY);
+    fixture.until("the timer waits", || since(WorkStage::Timers).is_some());
+    let began = [WorkStage::Events, WorkStage::Timers].map(since);
+    std::thread::sleep(Duration::from_secs(1));
+    assert_eq!([WorkStage::Events, WorkStage::Timers].map(since), began);
+    fixture.replica.resume_applying();
+    fixture.until("both move", || since(WorkStage::Timers).is_none() && since(WorkStage::Events) > began[0]);
 }
 
 #[test]

@@ -10,6 +10,7 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_model::ids::SendId;
 use baton_model::queue::{DeliveryRoute, QueueId};
+use baton_ports::clock::MachineTime;
 use baton_ports::courier::ProviderAdmission;
 
 use super::admissions::AdmittedSend;
@@ -81,6 +82,17 @@ impl ShardActor {
     pub(in crate::shard) fn waiting_sends(&self) -> Vec<WaitingSendGroup> {
         let now = self.ports.clock.machine_now();
         self.deliveries.outbox.waiting_groups(now, |route| self.ports.courier.blocker(route))
+    }
+
+    /// Returns since when a queue has had sends that could leave, without any of them leaving.
+    ///
+    /// Waiting for a provider is no stall. Its rate limit is deliberate, its failures are reported separately, and if
+    /// its requests hang, the sends that occupy its slots stall.
+    pub(in crate::shard) fn observe_outbox(&mut self, is_running: bool, now: MachineTime) -> Option<MachineTime> {
+        let may_attempt = self.may_attempt();
+        let waits_for_provider =
+            |route: &DeliveryRoute| may_attempt && self.ports.courier.blocker(route).provider.is_some();
+        self.deliveries.outbox.observe_stalls(is_running, now, waits_for_provider)
     }
 
     /// Returns how many sends of a lane could begin an attempt now.

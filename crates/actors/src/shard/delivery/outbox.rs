@@ -246,6 +246,24 @@ impl Outbox {
         all
     }
 
+    /// Returns the start of the longest stall of any queue. Sends in the lanes that `is_excused` selects do not count,
+    /// nor do those that back off after a provider's clear failure. A request that timed out is still a stall.
+    pub(crate) fn observe_stalls(
+        &mut self,
+        is_running: bool,
+        now: MachineTime,
+        is_excused: impl Fn(&DeliveryRoute) -> bool,
+    ) -> Option<MachineTime> {
+        let observe = |queue: &mut OutboxQueue| {
+            let in_lanes: usize = queue.lanes().filter(|(route, ..)| is_excused(route)).map(|(.., sends)| sends).sum();
+            let backing_off =
+                queue.retries().filter(|retry| retry.last_provider.is_some() && !retry.maybe_delivered).count();
+            let is_waiting = is_running && queue.len() > in_lanes + backing_off;
+            queue.stall.observe(is_waiting, now)
+        };
+        self.queues.values_mut().filter_map(observe).min()
+    }
+
     /// Returns when the first retry of each queue is due.
     pub(crate) fn next_retries(&self) -> impl Iterator<Item = MachineTime> {
         self.queues.values().filter_map(OutboxQueue::next_retry)

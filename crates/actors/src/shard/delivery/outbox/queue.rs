@@ -12,6 +12,7 @@ use baton_ports::clock::MachineTime;
 use jiff::Timestamp;
 
 use super::WaitingSend;
+use crate::stall::StallTimer;
 
 /// The sends of one queue that are in memory.
 #[derive(Default)]
@@ -26,6 +27,7 @@ pub(super) struct OutboxQueue {
     /// without a matching number is stale.
     release_numbers: BTreeMap<SendId, u64>,
     releases: u64,
+    pub(super) stall: StallTimer,
 }
 
 impl OutboxQueue {
@@ -42,6 +44,7 @@ impl OutboxQueue {
     /// Removes a send, if present. Its entries in `ready` and `retries` become stale.
     pub(super) fn withdraw(&mut self, send: SendId) {
         if let Some(release) = self.release_numbers.remove(&send) {
+            self.stall.record_progress();
             self.lanes.retain(|_, lane| {
                 lane.remove(&release);
                 !lane.is_empty()
