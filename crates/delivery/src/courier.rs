@@ -81,11 +81,10 @@ impl Courier for NodeCourier {
 
     fn blocker(&self, route: &DeliveryRoute) -> AdmissionBlocker {
         let list = &self.0.list;
-        let obstacle = self.0.providers.courier.admission_blocker(route);
         if list.allows(route.category) {
-            obstacle
+            self.0.providers.courier.admission_blocker(route)
         } else {
-            AdmissionBlocker { reason: list.staleness_reason().to_owned(), ..obstacle }
+            AdmissionBlocker { provider: None, reason: list.staleness_reason().to_owned() }
         }
     }
 

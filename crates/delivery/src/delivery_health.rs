@@ -11,6 +11,7 @@ use baton_model::number::format_duration;
 use baton_model::plural::counted;
 use baton_model::send::Category;
 use baton_ports::clock::MachineTime;
+use baton_ports::courier::AdmissionBlocker;
 
 use crate::provider_health::ProviderHealth;
 
@@ -50,7 +51,7 @@ impl ProviderHealth {
         });
         unconfirmed
             .into_iter()
-            .chain(describe_late_queues(&self.waiting.all()))
+            .chain(describe_late_queues(&self.waiting.all(), false))
             .chain(refusing)
             .chain(self.rules.problems())
             .collect()
@@ -64,6 +65,7 @@ impl ProviderHealth {
         recent
             .map(|(count, _)| format!("messages to phone numbers without a known country: {count}; {advice}"))
             .into_iter()
+            .chain(describe_late_queues(&self.waiting.all(), true))
             .collect()
     }
 
@@ -93,12 +95,14 @@ impl ProviderHealth {
     }
 }
 
-/// Describes the queues that are falling behind, in one line per provider.
-fn describe_late_queues(waiting: &[WaitingSendGroup]) -> Vec<String> {
+/// Describes the queues that are falling behind, in one line per provider: either those that wait for its rate limit,
+/// or the others.
+fn describe_late_queues(waiting: &[WaitingSendGroup], is_rate_limited: bool) -> Vec<String> {
     let limit =
         |category| if category == Category::Transactional { TRANSACTIONAL_LATE_AFTER } else { OTHERS_LATE_AFTER };
     let mut oldest = BTreeMap::<Option<&str>, &WaitingSendGroup>::new();
-    for late in waiting.iter().filter(|it| !it.obstacle.reason.is_empty() && it.longest_wait > limit(it.category)) {
+    let selected = waiting.iter().filter(|it| (it.obstacle.reason == AdmissionBlocker::RATE_LIMIT) == is_rate_limited);
+    for late in selected.filter(|it| !it.obstacle.reason.is_empty() && it.longest_wait > limit(it.category)) {
         let known = oldest.entry(late.obstacle.provider.as_deref()).or_insert(late);
         *known = std::cmp::max_by_key(*known, late, |it| it.longest_wait);
     }
@@ -119,8 +123,6 @@ fn describe_late_queues(waiting: &[WaitingSendGroup]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use baton_ports::courier::AdmissionBlocker;
-
     use super::*;
 
     #[test]
@@ -131,14 +133,24 @@ mod tests {
             WaitingSendGroup { obstacle, channel: None, category, sends, longest_wait: Duration::from_secs(seconds) }
         };
         assert_eq!(
-            describe_late_queues(&[waiting(Category::Transactional, 5, 59), waiting(Category::Marketing, 900, 3_000)]),
+            describe_late_queues(
+                &[waiting(Category::Transactional, 5, 59), waiting(Category::Marketing, 900, 3_000)],
+                false
+            ),
             [""; 0]
         );
         assert_eq!(
-            describe_late_queues(&[waiting(Category::Transactional, 5, 61), waiting(Category::Transactional, 7, 125)]),
+            describe_late_queues(
+                &[waiting(Category::Transactional, 5, 61), waiting(Category::Transactional, 7, 125)],
+                false
+            ),
             ["the queue of provider relay is falling behind: 12 messages waiting, the oldest for 2m 5s; \
                  every slot is taken"]
         );
-        assert_eq!(describe_late_queues(&[waiting(Category::Marketing, 900, 3_601)]).len(), 1);
+        assert_eq!(describe_late_queues(&[waiting(Category::Marketing, 900, 3_601)], false).len(), 1);
+
+        let mut limited = [waiting(Category::Marketing, 900, 3_601)];
+        limited[0].obstacle.reason = AdmissionBlocker::RATE_LIMIT.to_owned();
+        assert_eq!([false, true].map(|is_warning| describe_late_queues(&limited, is_warning).len()), [0, 1]);
     }
 }

@@ -101,6 +101,11 @@ pub struct AdmissionBlocker {
     pub reason: String,
 }
 
+impl AdmissionBlocker {
+    /// The reason of a send that only waits for its provider's rate limit, which is no fault.
+    pub const RATE_LIMIT: &str = "the provider's rate limit has been reached";
+}
+
 impl From<AdmissionBlocker> for AttemptReport {
     fn from(AdmissionBlocker { provider, reason }: AdmissionBlocker) -> Self {
         Self { provider, outcome: ProviderOutcome::NotAttempted { reason, after: None } }

@@ -236,7 +236,7 @@ impl ProviderCourier {
         let working = order.iter().find(|index| !gates.all()[**index].is_circuit_open());
         let reason = match working {
             Some(index) if gates.all()[*index].is_busy() => "the provider is at its concurrency limit".to_owned(),
-            Some(_) => "the provider's rate limit has been reached".to_owned(),
+            Some(_) => AdmissionBlocker::RATE_LIMIT.to_owned(),
             None => {
                 let is_paused =
                     |index: &usize| gates.all()[*index].failing().is_some_and(|failing| failing.is_account_problem);
