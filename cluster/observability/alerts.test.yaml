@@ -225,3 +225,22 @@ tests:
         eval_time: 6m
         exp_samples:
           - {labels: '{alertname="BatonJobFails", name="retention"}', value: 1}
+
+  - name: a node that half works, stalled messages, a corrected clock, and one of two kill switches near its end
+    interval: 1m
+    input_series:
+      - {series: 'baton_impaired{instance="a"}', values: "1x5"}
+      - {series: 'baton_impaired{instance="b"}', values: "0x4 1"}
+      - {series: 'baton_stall_seconds{instance="a", stage="messages"}', values: "0+60x5"}
+      - {series: 'baton_stall_seconds{instance="a", stage="events"}', values: "0.5x5"}
+      - {series: 'baton_timers_frozen_seconds{instance="a"}', values: "3600-60x5"}
+      - {series: 'baton_kill_switch_remaining_seconds{instance="a", scope="everything"}', values: "3700-60x5"}
+      - {series: 'baton_kill_switch_remaining_seconds{instance="a", scope="channel sms"}', values: "14400-60x5"}
+    promql_expr_test:
+      - expr: count by (alertname, stage, scope) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="BatonNodeImpaired"}', value: 1}
+          - {labels: '{alertname="BatonWorkStalled", stage="messages"}', value: 1}
+          - {labels: '{alertname="BatonTimersFrozen"}', value: 1}
+          - {labels: '{alertname="BatonKillSwitchExpires", scope="everything"}', value: 1}

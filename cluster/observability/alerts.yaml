@@ -19,6 +19,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready: {{ $labels.reason }}. See its /readyz for details"
           read: "docs/operations/troubleshooting.md#a-node-is-not-ready"
+      - alert: BatonNodeImpaired
+        expr: baton_impaired == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} leaves leadership to healthier nodes: run `baton cluster health` to see why"
+          read: "docs/operations/troubleshooting.md#a-node-is-unhealthy"
       - alert: BatonShardWithoutLeader
         expr: sum by (job, cluster, shard) (baton_shard_leader) == 0
         for: 1m
@@ -58,7 +65,7 @@ groups:
         expr: max by (job, cluster) (baton_move_age_seconds) > 3600
         labels: {severity: warning}
         annotations:
-          summary: "A replica move has been stuck for an hour: run `baton cluster operations` to see why"
+          summary: "A replica move or a split has been stuck for an hour: run `baton cluster operations` to see why"
           read: "docs/operations/cluster.md#control-replica-moves"
       - alert: BatonMergeStuck
         expr: max by (job, cluster) (baton_merge_age_seconds) > 3600
@@ -130,6 +137,26 @@ groups:
 
   - name: baton-work
     rules:
+      - alert: BatonWorkStalled
+        expr: baton_stall_seconds > 10
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.stage }} on {{ $labels.instance }} make no progress: run `baton cluster health`"
+          read: "docs/operations/troubleshooting.md#work-has-stalled"
+      - alert: BatonTimersFrozen
+        expr: max by (job, cluster) (baton_timers_frozen_seconds) > 10
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A clock was set back, so timers do not fire for another {{ $value | humanizeDuration }}"
+          read: "docs/operations/troubleshooting.md#a-clock-is-wrong"
+      - alert: BatonKillSwitchExpires
+        expr: max by (job, cluster, scope) (baton_kill_switch_remaining_seconds) <= 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "The kill switch for {{ $labels.scope }} expires in {{ $value | humanizeDuration }}, and its messages are then sent"
+          read: "docs/operations/messages.md#pause-sending-with-a-kill-switch"
       - alert: BatonCallsFail
         expr: >
           sum by (job, cluster) (rate(baton_calls_total{code=~"unavailable|internal|unknown|deadline_exceeded|data_loss"}[5m]))
@@ -271,5 +298,5 @@ groups:
         expr: (baton_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "A node's TLS certificate expires within 14 days"
+          summary: "A node's TLS certificate chain expires within 14 days"
           read: "docs/operations/security.md#renew-a-certificate"

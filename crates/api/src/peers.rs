@@ -11,6 +11,7 @@ use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::archive::Archiver;
 use baton_model::format::DataFormat;
 use baton_model::ids::{Epoch, NodeId, ShardId};
+use baton_placement::fitness::Fitness;
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
@@ -25,7 +26,6 @@ use baton_rpc::status::grpc_response;
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::v1::SendTestResponse;
 use baton_worker::customers::LocalCustomers;
-use baton_worker::health::readiness::NodeReadiness;
 use baton_worker::leadership::ShardLeadership;
 use baton_worker::scrub::Scrubber;
 use futures::stream::BoxStream;
@@ -41,7 +41,6 @@ pub(crate) struct PeerService {
     pub(crate) leadership: ShardLeadership,
     pub(crate) customers: Arc<LocalCustomers>,
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) readiness: Arc<NodeReadiness>,
     pub(crate) incarnations: Arc<IncarnationTracker>,
     pub(crate) scrubber: Arc<Scrubber>,
     pub(crate) archiver: Option<Arc<Archiver>>,
@@ -91,10 +90,12 @@ impl pb::peer_service_server::PeerService for PeerService {
         let AdvertisedConfig { grpc_address, zone, capacity } = self.configured.clone();
         let caller = claimed_node_id(request.metadata());
         self.record_caller(caller);
+        let status = self.leadership.system.own_status();
+        let declines_leads = status.fitness != Fitness::Fit;
         Ok(Response::new(pb::ReadClockResponse {
-            status: Some(status_to_pb(self.leadership.system.own_status())),
+            status: Some(status_to_pb(status)),
             unix_ms: self.clock.wall_now().as_millisecond(),
-            declines_leads: self.readiness.declines_leadership(),
+            declines_leads,
             leads: leads.collect(),
             format: self.format.0,
             configured: Some(pb::Configured { grpc_address, zone, capacity }),

@@ -424,7 +424,6 @@ impl NodeApi {
             leadership: self.vitals.leadership.clone(),
             customers: Arc::clone(&self.customers),
             clock: Arc::clone(&self.clock),
-            readiness: Arc::clone(&self.readiness),
             incarnations: Arc::clone(&self.incarnations),
             scrubber: Arc::clone(&self.scrubber),
             archiver: self.archiver.clone(),

@@ -1,14 +1,16 @@
-//! Tracks which peers respond to this node, and their clock offsets. Logs when a peer becomes unreachable or recovers.
+//! Tracks which peers respond to this node, their round trips and their clock offsets. Logs when a peer becomes
+//! unreachable or recovers.
 //!
 //! Peers also report if they cannot connect to this node. A leader would not notice otherwise: Raft runs over the
 //! connections that the leader opens, so it keeps its followers although no call can be forwarded to it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use baton_model::ids::NodeId;
+use baton_placement::fitness::{Fitness, FitnessEvidence, NodeCondition};
 use baton_placement::observed::NodeStatus;
 use baton_ports::clock::{Clock, MachineTime};
 use jiff::{SignedDuration, Timestamp};
@@ -21,9 +23,8 @@ const CALL_AGE_MAX: Duration = Duration::from_secs(5);
 /// An outage is logged only after this long, because a busy peer may miss a poll or two.
 const LOG_OUTAGE_AFTER: Duration = Duration::from_secs(3);
 
-/// How long a peer must keep reporting that it cannot connect to this node. Its first report may predate this node's
-/// start.
-const UNREACHABLE_AFTER: Duration = Duration::from_secs(2);
+/// A link's round trip is the shortest of this many polls, because a busy moment lengthens single ones.
+const ROUND_TRIP_SAMPLES: usize = 3;
 
 /// The reachability and latest status of the other nodes.
 pub struct PeerWatch {
@@ -41,14 +42,16 @@ pub struct PeerHealth {
     pub outage: Option<PeerOutage>,
     /// How far its clock is ahead of this node's, if known.
     pub clock_offset: Option<SignedDuration>,
-    /// The times of its first and last consecutive reports that it cannot connect to this node.
-    failure_reports: Option<(MachineTime, MachineTime)>,
+    /// The round trips of the latest successful polls, newest first.
+    round_trips: [Option<Duration>; ROUND_TRIP_SAMPLES],
+    /// Whether it has responded that it cannot connect to this node.
+    cannot_connect_here: bool,
 }
 
 impl PeerHealth {
-    /// Returns whether the peer has reported for `UNREACHABLE_AFTER` that it cannot connect to this node.
-    fn cannot_connect_here(&self) -> bool {
-        self.failure_reports.is_some_and(|(first, last)| last.since(first) >= UNREACHABLE_AFTER)
+    /// Returns the round trip to the peer, or `None` while it does not respond.
+    pub fn round_trip(&self) -> Option<Duration> {
+        self.round_trips.into_iter().flatten().min().filter(|_| self.outage.is_none())
     }
 }
 
@@ -72,17 +75,18 @@ impl PeerWatch {
         self.peers().get(&node).copied()
     }
 
-    /// Records a successful poll. A `clock_offset` of `None` keeps the previous measurement.
-    pub fn record_response(&self, node: NodeId, clock_offset: Option<SignedDuration>, cannot_reach_this: bool) {
-        let now = self.clock.machine_now();
+    /// Records how far a peer's clock is ahead of this node's.
+    pub fn record_clock_offset(&self, node: NodeId, offset: SignedDuration) {
+        self.peers().entry(node).or_default().clock_offset = Some(offset);
+    }
+
+    /// Records a successful poll.
+    pub fn record_response(&self, node: NodeId, round_trip: Duration, cannot_connect_here: bool) {
         let mut peers = self.peers();
         let peer = peers.entry(node).or_default();
-        let was_failing = peer.cannot_connect_here();
-        peer.failure_reports = cannot_reach_this.then(|| (peer.failure_reports.map_or(now, |(first, _)| first), now));
-        if peer.cannot_connect_here() && !was_failing {
-            tracing::warn!(%node, "a node cannot connect to this node: check firewalls, DNS and node.peer");
-        }
-        peer.clock_offset = clock_offset.or(peer.clock_offset);
+        peer.cannot_connect_here = cannot_connect_here;
+        peer.round_trips.rotate_right(1);
+        peer.round_trips[0] = Some(round_trip);
         if let Some(outage) = peer.outage.take().filter(|outage| outage.is_logged) {
             let seconds = self.clock.machine_now().since(outage.missed_at).as_secs();
             tracing::info!(%node, away_since = %outage.since, seconds, "a node is reachable again");
@@ -120,7 +124,7 @@ impl PeerWatch {
         let mut peers = self.peers();
         let peer = peers.entry(node).or_default();
         peer.clock_offset = None;
-        peer.failure_reports = None;
+        peer.cannot_connect_here = false;
         let since = || PeerOutage { since: self.clock.wall_now(), missed_at: now, is_logged: false };
         let outage = peer.outage.get_or_insert_with(since);
         if !outage.is_logged && now.since(outage.missed_at) >= LOG_OUTAGE_AFTER {
@@ -145,22 +149,36 @@ impl PeerWatch {
         2 * reached > 1 + peers.len() && peers.get(&node).is_some_and(|peer| peer.outage.is_some())
     }
 
-    /// Returns the peers that cannot connect to this node, but only if that makes another node a better leader: either
-    /// they are most of the peers, or this node reaches all peers. So nodes whose connections fail in a cycle do not
-    /// all give up leadership.
-    pub fn unreachable_from(&self) -> BTreeSet<NodeId> {
-        let peers = self.peers();
-        let nodes: BTreeSet<NodeId> =
-            peers.iter().filter(|(_, peer)| peer.cannot_connect_here()).map(|(node, _)| *node).collect();
-        let has_better_leader = 2 * nodes.len() > peers.len() || peers.values().all(|peer| peer.outage.is_none());
-        if has_better_leader { nodes } else { BTreeSet::new() }
+    /// Returns the fitness that a peer has reported, or `Excluded` unless it responds.
+    pub fn fitness(&self, node: NodeId) -> Fitness {
+        let responds = self.get(node).is_some_and(|peer| peer.outage.is_none());
+        lock(&self.statuses).get(&node).filter(|_| responds).map_or(Fitness::Excluded, |status| status.fitness)
     }
 
-    /// Whether most of the other nodes cannot connect to this one. If only a minority cannot, the fault may well be
-    /// theirs.
-    pub fn is_unreachable_for_most(&self) -> bool {
-        let peers = self.peers();
-        2 * peers.values().filter(|peer| peer.cannot_connect_here()).count() > peers.len()
+    /// Returns the measurements that a peer last reported.
+    pub fn condition(&self, node: NodeId) -> Option<NodeCondition> {
+        lock(&self.statuses).get(&node)?.condition.clone()
+    }
+
+    /// Returns what the polls show about this node's fitness: its links, and the measurements of its peers.
+    pub fn evidence(&self) -> FitnessEvidence {
+        let mut evidence = FitnessEvidence::default();
+        let peers = self.peers().clone();
+        for (node, peer) in peers {
+            evidence.members.insert(node);
+            if let Some(outage) = peer.outage {
+                let has_called_since = lock(&self.calls).get(&node).is_some_and(|at| *at > outage.missed_at);
+                evidence.outbound_failures.extend((has_called_since && self.is_reached_by(node)).then_some(node));
+                continue;
+            }
+            evidence.peers.extend(self.condition(node));
+            if peer.cannot_connect_here {
+                evidence.inbound_failures.insert(node);
+            } else {
+                evidence.own.links.extend(peer.round_trip().map(|round_trip| (node, round_trip)));
+            }
+        }
+        evidence
     }
 
     fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, PeerHealth>> {

@@ -38,8 +38,9 @@ pub(crate) async fn watch_certificates(
 ) {
     let mut has_failed = false;
     loop {
-        metrics.access.certificate_expiry.set(certificates.expiry().map_or(0, Timestamp::as_second));
-        readiness.set_certificate_fault(certificates.fault());
+        let expiry = certificates.expiry();
+        metrics.access.certificate_expiry.set(expiry.map_or(0, Timestamp::as_second));
+        readiness.set_certificate(expiry, certificates.fault());
         tokio::time::sleep(READ_EVERY).await;
         let reading = Arc::clone(&certificates);
         let Ok(read) = spawn_blocking(move || reading.reload()).await else { continue };

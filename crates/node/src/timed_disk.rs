@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use baton_ports::clock::{Clock, MachineTime};
 use baton_storage::log::disk::{LogDisk, LogDiskFile};
 use baton_telemetry::Metrics;
+use baton_worker::health::sync_timer::SyncTimer;
 
 /// A disk whose files are timed.
 pub(crate) struct TimedDisk<D> {
@@ -17,6 +18,7 @@ pub(crate) struct TimedDisk<D> {
 struct Stopwatch {
     clock: Arc<dyn Clock>,
     metrics: Arc<Metrics>,
+    syncs: Arc<SyncTimer>,
 }
 
 /// One timed file. The log writes a frame, then syncs it, on one thread.
@@ -29,8 +31,8 @@ struct TimedFile {
 
 impl<D: LogDisk> TimedDisk<D> {
     /// Times the files of `disk`.
-    pub(crate) fn new(disk: D, clock: Arc<dyn Clock>, metrics: Arc<Metrics>) -> Self {
-        Self { disk, stopwatch: Arc::new(Stopwatch { clock, metrics }) }
+    pub(crate) fn new(disk: D, clock: Arc<dyn Clock>, metrics: Arc<Metrics>, syncs: Arc<SyncTimer>) -> Self {
+        Self { disk, stopwatch: Arc::new(Stopwatch { clock, metrics, syncs }) }
     }
 
     fn timed(&self, file: Arc<dyn LogDiskFile>) -> Arc<dyn LogDiskFile> {
@@ -64,7 +66,7 @@ impl<D: LogDisk> LogDisk for TimedDisk<D> {
     }
 
     fn sync_directory(&self) -> io::Result<()> {
-        self.disk.sync_directory()
+        self.stopwatch.syncs.time(|| self.disk.sync_directory())
     }
 }
 
@@ -89,9 +91,9 @@ impl LogDiskFile for TimedFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        let Stopwatch { clock, metrics } = self.stopwatch.as_ref();
+        let Stopwatch { clock, metrics, syncs } = self.stopwatch.as_ref();
         let syncing = clock.machine_now();
-        self.file.sync()?;
+        syncs.time(|| self.file.sync())?;
         let durable = clock.machine_now();
         metrics.log_sync.observe(durable.since(syncing).as_secs_f64());
         if let Some(began) = self.began.lock().unwrap_or_else(PoisonError::into_inner).take() {

@@ -6,6 +6,7 @@
 //! This crate only makes decisions. It performs no I/O and must not depend on the code that carries them out.
 
 pub mod balancer;
+pub mod fitness;
 pub mod layout;
 pub mod observed;
 pub mod operation;

@@ -8,6 +8,8 @@ use std::time::Duration;
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use jiff::Timestamp;
 
+use crate::fitness::{Fitness, NodeCondition};
+
 /// A replica that lags by more counts as absent, because writes would stall if a quorum needed it.
 pub const LAG_MAX: Duration = Duration::from_secs(5);
 
@@ -32,6 +34,10 @@ pub struct NodeStatus {
     /// The lowest valid replica id of each shard that the node knows to have been rebuilt. Lower ids predate the
     /// rebuild.
     pub fences: BTreeMap<ShardId, ReplicaId>,
+    /// How suitable the node finds itself as a leader.
+    pub fitness: Fitness,
+    /// The measurements with which its peers compare their own. Earlier releases report none.
+    pub condition: Option<NodeCondition>,
 }
 
 /// What a node reports about one replica.
@@ -70,10 +76,12 @@ pub struct ObservedState {
 pub struct QuorumAtRisk {
     /// The groups that would lose their quorum.
     pub groups: Vec<RaftGroup>,
-    /// Their other voters that are unreachable or in maintenance.
+    /// Their other voters that are unreachable, unfit or in maintenance.
     pub absent: BTreeSet<NodeId>,
     /// Their other voters that are still catching up.
     pub behind: BTreeSet<NodeId>,
+    /// Their other voters, if broken links keep those from forming a quorum.
+    pub separated: BTreeSet<NodeId>,
 }
 
 /// Why a node cannot receive a replica.
@@ -85,22 +93,41 @@ pub enum MoveTargetError {
     NoSpace(NodeId, u64),
 }
 
+impl NodeStatus {
+    fn has_link_to(&self, node: NodeId) -> bool {
+        self.condition.as_ref().is_some_and(|condition| condition.links.contains_key(&node))
+    }
+}
+
 impl ObservedState {
     /// Checks that every group keeps its quorum without the node. Groups of one or two voters are ignored: they always
     /// need every voter, so waiting would not help the operator.
     pub fn may_stop(&self, node: NodeId) -> Result<(), QuorumAtRisk> {
-        let is_absent = |other: &NodeId| self.unreachable.contains(other) || self.in_maintenance.contains(other);
+        let is_unfit = |other: &NodeId| self.statuses.get(other).is_some_and(|status| status.fitness == Fitness::Unfit);
+        let is_absent =
+            |other: &NodeId| self.unreachable.contains(other) || is_unfit(other) || self.in_maintenance.contains(other);
         let mut risk = QuorumAtRisk::default();
         for (group, voters) in self.voters.iter().filter(|(_, voters)| voters.len() > 2 && voters.contains(&node)) {
             let others = voters.iter().copied().filter(|other| *other != node);
-            let missing: Vec<_> = others.filter(|other| is_absent(other) || self.is_behind(*other, *group)).collect();
-            if !is_majority(voters.len() - 1 - missing.len(), voters) {
+            let (missing, present): (Vec<_>, Vec<_>) =
+                others.partition(|other| is_absent(other) || self.is_behind(*other, *group));
+            if !is_majority(present.len(), voters) {
                 risk.groups.push(*group);
                 risk.absent.extend(missing.iter().copied().filter(is_absent));
                 risk.behind.extend(missing.into_iter().filter(|other| !is_absent(other)));
+            } else if !present.iter().any(|leader| is_majority(self.count_linked(*leader, &present), voters)) {
+                risk.groups.push(*group);
+                risk.separated.extend(present);
             }
         }
         if risk.groups.is_empty() { Ok(()) } else { Err(risk) }
+    }
+
+    /// Counts those of `nodes` that `from` reaches, including itself. A link counts as broken only once that has
+    /// degraded the node, because a report may predate a peer's restart.
+    fn count_linked(&self, from: NodeId, nodes: &[NodeId]) -> usize {
+        let degraded = self.statuses.get(&from).filter(|status| status.fitness == Fitness::Degraded);
+        nodes.iter().filter(|node| **node == from || degraded.is_none_or(|status| status.has_link_to(**node))).count()
     }
 
     /// Checks that the node can receive a replica of the shard. It needs space for both the snapshot file and the
@@ -132,12 +159,17 @@ impl ObservedState {
             && self.replica(node, group).and_then(|replica| replica.lag).is_none_or(|lag| lag > LAG_MAX)
     }
 
-    /// Returns whether too few voters are reachable to elect a leader. The voter list may be stale during a move, so a
-    /// group with a working leader never counts as lost.
+    /// Returns whether too few voters are alive to elect a leader. This node's own links may be at fault, so a voter
+    /// is alive if any node reaches it. The voter list may be stale during a move, so a group never counts as lost
+    /// while a replica leads or is current.
     pub fn has_lost_majority(&self, group: RaftGroup) -> bool {
-        let mut reachable = self.statuses.keys().filter(|node| !self.unreachable.contains(node));
-        self.voters.get(&group).is_some_and(|voters| !is_majority(voters.difference(&self.unreachable).count(), voters))
-            && !reachable.any(|node| self.replica(*node, group).is_some_and(|replica| replica.leads))
+        let reports = || self.statuses.iter().filter(|(node, _)| !self.unreachable.contains(node));
+        let is_alive = |voter: &&NodeId| {
+            !self.unreachable.contains(voter) || reports().any(|(_, status)| status.has_link_to(**voter))
+        };
+        let mut replicas = reports().filter_map(|(_, status)| status.replicas.get(&group));
+        self.voters.get(&group).is_some_and(|voters| !is_majority(voters.iter().filter(is_alive).count(), voters))
+            && !replicas.any(|replica| replica.leads || replica.lag == Some(Duration::ZERO))
     }
 
     /// The latest report about a replica.
@@ -249,6 +281,32 @@ mod tests {
             assert_eq!(observed.may_stop(NodeId(3)), Ok(()));
             assert_eq!(observed.may_stop(NodeId(4)), Ok(()));
         }
+    }
+
+    #[test]
+    fn only_the_unfit_node_may_stop() {
+        let mut observed = observed([Some(0); 3]);
+        observed.statuses.get_mut(&NodeId(3)).unwrap().fitness = Fitness::Unfit;
+        assert_eq!(observed.may_stop(NodeId(1)).unwrap_err().absent, [NodeId(3)].into());
+        assert_eq!(observed.may_stop(NodeId(3)), Ok(()));
+    }
+
+    #[test]
+    fn a_majority_is_lost_only_if_no_node_has_evidence_of_it() {
+        let without_two =
+            |lag| ObservedState { unreachable: [NodeId(1), NodeId(2)].into(), ..observed([None, None, lag]) };
+        assert!(!without_two(Some(0)).has_lost_majority(SHARD), "the survivor follows a leader");
+        let mut observed = without_two(Some(1));
+        assert!(observed.has_lost_majority(SHARD));
+        observed
+            .statuses
+            .get_mut(&NodeId(4))
+            .unwrap()
+            .condition
+            .get_or_insert_default()
+            .links
+            .insert(NodeId(2), Duration::ZERO);
+        assert!(!observed.has_lost_majority(SHARD), "another node reaches a second voter");
     }
 
     #[test]

@@ -1,6 +1,10 @@
 //! Chooses the follower to which the leader of a Raft group transfers leadership.
 
+use std::cmp::Reverse;
+
 use baton_model::ids::{NodeId, ReplicaId};
+
+use crate::fitness::Fitness;
 
 /// A successor that is more log entries behind than this would keep clients waiting while it catches up.
 const LAG_ENTRIES_MAX: u64 = 64;
@@ -10,12 +14,14 @@ const LAG_ENTRIES_MAX: u64 = 64;
 pub struct SuccessorCandidates {
     /// The leader itself.
     pub leader: ReplicaId,
+    /// The fitness of the leader's node.
+    pub leader_fitness: Fitness,
     /// The index of the leader's last log entry. `None` if the log is empty.
     pub last_index: Option<u64>,
     /// The replicas that should lead, in order: the preferred leader, then the replica that substitutes while it is
     /// down.
     pub preferred: Vec<ReplicaId>,
-    /// All other replicas.
+    /// The other voters.
     pub followers: Vec<FollowerProgress>,
 }
 
@@ -28,8 +34,10 @@ pub struct FollowerProgress {
     pub node: NodeId,
     /// The index up to which the follower's log is known to match the leader's.
     pub matched: Option<u64>,
-    /// Whether the follower is a voter, and its node accepts leadership.
-    pub may_lead: bool,
+    /// The fitness of its node.
+    pub fitness: Fitness,
+    /// Whether it [could win](crate::fitness::is_electable) an election now.
+    pub is_electable: bool,
 }
 
 impl SuccessorCandidates {
@@ -40,11 +48,26 @@ impl SuccessorCandidates {
     }
 
     /// Returns the follower to use when leadership must move now: the most preferred one if it is ready, or else the
-    /// ready one with the longest log.
+    /// ready one with the longest log. A fitter node comes before both.
     pub fn soonest_successor(&self) -> Option<FollowerProgress> {
         let preferred = self.preferred.iter().find(|replica| **replica != self.leader);
-        self.ready_followers()
-            .max_by_key(|follower| (Some(&follower.replica) == preferred, follower.matched, follower.replica))
+        self.ready_followers().max_by_key(|follower| {
+            (Reverse(follower.fitness), Some(&follower.replica) == preferred, follower.matched, follower.replica)
+        })
+    }
+
+    /// Returns the follower in whose favour the leader should resign after an orderly transfer has failed, if any.
+    ///
+    /// An unfit leader without a quorum may know nothing about its followers. Any of them will do then, because its
+    /// late heartbeats would otherwise keep them from electing another leader.
+    pub fn forced_successor(&self, has_quorum: bool) -> Option<FollowerProgress> {
+        let fittest =
+            self.followers.iter().copied().max_by_key(|follower| (Reverse(follower.fitness), follower.matched));
+        match self.leader_fitness {
+            Fitness::Fit | Fitness::Recovering | Fitness::Excluded => None,
+            Fitness::Unfit if !has_quorum => fittest,
+            Fitness::Degraded | Fitness::Unfit => self.soonest_successor(),
+        }
     }
 
     /// Returns the followers that can take over immediately.
@@ -52,7 +75,13 @@ impl SuccessorCandidates {
         let follows_closely = |follower: &FollowerProgress| {
             follower.matched.zip(self.last_index).is_some_and(|(matched, last)| matched + LAG_ENTRIES_MAX >= last)
         };
-        self.followers.iter().copied().filter(move |follower| follower.may_lead && follows_closely(follower))
+        let is_acceptable = |fitness| fitness == Fitness::Fit || fitness < self.leader_fitness.min(Fitness::Excluded);
+        // A leader that must not lead has nothing to lose by trying.
+        let may_win = |follower: &FollowerProgress| follower.is_electable || self.leader_fitness == Fitness::Excluded;
+        self.followers
+            .iter()
+            .copied()
+            .filter(move |follower| is_acceptable(follower.fitness) && may_win(follower) && follows_closely(follower))
     }
 }
 
@@ -67,10 +96,12 @@ mod tests {
             replica: ReplicaId(*replica),
             node: NodeId(*replica),
             matched: Some(*matched),
-            may_lead: *may_lead,
+            is_electable: true,
+            fitness: if *may_lead { Fitness::Fit } else { Fitness::Excluded },
         };
         SuccessorCandidates {
             leader: ReplicaId(1),
+            leader_fitness: Fitness::Fit,
             last_index: Some(1_000),
             preferred: preferred.iter().copied().map(ReplicaId).collect(),
             followers: followers.iter().map(follower).collect(),
@@ -98,6 +129,26 @@ mod tests {
         assert_eq!(preferred(&candidates(&[1, 2], &[(2, 1_000, true)])), None, "the preferred leader leads");
         assert_eq!(preferred(&candidates(&[2, 1], &[(2, 0, true)])), None, "the leader substitutes for 2");
         assert_eq!(preferred(&candidates(&[2, 1], &[(2, 1_000, true)])), Some(2), "2 is back");
+    }
+
+    #[test]
+    fn an_impaired_leader_yields_to_the_fittest_follower_that_is_fitter() {
+        use Fitness::{Degraded, Excluded, Fit, Recovering, Unfit};
+        for (leader_fitness, followers, expected) in [
+            (Unfit, [Degraded, Fit], Some(3)),
+            (Unfit, [Unfit, Degraded], Some(3)),
+            (Degraded, [Degraded, Recovering], Some(3)),
+            (Degraded, [Degraded, Unfit], None),
+            (Unfit, [Unfit, Excluded], None),
+        ] {
+            let mut group =
+                SuccessorCandidates { leader_fitness, ..candidates(&[2], &[(2, 1_000, true), (3, 990, true)]) };
+            group.followers.iter_mut().zip(followers).for_each(|(follower, fitness)| follower.fitness = fitness);
+            assert_eq!(soonest(&group), expected, "{leader_fitness:?} among {followers:?}");
+            group.followers.iter_mut().for_each(|follower| follower.is_electable = false);
+            assert_eq!(group.forced_successor(true), None);
+            assert_eq!(group.forced_successor(false).is_some(), leader_fitness == Unfit);
+        }
     }
 
     #[test]

@@ -2,6 +2,8 @@
 
 pub mod clock_agreement;
 pub mod failure;
+mod findings;
 pub mod readiness;
+pub mod sync_timer;
 pub mod vitals;
 pub mod watchdog;

@@ -1,8 +1,7 @@
 //! Transfers the leadership of this node's shards.
 //!
 //! A shard returns to its preferred leader once that node is ready, which evens out leadership after an outage. It goes
-//! to any suitable node when this one stops, or must not lead because of its clock or because other nodes cannot
-//! connect to it.
+//! to a fitter node when this one is not fit to lead, and so do the system group and the suppression list.
 //!
 //! `baton_placement` decides which node takes over and when. This module carries that out.
 
@@ -21,6 +20,7 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_control::system::topology::Topology;
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
+use baton_placement::fitness::{Fitness, is_electable};
 use baton_placement::operation::MembershipStep;
 use baton_placement::pacing::{StandbyProgress, TransferPacer};
 use baton_placement::plan;
@@ -32,7 +32,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use self::transfer::transfer;
-use crate::health::clock_agreement::{LeadershipFitness, POLL_EVERY, STEADY_AFTER};
+use crate::health::clock_agreement::{ClockAgreement, POLL_EVERY, STEADY_AFTER};
 use crate::shards::{ATTEMPT_DRAIN_MAX, LocalShards, ServedShard, wait_for_outcome_queries};
 
 /// How often a node checks whether a preferred successor can take over one of its shards. This is long compared with an
@@ -46,7 +46,7 @@ const PEER_CALL_MAX: Duration = Duration::from_secs(1);
 /// the outcomes of those that take longer, and a stopping node waits longer.
 const TRANSFER_DRAIN_MAX: Duration = Duration::from_secs(1);
 
-/// How often a node that must not lead tries again to transfer what it leads.
+/// How often a node that is not fit tries again to transfer what it leads.
 const TRY_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// How many times in a row, and for how long, a required transfer is tried. A busy shard may need several tries, and a
@@ -66,8 +66,8 @@ pub struct ShardLeadership {
     pub list: Arc<SuppressionList>,
     /// The shards that this node serves.
     pub shards: Arc<LocalShards>,
-    /// Which nodes are fit to lead.
-    pub fitness: watch::Receiver<LeadershipFitness>,
+    /// Whose clocks agree with the cluster's.
+    pub clocks: watch::Receiver<ClockAgreement>,
     /// Which nodes respond to this one, and which cannot connect to it.
     pub peers: Arc<PeerWatch>,
 }
@@ -123,31 +123,35 @@ impl ShardLeadership {
         join_all(calls).await.into_iter().flatten().collect()
     }
 
-    /// Transfers everything whenever this node must not lead.
+    /// Transfers everything whenever this node is not fit, as far as there are fitter successors.
     pub async fn step_down_while_unfit(self) {
         loop {
             sleep(TRY_AGAIN_AFTER).await;
-            if !self.peers.unreachable_from().is_empty() {
-                self.step_down_concurrently().await;
-            } else if !self.may_lead() {
-                self.step_down().await;
+            match self.fitness() {
+                Fitness::Fit => continue,
+                // The groups suffer already, and each transfer may be slow.
+                Fitness::Degraded | Fitness::Unfit => self.transfer_concurrently().await,
+                Fitness::Recovering | Fitness::Excluded => self.transfer_all(TRANSFER_DRAIN_MAX).await,
             }
+            // An orderly transfer waits for the entries in flight, which a slow disk or link may never allow.
+            join_all(self.system.local().groups.all().iter().map(|group| self.resign(group))).await;
         }
     }
 
-    /// Transfers everything now, as far as there are successors.
-    pub(crate) async fn step_down(&self) {
-        let _drained = self.drain_attempts(TRANSFER_DRAIN_MAX).await;
-        self.transfer_all().await;
-    }
-
-    /// Transfers all groups concurrently, when other nodes cannot connect to this one. The groups are unreachable
-    /// anyway, and each transfer is slow because the successor cannot contact this node.
-    async fn step_down_concurrently(&self) {
+    async fn transfer_concurrently(&self) {
         let shards = self.shards.all();
         let movable = shards.iter().filter(|served| self.soonest_successor(&served.group).is_some());
         let transfers = join_all(movable.map(|served| self.transfer(served)));
         futures::join!(transfers, self.transfer_list_and_system());
+    }
+
+    /// Gives up a group without waiting for anything, if this node still leads it and should not.
+    async fn resign(&self, group: &GroupHandle) {
+        if let Some(to) = self.candidates(group).and_then(|all| all.forced_successor(group.has_quorum()))
+            && let Err(error) = group.resign(to.replica).await
+        {
+            tracing::debug!(%error, group = %group.id(), "failed to resign from a Raft group");
+        }
     }
 
     /// Transfers all groups because the node is stopping. A shard that stays here begins no delivery attempt until the
@@ -160,7 +164,7 @@ impl ShardLeadership {
             tracing::warn!("a provider has not responded yet: messages in flight may be sent again");
         }
         wait_for_outcome_queries(began).await;
-        self.transfer_all().await;
+        self.transfer_all(Duration::ZERO).await;
         at_rest
     }
 
@@ -173,7 +177,7 @@ impl ShardLeadership {
         };
         let polled_by = Instant::now() + 2 * POLL_EVERY;
         let steady_by = polled_by + STEADY_AFTER + POLL_EVERY;
-        let deadline = || if self.fitness.borrow().expects_steady_peer { steady_by } else { polled_by };
+        let deadline = || if self.clocks.borrow().expects_steady_peer { steady_by } else { polled_by };
         while Instant::now() < deadline() && self.shards.all().iter().any(lacks_successor) {
             sleep(SUCCESSOR_CHECK_EVERY).await;
         }
@@ -191,13 +195,13 @@ impl ShardLeadership {
 
     /// Transfers every shard that this node leads, the suppression list and the system group, where there is a
     /// successor. They go one at a time, because a shard pauses during its transfer and concurrent transfers would
-    /// lengthen the pause.
-    async fn transfer_all(&self) {
+    /// lengthen the pause. Each waits up to `drain` for its delivery attempts.
+    async fn transfer_all(&self, drain: Duration) {
         for served in self.shards.all() {
             let began = Instant::now();
             let successor = || self.soonest_successor(&served.group);
             for _ in 0..TRIES_MAX {
-                let is_over = successor().is_none() || transfer(&served, Duration::ZERO, successor).await;
+                let is_over = successor().is_none() || transfer(&served, drain, successor).await;
                 if is_over || began.elapsed() > TRY_WITHIN {
                     break;
                 }
@@ -222,8 +226,9 @@ impl ShardLeadership {
         transfer(served, TRANSFER_DRAIN_MAX, || self.soonest_successor(&served.group)).await
     }
 
-    fn may_lead(&self) -> bool {
-        self.fitness.borrow().may_lead() && self.system.topology().may_lead(self.system.node())
+    /// Returns this node's fitness to lead.
+    pub(crate) fn fitness(&self) -> Fitness {
+        self.system.local().fitness.borrow().0
     }
 
     fn preferred_successor(&self, group: &GroupHandle) -> Option<FollowerProgress> {
@@ -231,7 +236,7 @@ impl ShardLeadership {
     }
 
     /// Returns the replica that could soonest take over a group that this node leads.
-    pub(crate) fn soonest_successor(&self, group: &GroupHandle) -> Option<ReplicaId> {
+    fn soonest_successor(&self, group: &GroupHandle) -> Option<ReplicaId> {
         Some(self.candidates(group)?.soonest_successor()?.replica)
     }
 
@@ -243,20 +248,25 @@ impl ShardLeadership {
         let leader = group.replica_id();
         let members = group.members();
         let matched = group.matched();
-        let clocks = self.fitness.borrow();
+        let clocks = self.clocks.borrow();
         let topology = self.system.topology();
-        let others = members.all.iter().filter(|(replica, _)| **replica != leader);
+        let may_lead = |node| clocks.is_steady(node) && topology.may_lead(node);
+        let voters = members.all.iter().filter(|(replica, _)| members.voters.contains(replica));
+        let (leader_fitness, own) = self.system.local().fitness.borrow().clone();
+        let mut conditions: BTreeMap<_, _> =
+            voters.clone().map(|(_, member)| (member.node, self.peers.condition(member.node))).collect();
+        conditions.insert(self.system.node(), Some(own));
+        let others = voters.filter(|(replica, _)| **replica != leader);
         let followers = others.map(|(replica, member)| FollowerProgress {
             replica: *replica,
             node: member.node,
             matched: matched.get(replica).copied().flatten(),
-            may_lead: members.voters.contains(replica)
-                && clocks.may_transfer_to(member.node)
-                && topology.may_lead(member.node),
+            fitness: if may_lead(member.node) { self.peers.fitness(member.node) } else { Fitness::Excluded },
+            is_electable: is_electable(member.node, &conditions, group.vote_sync_max()),
         });
         let last_index = group.status().last_log_index;
         let preferred = group.succession();
-        Some(SuccessorCandidates { leader, last_index, preferred, followers: followers.collect() })
+        Some(SuccessorCandidates { leader, leader_fitness, last_index, preferred, followers: followers.collect() })
     }
 }
 

@@ -12,7 +12,7 @@ use baton_storage::records::NodeRecord;
 use futures::future::{BoxFuture, pending};
 use tokio::sync::watch;
 
-use crate::health::clock_agreement::LeadershipFitness;
+use crate::health::clock_agreement::ClockAgreement;
 use crate::leadership::ShardLeadership;
 use crate::shards::LocalShards;
 
@@ -22,7 +22,7 @@ pub struct NodeRouting {
     system: Arc<SystemGroup>,
     shards: Arc<LocalShards>,
     /// The leaders of shards that have no replica here.
-    fitness: watch::Receiver<LeadershipFitness>,
+    clocks: watch::Receiver<ClockAgreement>,
 }
 
 impl Routing for NodeRouting {
@@ -48,7 +48,7 @@ impl Routing for NodeRouting {
         if let Some(route) = route.filter(|_| topology.replica_on(shard, self.here.node).is_some()) {
             return route;
         }
-        if let Some((_, leader)) = self.fitness.borrow().leaders.get(&shard)
+        if let Some((_, leader)) = self.clocks.borrow().leaders.get(&shard)
             && *leader != self.here.node
         {
             return self.peer(*leader);
@@ -116,8 +116,8 @@ impl Routing for NodeRouting {
 impl NodeRouting {
     /// Creates the routing of the node `here`.
     pub fn new(here: PeerNode, leadership: &ShardLeadership) -> Self {
-        let ShardLeadership { system, shards, fitness: clocks, .. } = leadership.clone();
-        Self { here, system, shards, fitness: clocks }
+        let ShardLeadership { system, shards, clocks, .. } = leadership.clone();
+        Self { here, system, shards, clocks }
     }
 
     fn leader(&self, group: &GroupHandle, reason: impl FnOnce() -> String) -> LeaderRoute {

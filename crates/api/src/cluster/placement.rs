@@ -71,7 +71,7 @@ impl ClusterService {
         if node == self.system.node() {
             return self.customers.led().iter().map(|served| served.shard).collect();
         }
-        let clocks = self.vitals.leadership.fitness.borrow();
+        let clocks = self.vitals.leadership.clocks.borrow();
         clocks.leaders.iter().filter(|(_, (_, leader))| *leader == node).map(|(shard, _)| *shard).collect()
     }
 

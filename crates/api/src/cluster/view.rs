@@ -96,9 +96,15 @@ impl ClusterService {
             obstacles,
             event_warnings: self.warnings.list(),
             failing_providers: self.providers.failing().into_iter().map(failing_to_pb).collect(),
-            delivery_problems: [self.providers.problems(&self.list), self.syncs.problems(), self.feed.problems()]
-                .concat(),
+            delivery_problems: [
+                self.vitals.problems(),
+                self.providers.problems(&self.list),
+                self.syncs.problems(),
+                self.feed.problems(),
+            ]
+            .concat(),
             delivery_warnings: [
+                self.vitals.warnings(),
                 self.providers.warnings(),
                 self.syncs.warnings(),
                 self.feed.warnings(),

@@ -116,6 +116,18 @@ impl GroupHandle {
         Duration::from_millis(self.inner.raft.config().election_timeout_max)
     }
 
+    /// Returns the longest round trip at which heartbeats work reliably. openraft ignores a response that takes longer
+    /// than its heartbeat interval, and a heartbeat spends some of that time in queues.
+    pub fn round_trip_max(&self) -> Duration {
+        Duration::from_millis(self.inner.raft.config().heartbeat_interval) * 3 / 4
+    }
+
+    /// Returns the longest disk sync with which elections work reliably. A candidate waits for less than the shortest
+    /// election timeout, and a vote can queue behind another sync.
+    pub fn vote_sync_max(&self) -> Duration {
+        Duration::from_millis(self.inner.raft.config().election_timeout_min) / 3
+    }
+
     /// Returns whether the group appears to have a leader with a quorum. Within the election timeout, a leader must
     /// have been acknowledged by a quorum, and a follower must have been contacted by its leader.
     pub fn has_quorum(&self) -> bool {

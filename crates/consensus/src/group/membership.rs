@@ -156,14 +156,22 @@ impl GroupHandle {
             if tokio::time::timeout(CATCH_UP_MAX, self.wait_until_caught_up(to)).await.is_err() {
                 return Err(not_ready("its log is behind"));
             }
-            let raft = &self.inner.raft;
-            raft.trigger().transfer_leader(to.0).await.map_err(|_| LeadershipTransferError::NotLeader)?;
-            let mut leadership = self.leadership();
-            let stepped_down = leadership.wait_for(|now| !matches!(now, GroupLeadership::Leading { .. }));
-            match tokio::time::timeout(TRANSFER_WAIT_MAX, stepped_down).await {
-                Ok(_) => Ok(()),
-                Err(_) => Err(LeadershipTransferError::NotElected { to }),
-            }
+            self.resign(to).await
+        })
+    }
+
+    /// Stops accepting entries, and tells the voter `to` to start an election. If its log is behind, another voter
+    /// wins. This needs neither the local disk nor a response, but entries in flight may get an unknown outcome.
+    pub fn resign(&self, to: ReplicaId) -> BoxFuture<'_, Result<(), LeadershipTransferError>> {
+        let stepping_down = async move {
+            self.inner.raft.trigger().transfer_leader(to.0).await.map_err(|_| LeadershipTransferError::NotLeader)?;
+            // An error means that the group has stopped.
+            let _ = self.leadership().wait_for(|now| !matches!(now, GroupLeadership::Leading { .. })).await;
+            Ok(())
+        };
+        Box::pin(async move {
+            let result = tokio::time::timeout(TRANSFER_WAIT_MAX, stepping_down).await;
+            result.unwrap_or(Err(LeadershipTransferError::NotElected { to }))
         })
     }
 

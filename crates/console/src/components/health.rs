@@ -1,4 +1,4 @@
-//! Shows the cluster's health alarms and active kill switches, each with the changes that preceded it.
+//! Shows the cluster's health warnings, and its alarms and kill switches with the changes that preceded each.
 
 use std::time::Duration;
 
@@ -82,6 +82,9 @@ impl HealthPanel {
         html! {
             @for (index, Finding { text, since }) in self.findings.iter().enumerate() {
                 div.note.alarm.bad { p { (prose(text)) } (self.preceding_changes(&format!("alarm{index}"), since.map(|since| since.seconds))) }
+            }
+            @for warning in health::delivery_warnings(&self.cluster) {
+                div.note.wait { p { (prose(&warning)) } }
             }
             @for (index, switch) in self.cluster.kill_switches.iter().enumerate() {
                 div.note.alarm.wait {

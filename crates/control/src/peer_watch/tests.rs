@@ -32,13 +32,12 @@ fn outage_starts_at_the_first_failed_poll_and_is_logged_after_a_delay() {
     let watch = PeerWatch::new(Arc::clone(&clock) as _);
     let ahead = SignedDuration::from_millis(20);
     assert_eq!(watch.get(NodeId(2)), None, "the peer has not been polled yet");
-    watch.record_response(NodeId(2), Some(ahead), false);
-    watch.record_response(NodeId(2), None, false);
-    assert_eq!(
-        watch.get(NodeId(2)),
-        Some(PeerHealth { clock_offset: Some(ahead), ..PeerHealth::default() }),
-        "a response without a measurement keeps the last offset"
-    );
+    watch.record_clock_offset(NodeId(2), ahead);
+    for millis in [1, 7, 5, 90] {
+        watch.record_response(NodeId(2), Duration::from_millis(millis), false);
+    }
+    let peer = watch.get(NodeId(2)).unwrap();
+    assert_eq!((peer.clock_offset, peer.round_trip()), (Some(ahead), Some(Duration::from_millis(5))));
     for (second, is_logged) in [(10, false), (12, false), (13, true), (60, true)] {
         clock.0.store(second, Ordering::Relaxed);
         watch.record_failure(NodeId(2), &"refused");
@@ -50,12 +49,12 @@ fn outage_starts_at_the_first_failed_poll_and_is_logged_after_a_delay() {
             "after {second} s"
         );
     }
-    watch.record_response(NodeId(2), Some(ahead), false);
+    watch.record_response(NodeId(2), Duration::ZERO, false);
     assert_eq!(watch.get(NodeId(2)).unwrap().outage, None);
 }
 
 /// Returns node 1's watch after one round of polls per second. A round has one character for each of nodes 2, 3, …: `+`
-/// responds, `!` responds that it cannot connect to node 1, and `-` does not respond.
+/// responds, `!` responds that it cannot connect to node 1, `-` does not respond, and `<` only calls.
 fn watch_after(rounds: &[&str]) -> Arc<PeerWatch> {
     let clock = Arc::new(ManualClock::default());
     let watch = PeerWatch::new(Arc::clone(&clock) as _);
@@ -63,8 +62,12 @@ fn watch_after(rounds: &[&str]) -> Arc<PeerWatch> {
         clock.0.fetch_add(1, Ordering::Relaxed);
         for (node, response) in (2..).map(NodeId).zip(round.chars()) {
             match response {
+                '<' => {
+                    watch.record_call(node);
+                    watch.record_failure(node, &"refused");
+                }
                 '-' => watch.record_failure(node, &"refused"),
-                _ => watch.record_response(node, None, response == '!'),
+                _ => watch.record_response(node, Duration::ZERO, response == '!'),
             }
         }
     }
@@ -72,26 +75,12 @@ fn watch_after(rounds: &[&str]) -> Arc<PeerWatch> {
 }
 
 #[test]
-fn node_is_unreachable_when_peers_keep_reporting_it() {
-    for (rounds, expected, why) in [
-        (&["!!", "!!"][..], &[][..], "node 1 may only just have started"),
-        (&["!!", "!!", "!!"], &[2, 3], "no peer can connect to node 1"),
-        (&["!!", "++", "!!", "!!"], &[], "a successful connection restarts the delay"),
-        (&["!!", "!!", "!!", "++"], &[], "the peers can connect again"),
-        (&["!+", "!+", "!+"], &[2], "one report counts if all peers respond"),
-        (&["!-", "!-", "!-"], &[], "a minority's report is ignored while a peer is down"),
-        (&["!!!-", "!!!-", "!!!-"], &[2, 3, 4], "a majority's reports count even while a peer is down"),
-    ] {
-        let nodes: Vec<u64> = watch_after(rounds).unreachable_from().iter().map(|node| node.0).collect();
-        assert_eq!(nodes, expected, "{why}");
-    }
-}
-
-#[test]
-fn a_minority_does_not_make_a_node_unreachable_for_most() {
-    for (round, expected) in [("!++", false), ("!+", false), ("!!++", false), ("!!", true), ("!!-", true)] {
-        assert_eq!(watch_after(&[round; 3]).is_unreachable_for_most(), expected, "{round}");
-    }
+fn each_direction_of_a_link_is_judged_separately() {
+    let evidence = watch_after(&["+!<<!", "+!<-+"]).evidence();
+    assert_eq!(evidence.members.len(), 5);
+    assert_eq!(evidence.own.links.into_keys().collect::<Vec<_>>(), [NodeId(2), NodeId(6)]);
+    assert_eq!(evidence.inbound_failures, [NodeId(3)].into());
+    assert_eq!(evidence.outbound_failures, [NodeId(4)].into(), "node 5 has not called since it stopped responding");
 }
 
 #[test]

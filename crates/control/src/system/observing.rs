@@ -9,13 +9,16 @@ use baton_consensus::group::GroupHandle;
 use baton_consensus::group::groups::RaftGroups;
 use baton_consensus::state_machine::generations::GroupId;
 use baton_model::ids::NodeId;
+use baton_placement::fitness::{Fitness, NodeCondition};
 use baton_placement::observed::{NodeStatus, ObservedState, RaftGroup, ReplicaStatus};
 use baton_rpc::peer::PeerChannels;
 use baton_rpc::peer::clock::{PeerReport, read_clock};
 use baton_storage::log::disk_guard::DiskSpace;
 use baton_storage::records::{NodeRecord, NodeRestriction};
 use futures::future::join_all;
+use tokio::runtime::Handle;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::SystemGroup;
 use super::topology::Topology;
@@ -34,6 +37,12 @@ pub struct LocalNode {
     pub groups: RaftGroups,
     /// Its connections.
     pub channels: PeerChannels,
+    /// The threads of Raft. Polls run there, so that their round trips do not include the wait behind API calls.
+    pub raft_threads: Handle,
+    /// The connections for polls, which those threads drive.
+    pub poll_channels: PeerChannels,
+    /// Its fitness to lead, and the measurements behind it.
+    pub fitness: watch::Receiver<(Fitness, NodeCondition)>,
     /// Its free disk space.
     pub disk: watch::Receiver<DiskSpace>,
     /// The space that must stay free.
@@ -76,7 +85,9 @@ impl SystemGroup {
             (RaftGroup::from_number(group.id().0), status)
         };
         let fences = self.topology().rebuilds.values().map(|rebuild| (rebuild.shard, rebuild.replica)).collect();
-        NodeStatus { spare_bytes, replicas: self.local.groups.all().into_iter().map(replica).collect(), fences }
+        let (fitness, condition) = self.local.fitness.borrow().clone();
+        let replicas = self.local.groups.all().into_iter().map(replica).collect();
+        NodeStatus { spare_bytes, replicas, fences, fitness, condition: Some(condition) }
     }
 
     /// The state of all nodes, by their latest reports.
@@ -113,8 +124,16 @@ impl SystemGroup {
 
     /// Requests one node's clock and status, and records the outcome. Returns `None` if the request fails.
     pub async fn poll(&self, node: &NodeRecord) -> Option<PeerReport> {
-        // The response to a clock request also carries the node's status.
-        match read_clock(&self.local.channels, node.node, &node.peer_address, RESPONSE_TIMEOUT).await {
+        let channels = self.local.poll_channels.clone();
+        let peer = node.clone();
+        let polling = self.local.raft_threads.spawn(async move {
+            let began = Instant::now();
+            // The response to a clock request also carries the node's status.
+            let result = read_clock(&channels, peer.node, &peer.peer_address, RESPONSE_TIMEOUT).await;
+            (result, began.elapsed())
+        });
+        let (result, round_trip) = polling.await.ok()?;
+        match result {
             Ok(mut response) => {
                 if response.removed {
                     self.mark_removed();
@@ -125,7 +144,7 @@ impl SystemGroup {
                     self.local.groups.fence(GroupId(RaftGroup::Shard(*shard).number()), *first);
                 }
                 self.peers.set_status(node.node, response.status.take());
-                self.peers.record_response(node.node, None, response.cannot_reach_caller);
+                self.peers.record_response(node.node, round_trip, response.cannot_reach_caller);
                 Some(response)
             }
             Err(error) => {

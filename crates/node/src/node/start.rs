@@ -85,9 +85,11 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
     let disk = NodeStorage::open(&context).await?;
     let raft = RaftRuntime::start(&context, &disk)?;
 
+    // The job `fitness` allows leading once it has judged this node.
+    raft.groups.allow_leading(false);
     let system = system_group::open(&context, &disk, &raft).await?;
     let peer_watch = Arc::clone(system.peers());
-    let clocks = context.clocks.start_monitor(&system, &disk.readiness, &context.jobs);
+    let clocks = context.clocks.start_monitor(&system, &context.jobs);
     context.clocks.follow_test_clock(&system, &context.jobs);
     let has_links = context.config.public.url.is_some();
     let definitions = DefinitionStore::new(
@@ -101,13 +103,8 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
 
     let list = suppression_list::open(&context, &disk, &raft, &system).await?;
     let started = shards::start(&context, &disk, &raft, &system, &definitions, &list, providers).await?;
-    let leadership = ShardLeadership {
-        system,
-        list,
-        shards: Arc::clone(&started.shards),
-        fitness: clocks,
-        peers: Arc::clone(&peer_watch),
-    };
+    let leadership =
+        ShardLeadership { system, list, shards: Arc::clone(&started.shards), clocks, peers: Arc::clone(&peer_watch) };
     disk.readiness.mark_started(leadership.clone());
 
     let vitals = start_vitals(&context, &leadership, &disk.readiness, peer_watch);

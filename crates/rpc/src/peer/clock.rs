@@ -6,6 +6,7 @@ use std::time::Duration;
 use baton_model::format::DataFormat;
 use baton_model::ids::{Epoch, NodeId, ReplicaId, ShardId};
 use baton_model::time::from_millis;
+use baton_placement::fitness::{Fitness, NodeCondition};
 use baton_placement::observed::{NodeStatus, RaftGroup, ReplicaStatus};
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::ReadClockRequest;
@@ -46,9 +47,6 @@ pub struct ReadClockError {
 pub struct PeerReport {
     /// The peer's current time.
     pub wall_clock: Timestamp,
-    /// Whether the peer currently refuses to lead shards, because its disk is almost full, it is shutting down or an
-    /// operator requested it.
-    pub declines_leadership: bool,
     /// The shards that the peer leads, each with the epoch that identifies this period of leadership.
     pub led_shards: Vec<(ShardId, Epoch)>,
     /// The newest data format version that the peer can read.
@@ -99,20 +97,19 @@ pub async fn read_clock(
     });
     Ok(PeerReport {
         wall_clock,
-        declines_leadership: response.declines_leads,
         led_shards,
         format,
         configured,
         removed: response.removed,
         cannot_reach_caller: response.cannot_reach_caller,
-        status: response.status.map(status_from_pb),
+        status: response.status.map(|status| status_from_pb(status, response.declines_leads)),
     })
 }
 
 /// Converts this node's status to protobuf, for a `ReadClock` response.
 pub fn status_to_pb(status: NodeStatus) -> pb::NodeStatus {
     let replicas = status.replicas.into_iter().map(|(group, ReplicaStatus { lag, leads, bytes, load, applied_at })| {
-        let lag_ms = lag.map(|lag| lag.as_millis().try_into().unwrap_or(u64::MAX));
+        let lag_ms = lag.map(to_millis);
         (
             group.number(),
             pb::ReplicaStatus {
@@ -125,10 +122,43 @@ pub fn status_to_pb(status: NodeStatus) -> pb::NodeStatus {
         )
     });
     let fences = status.fences.into_iter().map(|(shard, replica)| (shard.0, replica.0));
-    pb::NodeStatus { spare_bytes: status.spare_bytes, replicas: replicas.collect(), fences: fences.collect() }
+    let fitness = match status.fitness {
+        Fitness::Fit => pb::Fitness::Fit,
+        Fitness::Recovering => pb::Fitness::Recovering,
+        Fitness::Degraded => pb::Fitness::Degraded,
+        Fitness::Unfit => pb::Fitness::Unfit,
+        Fitness::Excluded => pb::Fitness::Excluded,
+    };
+    let NodeCondition { failure, sync, links, is_confirmed } = status.condition.unwrap_or_default();
+    pb::NodeStatus {
+        spare_bytes: status.spare_bytes,
+        replicas: replicas.collect(),
+        fences: fences.collect(),
+        fitness: fitness.into(),
+        failure,
+        sync_ms: to_millis(sync),
+        round_trips_ms: links.into_iter().map(|(node, round_trip)| (node.0, to_millis(round_trip))).collect(),
+        list_confirmed: is_confirmed,
+    }
 }
 
-fn status_from_pb(status: pb::NodeStatus) -> NodeStatus {
+fn status_from_pb(status: pb::NodeStatus, declines_leadership: bool) -> NodeStatus {
+    let fitness = match status.fitness() {
+        pb::Fitness::Unspecified if declines_leadership => Fitness::Excluded,
+        pb::Fitness::Unspecified | pb::Fitness::Fit => Fitness::Fit,
+        pb::Fitness::Recovering => Fitness::Recovering,
+        pb::Fitness::Degraded => Fitness::Degraded,
+        pb::Fitness::Unfit => Fitness::Unfit,
+        pb::Fitness::Excluded => Fitness::Excluded,
+    };
+    let is_measured = status.fitness() != pb::Fitness::Unspecified;
+    let links = status.round_trips_ms.into_iter().map(|(node, millis)| (NodeId(node), Duration::from_millis(millis)));
+    let condition = NodeCondition {
+        failure: status.failure,
+        sync: Duration::from_millis(status.sync_ms),
+        links: links.collect(),
+        is_confirmed: status.list_confirmed,
+    };
     let replicas = status.replicas.into_iter().map(
         |(group, pb::ReplicaStatus { lag_ms, leads, bytes, load, applied_unix_ms })| {
             let lag = lag_ms.map(Duration::from_millis);
@@ -139,5 +169,15 @@ fn status_from_pb(status: pb::NodeStatus) -> NodeStatus {
         },
     );
     let fences = status.fences.into_iter().map(|(shard, replica)| (ShardId(shard), ReplicaId(replica)));
-    NodeStatus { spare_bytes: status.spare_bytes, replicas: replicas.collect(), fences: fences.collect() }
+    NodeStatus {
+        spare_bytes: status.spare_bytes,
+        replicas: replicas.collect(),
+        fences: fences.collect(),
+        fitness,
+        condition: is_measured.then_some(condition),
+    }
+}
+
+fn to_millis(duration: Duration) -> u64 {
+    duration.as_millis().try_into().unwrap_or(u64::MAX)
 }

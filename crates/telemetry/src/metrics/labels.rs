@@ -143,3 +143,13 @@ impl ShardLabel {
 pub(super) struct JobLabel {
     pub(super) name: &'static str,
 }
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(super) struct StageLabel {
+    pub(super) stage: &'static str,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(super) struct ScopeLabel {
+    pub(super) scope: String,
+}

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use baton_model::ids::{NodeId, ShardId};
 use prometheus_client::collector::Collector;
@@ -11,13 +12,21 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue, EncodeLab
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Unit;
 
-use super::labels::{JobLabel, ObstacleLabel, PeerLabel, ShardLabel, StateLabel, VersionLabel};
+use super::labels::{JobLabel, ObstacleLabel, PeerLabel, ScopeLabel, ShardLabel, StageLabel, StateLabel, VersionLabel};
 
 /// The state of a node at scrape time.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct NodeGauges {
     /// The reasons why the node is not ready, as label values. Empty if it is ready.
     pub obstacles: Vec<&'static str>,
+    /// Whether the node leaves leadership to healthier nodes.
+    pub is_impaired: bool,
+    /// How long work has waited without progress, by stage.
+    pub stall_seconds: BTreeMap<&'static str, f64>,
+    /// The time until timers fire again after a clock was set back.
+    pub timers_frozen_seconds: f64,
+    /// The time until each kill switch expires, by scope.
+    pub kill_switches: BTreeMap<String, Duration>,
     /// The disk's usage, once it has been measured.
     pub disk: Option<DiskGauges>,
     /// Whether this node leads the system group, the Raft group with the cluster's metadata.
@@ -30,7 +39,7 @@ pub struct NodeGauges {
     pub peers: BTreeMap<NodeId, PeerGauges>,
     /// The number of replica moves in progress in the cluster, by state.
     pub moves: BTreeMap<&'static str, u64>,
-    /// The longest time that any move has been in its current state, or 0 without moves.
+    /// The longest time that any move or split has been in its current state, or 0 without one.
     pub move_age_seconds: f64,
     /// How long the oldest merge in the shards that it leads has been in progress; 0 if there is none.
     pub merge_age_seconds: f64,
@@ -69,6 +78,8 @@ pub struct ShardGauges {
 pub struct PeerGauges {
     /// Whether the peer responded to the latest probe.
     pub is_reachable: bool,
+    /// The round trip to the peer, if it responds.
+    pub round_trip_seconds: Option<f64>,
     /// The log entries that the peer lacks, for shards that this node leads.
     pub lag_entries: u64,
     /// By how much its clock is ahead of this one; `None` if that is not known.
@@ -150,9 +161,10 @@ impl GaugeEncoder<'_> {
         self.family("shard_quorum", help, None, shards(|shard| shard.has_quorum))?;
         self.peers(&state.peers)?;
         self.jobs(state)?;
+        self.findings(state)?;
         let moves = state.moves.iter().map(|(&state, count)| (StateLabel { state }, *count));
         self.family("moves", "Replica moves in progress across the cluster, by state.", None, moves)?;
-        let help = "Longest time that any replica move has been in its current state.";
+        let help = "Longest time that any replica move or split has been in its current state.";
         self.gauge("move_age", help, Some(&Unit::Seconds), &state.move_age_seconds)?;
         let help = "Age of the oldest unfinished merge, or erasure of an alias, in the shards that this node leads.";
         self.gauge("merge_age", help, Some(&Unit::Seconds), &state.merge_age_seconds)?;
@@ -160,6 +172,20 @@ impl GaugeEncoder<'_> {
         self.gauge("erasure_overdue", help, Some(&Unit::Seconds), &state.erasure_overdue_seconds)?;
         let help = "Age of the newest moment that the archive can restore; 0 without an archive.";
         self.gauge("archive_age", help, Some(&Unit::Seconds), &state.archive_age_seconds)
+    }
+
+    fn findings(&mut self, state: &NodeGauges) -> fmt::Result {
+        let seconds = Some(&Unit::Seconds);
+        let help = "Whether the node leaves leadership to healthier nodes: 1 or 0.";
+        self.gauge("impaired", help, None, &flag(state.is_impaired))?;
+        let stalls = state.stall_seconds.iter().map(|(&stage, lasted)| (StageLabel { stage }, *lasted));
+        let help = "Longest time that work has waited without progress in a shard that this node leads, by stage.";
+        self.family("stall", help, seconds, stalls)?;
+        let help = "Time until timers fire again after a clock was set back.";
+        self.gauge("timers_frozen", help, seconds, &state.timers_frozen_seconds)?;
+        let switches =
+            state.kill_switches.iter().map(|(scope, left)| (ScopeLabel { scope: scope.clone() }, left.as_secs()));
+        self.family("kill_switch_remaining", "Time until a kill switch expires, by scope.", seconds, switches)
     }
 
     fn jobs(&mut self, state: &NodeGauges) -> fmt::Result {
@@ -185,6 +211,9 @@ impl GaugeEncoder<'_> {
         let lag = peers.iter().map(|(node, peer)| (of(node), peer.lag_entries));
         let help = "Log entries that a peer has yet to receive for shards that this node leads, by node.";
         self.family("peer_lag_entries", help, None, lag)?;
+        let round_trips = peers.iter().filter_map(|(node, peer)| Some((of(node), peer.round_trip_seconds?)));
+        let help = "Round trip to a peer that responds, by node.";
+        self.family("peer_round_trip", help, Some(&Unit::Seconds), round_trips)?;
         let offsets = peers.iter().filter_map(|(node, peer)| Some((of(node), peer.clock_offset_seconds?)));
         let help = "How far a peer's clock is ahead of this node's clock, by node.";
         self.family("peer_clock_offset", help, Some(&Unit::Seconds), offsets)

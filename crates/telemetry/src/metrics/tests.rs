@@ -62,12 +62,21 @@ fn state() -> NodeGauges {
         failing_jobs: vec!["syncs"],
         obstacles: vec!["disk_full"],
         disk: Some(DiskGauges { free_bytes: 5, size_bytes: 50, free_min_bytes: 6 }),
+        is_impaired: true,
+        stall_seconds: [("timers", 12.5)].into(),
+        timers_frozen_seconds: 3.5,
+        kill_switches: [("everything".to_owned(), std::time::Duration::from_secs(90))].into(),
         is_controller: true,
         system_has_quorum: true,
         shards: BTreeMap::from([(ShardId(5), ShardGauges { leads: false, has_quorum: true })]),
         peers: BTreeMap::from([(
             NodeId(2),
-            PeerGauges { is_reachable: true, lag_entries: 8, clock_offset_seconds: Some(-0.25) },
+            PeerGauges {
+                is_reachable: true,
+                round_trip_seconds: Some(0.5),
+                lag_entries: 8,
+                clock_offset_seconds: Some(-0.25),
+            },
         )]),
         moves: BTreeMap::from([("catching_up", 2)]),
         move_age_seconds: 31.5,
@@ -78,7 +87,36 @@ fn state() -> NodeGauges {
 }
 
 /// The name, type, unit and help of each family, and one line that it has in [`populated_metrics`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 72] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 77] = [
+    ("impaired", "gauge", "", "Whether the node leaves leadership to healthier nodes: 1 or 0.", "impaired 1"),
+    (
+        "stall_seconds",
+        "gauge",
+        "seconds",
+        "Longest time that work has waited without progress in a shard that this node leads, by stage.",
+        "stall_seconds{stage=\"timers\"} 12.5",
+    ),
+    (
+        "timers_frozen_seconds",
+        "gauge",
+        "seconds",
+        "Time until timers fire again after a clock was set back.",
+        "timers_frozen_seconds 3.5",
+    ),
+    (
+        "kill_switch_remaining_seconds",
+        "gauge",
+        "seconds",
+        "Time until a kill switch expires, by scope.",
+        "kill_switch_remaining_seconds{scope=\"everything\"} 90",
+    ),
+    (
+        "peer_round_trip_seconds",
+        "gauge",
+        "seconds",
+        "Round trip to a peer that responds, by node.",
+        "peer_round_trip_seconds{peer=\"2\"} 0.5",
+    ),
     (
         "access_refusals",
         "counter",
@@ -452,7 +490,7 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 72] = [
         "move_age_seconds",
         "gauge",
         "seconds",
-        "Longest time that any replica move has been in its current state.",
+        "Longest time that any replica move or split has been in its current state.",
         "move_age_seconds 31.5",
     ),
     (
@@ -502,7 +540,7 @@ fn every_family_has_its_name_type_unit_help_and_series() {
     }
     let families = text.lines().filter(|line| line.starts_with("# TYPE baton_")).count();
     assert_eq!(families, FAMILIES.len(), "a family is missing from the table above");
-    assert_eq!(text.lines().filter(|line| line.starts_with("# UNIT baton_")).count(), 20);
+    assert_eq!(text.lines().filter(|line| line.starts_with("# UNIT baton_")).count(), 24);
     assert!(text.ends_with("# EOF\n"));
 }
 

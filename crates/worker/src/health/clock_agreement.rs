@@ -1,7 +1,6 @@
 //! Compares this node's clock with those of its peers. A node whose clock disagrees leads no shard.
 //!
-//! The same poll reports whether a peer declines leadership, for example because its disk is almost full. It also
-//! reports the shards that the peer leads, for nodes without a replica of them.
+//! The same poll reports the shards that each peer leads, for nodes without a replica of them.
 //!
 //! Polling needs only the peer ports and no Raft leader, so nodes that start together find each other.
 
@@ -20,8 +19,6 @@ use futures::future::join_all;
 use jiff::Timestamp;
 use tokio::sync::watch;
 
-use crate::health::readiness::NodeReadiness;
-
 /// How often the peers are polled. A clock step is detected in about this time.
 pub(crate) const POLL_EVERY: Duration = Duration::from_secs(1);
 
@@ -36,16 +33,12 @@ const READING_VALID_FOR: Duration = Duration::from_mins(10);
 /// A peer whose clock has been correct for this long has noticed that itself, and accepts leadership.
 pub(crate) const STEADY_AFTER: Duration = Duration::from_secs(2);
 
-/// Which nodes are fit to lead shards, as far as this node knows.
+/// Whose clocks agree with the cluster's, as far as this node knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LeadershipFitness {
+pub struct ClockAgreement {
     /// Whether this node's clock agrees with the cluster's.
     pub(crate) verdict: ClockVerdict,
-    /// Whether there is room on this node's disk.
-    pub(crate) has_disk_space: bool,
-    /// Whether this node passes its own health checks.
-    pub(crate) is_healthy: bool,
-    /// The peers that leadership may be transferred to; `None` if clocks are not compared and all may lead.
+    /// The peers whose clocks have been correct for a while; `None` if clocks are not compared.
     pub(crate) steady: Option<BTreeSet<NodeId>>,
     /// Whether a further peer will be steady soon, because its clock has just been found correct.
     pub(crate) expects_steady_peer: bool,
@@ -55,31 +48,21 @@ pub struct LeadershipFitness {
     pub leaders: BTreeMap<ShardId, (Epoch, NodeId)>,
 }
 
-impl LeadershipFitness {
+impl ClockAgreement {
     /// Returns the state for a cluster whose clocks are not compared, because customer time does not follow the wall
     /// clock.
     pub fn uncompared() -> Self {
-        let steady = None;
-        let silent = BTreeSet::new();
-        let leaders = BTreeMap::new();
         Self {
             verdict: ClockVerdict::Agrees,
-            has_disk_space: true,
-            is_healthy: true,
-            steady,
+            steady: None,
             expects_steady_peer: false,
-            unreachable: silent,
-            leaders,
+            unreachable: BTreeSet::new(),
+            leaders: BTreeMap::new(),
         }
     }
 
-    /// Whether this node may lead shards.
-    pub(crate) fn may_lead(&self) -> bool {
-        self.verdict == ClockVerdict::Agrees && self.has_disk_space && self.is_healthy
-    }
-
-    /// Whether leadership may be transferred to a peer.
-    pub(crate) fn may_transfer_to(&self, node: NodeId) -> bool {
+    /// Returns whether a peer's clock allows it to lead.
+    pub(crate) fn is_steady(&self, node: NodeId) -> bool {
         self.steady.as_ref().is_none_or(|steady| steady.contains(&node))
     }
 }
@@ -87,12 +70,8 @@ impl LeadershipFitness {
 /// The result of polling a peer's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ClockReading {
-    Clock {
-        /// The peer's wall-clock time.
-        wall: Timestamp,
-        /// The peer declines leadership, even if its clock is correct.
-        declines: bool,
-    },
+    /// The peer's wall-clock time.
+    Clock(Timestamp),
     /// The round trip took too long to tell when the clock was read.
     TooSlow,
     Unreachable,
@@ -101,59 +80,43 @@ enum ClockReading {
 impl ClockReading {
     fn clock(self) -> Option<Timestamp> {
         match self {
-            Self::Clock { wall, .. } => Some(wall),
+            Self::Clock(wall) => Some(wall),
             Self::TooSlow | Self::Unreachable => None,
         }
     }
 }
 
-/// Polls the peers' clocks and publishes the [`LeadershipFitness`].
+/// Polls the peers' clocks and publishes the [`ClockAgreement`].
 #[derive(Clone)]
 pub struct ClockMonitor {
     clock: Arc<WallClock>,
     system: Arc<SystemGroup>,
-    readiness: Arc<NodeReadiness>,
     /// What each peer's clock showed last, and when it was read.
     readings: BTreeMap<NodeId, (Timestamp, MachineTime)>,
     /// Since when each peer's clock has been right.
     correct_since: BTreeMap<NodeId, MachineTime>,
-    /// The peers that decline leadership or did not respond. This is known even when too few respond to tell whose
-    /// clock is correct.
-    declining: BTreeSet<NodeId>,
     /// The peers that did not respond.
     unreachable: BTreeSet<NodeId>,
     /// The leader of each shard.
     leaders: BTreeMap<ShardId, (Epoch, NodeId)>,
-    fitness: watch::Sender<LeadershipFitness>,
+    agreement: watch::Sender<ClockAgreement>,
 }
 
 impl ClockMonitor {
-    /// Publishes the initial state, before any poll. From now on this node leads shards only while its clock agrees.
-    pub fn new(
-        clock: Arc<WallClock>,
-        system: Arc<SystemGroup>,
-        readiness: Arc<NodeReadiness>,
-        fitness: watch::Sender<LeadershipFitness>,
-    ) -> Self {
-        let readings = BTreeMap::new();
-        let right_since = BTreeMap::new();
-        let leaders = BTreeMap::new();
-        let declining = BTreeSet::new();
-        let silent = BTreeSet::new();
-        let agreement = Self {
+    /// Publishes the initial state, before any poll.
+    pub fn new(clock: Arc<WallClock>, system: Arc<SystemGroup>, agreement: watch::Sender<ClockAgreement>) -> Self {
+        let monitor = Self {
             clock,
             system,
-            readiness,
-            readings,
-            correct_since: right_since,
-            declining,
-            unreachable: silent,
-            leaders,
-            fitness,
+            readings: BTreeMap::new(),
+            correct_since: BTreeMap::new(),
+            unreachable: BTreeSet::new(),
+            leaders: BTreeMap::new(),
+            agreement,
         };
-        agreement.clock.set_reference(agreement.witness(&agreement.system.topology()));
-        agreement.publish();
-        agreement
+        monitor.clock.set_reference(monitor.witness(&monitor.system.topology()));
+        monitor.publish();
+        monitor
     }
 
     /// Polls the peers in a loop.
@@ -204,12 +167,8 @@ impl ClockMonitor {
             self.clock.record_comparison(exchange);
             self.update_correct_since(exchange, &read);
         }
-        let declines = |read: &ClockReading| {
-            matches!(read, ClockReading::Unreachable | ClockReading::Clock { declines: true, .. })
-        };
         self.unreachable =
             read.iter().filter(|(_, read)| *read == ClockReading::Unreachable).map(|(node, _)| *node).collect();
-        self.declining = read.into_iter().filter_map(|(node, read)| declines(&read).then_some(node)).collect();
     }
 
     async fn read(&self, node: &NodeRecord) -> (NodeId, ClockReading, Vec<(ShardId, Epoch)>) {
@@ -218,10 +177,10 @@ impl ClockMonitor {
             return (node.node, ClockReading::Unreachable, Vec::new());
         };
         let read = reading(sent_at.0, self.clock.machine_now().0, response.wall_clock);
-        let offset = read.map(|clock| clock.duration_since(self.clock.reading()));
-        self.system.peers().record_response(node.node, offset, response.cannot_reach_caller);
-        let known = |wall| ClockReading::Clock { wall, declines: response.declines_leadership };
-        (node.node, read.map_or(ClockReading::TooSlow, known), response.led_shards)
+        if let Some(clock) = read {
+            self.system.peers().record_clock_offset(node.node, clock.duration_since(self.clock.reading()));
+        }
+        (node.node, read.map_or(ClockReading::TooSlow, ClockReading::Clock), response.led_shards)
     }
 
     /// Stores the new readings and returns those of all peers, using an earlier reading for a peer that did not
@@ -243,42 +202,28 @@ impl ClockMonitor {
         let now = self.clock.machine_now();
         for (node, read) in read {
             match read {
-                ClockReading::Clock { wall, declines: false } if exchange.excessive_offset(*wall).is_none() => {
+                ClockReading::Clock(wall) if exchange.excessive_offset(*wall).is_none() => {
                     self.correct_since.entry(*node).or_insert(now);
                 }
                 ClockReading::TooSlow => {}
-                ClockReading::Clock { .. } | ClockReading::Unreachable => {
+                ClockReading::Clock(_) | ClockReading::Unreachable => {
                     self.correct_since.remove(node);
                 }
             }
         }
     }
 
-    /// Publishes the current fitness, and allows or forbids this node to lead.
     fn publish(&self) {
         let verdict = self.clock.verdict();
         let now = self.clock.machine_now();
-        let right = self.correct_since.iter().filter(|(node, _)| !self.declining.contains(node));
+        let right = self.correct_since.iter().filter(|(node, _)| !self.unreachable.contains(node));
         let expects_steady_peer = right.clone().any(|(_, since)| now.since(*since) < STEADY_AFTER);
         let steady = right.filter(|(_, since)| now.since(**since) >= STEADY_AFTER);
         let steady = Some(steady.map(|(node, _)| *node).collect());
-        let has_room = !self.readiness.disk_is_low();
-        let is_well = self.readiness.unhealthy_reason().is_none();
-        let silent = self.unreachable.clone();
+        let unreachable = self.unreachable.clone();
         let leaders = self.leaders.clone();
-        let fitness = LeadershipFitness {
-            verdict,
-            has_disk_space: has_room,
-            is_healthy: is_well,
-            steady,
-            expects_steady_peer,
-            unreachable: silent,
-            leaders,
-        };
-        // A stopping node transfers its shards itself, and must not get them back. A node that an operator keeps from
-        // leading remains a candidate: it may be the only one that can win, and it transfers leadership a moment later.
-        self.system.local().groups.allow_leading(fitness.may_lead() && !self.readiness.is_stopping());
-        let before = self.fitness.send_replace(fitness).verdict;
+        let agreement = ClockAgreement { verdict, steady, expects_steady_peer, unreachable, leaders };
+        let before = self.agreement.send_replace(agreement).verdict;
         match (before, verdict) {
             (ClockVerdict::Agrees | ClockVerdict::NotCompared, ClockVerdict::Differs(by)) => {
                 let by_ms = by.as_millis();

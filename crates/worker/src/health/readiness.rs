@@ -1,18 +1,23 @@
 //! Whether this node should get traffic.
 
 mod cluster;
+mod fitness;
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use baton_control::clock::ClockVerdict;
+use baton_placement::fitness::{Fitness, NodeCondition};
 use baton_ports::readiness::{Readiness, ReadinessBlocker};
 use baton_storage::log::RaftLog;
 use baton_storage::log::disk_guard::{DiskGuard, DiskSpace};
+use jiff::Timestamp;
 use tokio::sync::watch;
 
+use self::fitness::VerdictLog;
+use super::sync_timer::SyncTimer;
 use crate::job_runner::{Job, JobRegistry, JobRunner};
 use crate::leadership::ShardLeadership;
 
@@ -28,15 +33,21 @@ pub struct NodeReadiness {
     /// Set once this node knows the cluster.
     leadership: OnceLock<ShardLeadership>,
     stopping: AtomicBool,
-    /// Set while this node is unhealthy and gives up its leadership.
-    unhealthy_reason: Mutex<Option<String>>,
+    /// Why this node cannot use its files or make decisions, if it cannot.
+    failure: watch::Sender<Option<String>>,
+    pub(super) syncs: Arc<SyncTimer>,
+    verdicts: Mutex<VerdictLog>,
+    /// The latest verdict and measurements, for the peers and for leadership transfers.
+    fitness: watch::Sender<(Fitness, NodeCondition)>,
+    /// When this node's certificate chain expires, if it has one.
+    pub(super) certificate_expiry: watch::Sender<Option<Timestamp>>,
     /// Why other nodes reject this node's certificate, if they do.
     certificate_fault: watch::Sender<Option<String>>,
 }
 
 impl NodeReadiness {
     /// Checks the disk now, and then every second.
-    pub fn new(log: RaftLog, guard: DiskGuard, jobs: &JobRunner) -> io::Result<Arc<Self>> {
+    pub fn new(log: RaftLog, guard: DiskGuard, syncs: Arc<SyncTimer>, jobs: &JobRunner) -> io::Result<Arc<Self>> {
         let (sender, disk) = watch::channel(guard.check()?);
         jobs.spawn(
             Job::continuous("disk-guard", &(Arc::new(guard), sender), |(guard, sender)| watch_disk(guard, sender))
@@ -48,7 +59,11 @@ impl NodeReadiness {
             disk,
             leadership: OnceLock::new(),
             stopping: AtomicBool::new(false),
-            unhealthy_reason: Mutex::default(),
+            failure: watch::Sender::default(),
+            syncs,
+            verdicts: Mutex::new(VerdictLog::new()),
+            fitness: watch::Sender::new((Fitness::Excluded, NodeCondition::default())),
+            certificate_expiry: watch::Sender::default(),
             certificate_fault: watch::Sender::default(),
         }))
     }
@@ -63,37 +78,27 @@ impl NodeReadiness {
     /// Records that the node is about to stop, so that traffic goes elsewhere.
     pub fn stopping(&self) {
         self.stopping.store(true, Ordering::Relaxed);
+        self.judge();
     }
 
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Relaxed)
     }
 
-    /// Marks this node as unhealthy for a reason, or as healthy with `None`.
-    pub(crate) fn set_unhealthy_reason(&self, reason: Option<String>) {
-        *self.unhealthy_reason.lock().unwrap_or_else(PoisonError::into_inner) = reason;
+    /// Records why this node cannot use its files or make decisions, or `None` if it can.
+    pub(super) fn set_failure(&self, failure: Option<String>) {
+        self.failure.send_replace(failure);
     }
 
-    /// Records why other nodes reject this node's certificate, or `None` if they accept it.
-    pub fn set_certificate_fault(&self, fault: Option<String>) {
+    /// Records when this node's certificate chain expires, and why other nodes reject it, if they do.
+    pub fn set_certificate(&self, expiry: Option<Timestamp>, fault: Option<String>) {
+        self.certificate_expiry.send_replace(expiry);
         self.certificate_fault.send_replace(fault);
     }
 
-    /// Returns why this node is unhealthy, if it is.
-    pub(crate) fn unhealthy_reason(&self) -> Option<String> {
-        self.unhealthy_reason.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// Whether leadership should not be transferred to this node: it would have to transfer it again.
-    pub fn declines_leadership(&self) -> bool {
-        let is_kept = |known: &ShardLeadership| {
-            !known.system.topology().may_lead(known.system.node()) || !known.peers.unreachable_from().is_empty()
-        };
-        self.disk_is_low()
-            || self.is_stopping()
-            || self.certificate_fault.borrow().is_some()
-            || self.unhealthy_reason().is_some()
-            || self.leadership.get().is_some_and(is_kept)
+    /// This node's fitness to lead and the measurements behind it, as they change.
+    pub fn fitness(&self) -> watch::Receiver<(Fitness, NodeCondition)> {
+        self.fitness.subscribe()
     }
 
     /// The free disk space, as it changes.
@@ -146,10 +151,7 @@ impl Readiness for NodeReadiness {
             obstacles
                 .push(ReadinessBlocker { reason: "disk_full", detail: low_disk_message(free_bytes, missing_bytes) });
         }
-        if let Some(reason) = self.unhealthy_reason() {
-            let detail = format!("{reason}; other nodes lead this node's shards until it has been healthy for a while");
-            obstacles.push(ReadinessBlocker { reason: "sick", detail });
-        }
+        obstacles.extend(self.impairment_at(Fitness::Unfit));
         obstacles.extend(
             self.certificate_fault.borrow().clone().map(|detail| ReadinessBlocker { reason: "certificate", detail }),
         );
@@ -159,7 +161,7 @@ impl Readiness for NodeReadiness {
         match self.leadership.get() {
             None => obstacles.push(ReadinessBlocker { reason: "starting", detail: "the node is starting".to_owned() }),
             Some(known) => {
-                obstacles.extend(clock_obstacle(known.fitness.borrow().verdict));
+                obstacles.extend(clock_obstacle(known.clocks.borrow().verdict));
                 obstacles.extend(cluster::obstacles(known));
             }
         }

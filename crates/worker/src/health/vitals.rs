@@ -10,6 +10,7 @@ use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::peer_watch::{PeerHealth, PeerWatch};
 use baton_control::system::topology::Topology;
 use baton_model::ids::{NodeId, ReplicaId};
+use baton_placement::fitness::Fitness;
 use baton_placement::operation::MoveState;
 use baton_ports::clock::{Clock, MachineTime};
 use baton_ports::readiness::Readiness;
@@ -99,7 +100,7 @@ impl NodeVitals {
         let shards = shards.all().into_iter();
         let shards = shards.map(|one| (one.shard, shard(one.group.has_quorum(), one.handle.status().leading)));
         let others = topology.nodes.keys().filter(|node| **node != system.node());
-        let peers = others.filter_map(|node| Some((*node, peer(self.peers.get(*node)?, lags.get(node).copied()))));
+        let peers = others.filter_map(|node| Some((*node, peer(&self.peers.get(*node)?, lags.get(node).copied()))));
         let (moves, move_age_seconds) = self.moves(&topology);
         NodeGauges {
             obstacles: self.readiness.blockers().into_iter().map(|obstacle| obstacle.reason).collect(),
@@ -115,6 +116,10 @@ impl NodeVitals {
             archive_age_seconds: self.archive_age().unwrap_or_default().as_secs_f64(),
             moves,
             move_age_seconds,
+            is_impaired: matches!(self.leadership.fitness(), Fitness::Degraded | Fitness::Unfit),
+            stall_seconds: self.longest_stalls(),
+            timers_frozen_seconds: self.timers_frozen_for().as_secs_f64(),
+            kill_switches: self.kill_switches(),
             job_failures: self.readiness.jobs.failure_totals(),
             failing_jobs: self
                 .readiness
@@ -131,7 +136,7 @@ impl NodeVitals {
     }
 
     /// Returns the number of running replica moves in each state, including zeros, and the most seconds that any move
-    /// has spent in its current state.
+    /// or split has spent in its current state.
     fn moves(&self, topology: &Topology) -> (BTreeMap<&'static str, u64>, f64) {
         let states = MoveState::ALL.into_iter().filter(|state| !state.is_finished());
         let mut moves: BTreeMap<_, _> = states.map(|state| (state.as_str(), 0)).collect();
@@ -141,13 +146,17 @@ impl NodeVitals {
             *moves.entry(operation.state.as_str()).or_default() += 1;
             longest = longest.max(now.duration_since(operation.changed_at).as_secs_f64());
         }
+        for split in topology.running_splits() {
+            longest = longest.max(now.duration_since(split.changed_at).as_secs_f64());
+        }
         (moves, longest)
     }
 }
 
-fn peer(peer: PeerHealth, lag: Option<u64>) -> PeerGauges {
+fn peer(peer: &PeerHealth, lag: Option<u64>) -> PeerGauges {
     PeerGauges {
         is_reachable: peer.outage.is_none(),
+        round_trip_seconds: peer.round_trip().map(|round_trip| round_trip.as_secs_f64()),
         lag_entries: lag.unwrap_or(0),
         clock_offset_seconds: peer.clock_offset.map(|offset| offset.as_secs_f64()),
     }

@@ -137,6 +137,7 @@ impl TopologyUpdate {
         self.cancel_where_possible(|operation| operation.to.node == node)?;
         let layout = self.layout();
         let plan = plan(&layout);
+        plan.stuck.iter().try_for_each(|(shard, _)| self.refuse_while_splitting(*shard))?;
         let targets = |shard: ShardId| layout.nodes.keys().map(move |target| (*target, shard));
         for (target, shard) in plan.stuck.iter().flat_map(|(shard, _)| targets(*shard)) {
             if layout.nodes[&target].takes_replicas
@@ -255,12 +256,16 @@ impl TopologyUpdate {
     }
 }
 
-fn describe_quorum_risk(node: NodeId, QuorumAtRisk { groups, absent, behind }: &QuorumAtRisk) -> String {
+fn describe_quorum_risk(node: NodeId, QuorumAtRisk { groups, absent, behind, separated }: &QuorumAtRisk) -> String {
     let groups = match groups.iter().filter_map(|group| group.shard()).count() {
         0 => groups[0].to_string(),
         shards => counted(shards, "shard"),
     };
-    let causes = [(absent, "already down or in maintenance"), (behind, "still catching up")];
+    let causes = [
+        (absent, "already down, unhealthy or in maintenance"),
+        (behind, "still catching up"),
+        (separated, "cut off from each other"),
+    ];
     let causes = causes.into_iter().filter(|(nodes, _)| !nodes.is_empty());
     let causes: Vec<_> = causes.map(|(nodes, state)| format!("{} {state}", nodes_with_verb(nodes))).collect();
     format!(

@@ -7,8 +7,7 @@ use baton_config::ClockConfig;
 use baton_control::clock::{ClockReference, ScaledClock, SystemClock, TestClock, WallClock};
 use baton_control::system::SystemGroup;
 use baton_ports::clock::Clock;
-use baton_worker::health::clock_agreement::{ClockMonitor, LeadershipFitness};
-use baton_worker::health::readiness::NodeReadiness;
+use baton_worker::health::clock_agreement::{ClockAgreement, ClockMonitor};
 use baton_worker::job_runner::{Job, JobRunner};
 use tokio::sync::watch;
 
@@ -45,23 +44,16 @@ impl NodeClocks {
         }
     }
 
-    /// Returns a watch of which nodes are fit to lead. With a wall clock, this starts polling the peers, and the node
-    /// leads no shard until their clocks agree with its own.
-    pub(super) fn start_monitor(
-        &self,
-        system: &Arc<SystemGroup>,
-
-        readiness: &Arc<NodeReadiness>,
-        jobs: &JobRunner,
-    ) -> watch::Receiver<LeadershipFitness> {
-        let (sender, fitness) = watch::channel(LeadershipFitness::uncompared());
+    /// Starts polling the peers, and returns a watch of whose clocks agree. Only wall clocks are compared.
+    pub(super) fn start_monitor(&self, system: &Arc<SystemGroup>, jobs: &JobRunner) -> watch::Receiver<ClockAgreement> {
+        let (sender, agreement) = watch::channel(ClockAgreement::uncompared());
         let job = if let Some(clock) = &self.wall_clock {
-            let agreement = ClockMonitor::new(Arc::clone(clock), Arc::clone(system), Arc::clone(readiness), sender);
-            Job::continuous("peers", &agreement, ClockMonitor::run)
+            let monitor = ClockMonitor::new(Arc::clone(clock), Arc::clone(system), sender);
+            Job::continuous("peers", &monitor, ClockMonitor::run)
         } else {
             Job::continuous("peers", system, SystemGroup::run_peer_polling)
         };
         jobs.spawn(job.essential());
-        fitness
+        agreement
     }
 }

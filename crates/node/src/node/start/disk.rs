@@ -18,6 +18,7 @@ use baton_storage::log::disk_guard::{DiskGuard, DiskGuardConfig};
 use baton_telemetry::{Metrics, memory_limit};
 use baton_worker::health::failure::FatalErrorSources;
 use baton_worker::health::readiness::NodeReadiness;
+use baton_worker::health::sync_timer::SyncTimer;
 use tokio::sync::watch;
 
 use super::StartContext;
@@ -45,12 +46,13 @@ pub(super) struct NodeStorage {
 impl NodeStorage {
     pub(super) async fn open(context: &StartContext) -> Result<Self, StartError> {
         let config = &context.config.storage;
+        let syncs = Arc::<SyncTimer>::default();
         // Open the log first, because only one process can have it open.
-        let log = open_log(&config.dir, context.clock(), Arc::clone(&context.metrics)).await?;
+        let log = open_log(&config.dir, context.clock(), Arc::clone(&context.metrics), Arc::clone(&syncs)).await?;
         let incarnations = begin_incarnation(context).await?;
         let directory = |source| StartError::Directory { path: config.dir.clone(), source };
         let guard = disk_guard(config).map_err(directory)?;
-        let readiness = NodeReadiness::new(log.clone(), guard, &context.jobs).map_err(directory)?;
+        let readiness = NodeReadiness::new(log.clone(), guard, syncs, &context.jobs).map_err(directory)?;
         let ((system, system_failed), (customers, customers_failed)) = open_records(config).await?;
         Ok(Self { log, system, customers, readiness, incarnations, system_failed, customers_failed })
     }
@@ -87,13 +89,18 @@ pub(super) fn disk_guard(config: &StorageConfig) -> std::io::Result<DiskGuard> {
     DiskGuard::new(DiskGuardConfig { watermark_bytes, ..DiskGuardConfig::new(config.dir.clone()) })
 }
 
-async fn open_log(directory: &Path, clock: Arc<dyn Clock>, metrics: Arc<Metrics>) -> Result<RaftLog, StartError> {
+async fn open_log(
+    directory: &Path,
+    clock: Arc<dyn Clock>,
+    metrics: Arc<Metrics>,
+    syncs: Arc<SyncTimer>,
+) -> Result<RaftLog, StartError> {
     let directory = directory.join("log");
     let open = move || {
         let failed = |source| StartError::Directory { path: directory.clone(), source };
         std::fs::create_dir_all(&directory).map_err(failed)?;
         let disk = DirectoryDisk::open(&directory).map_err(failed)?;
-        Ok(RaftLog::open(RaftLogConfig::default(), Arc::new(TimedDisk::new(disk, clock, metrics)))?)
+        Ok(RaftLog::open(RaftLogConfig::default(), Arc::new(TimedDisk::new(disk, clock, metrics, syncs)))?)
     };
     blocking(open).await
 }

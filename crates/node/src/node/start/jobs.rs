@@ -14,6 +14,7 @@ use baton_delivery::reputation;
 use baton_ingress::holders;
 use baton_model::format::DataFormat;
 use baton_worker::adoption::adopt_documents;
+use baton_worker::health::readiness::NodeReadiness;
 use baton_worker::health::watchdog::HealthWatchdog;
 use baton_worker::job_runner::Job;
 use baton_worker::leadership::ShardLeadership;
@@ -107,6 +108,7 @@ fn shards(api: &Arc<NodeApi>) -> Vec<Job> {
         Job::continuous("preferred-leaders", api, |api| {
             api.vitals.leadership.clone().return_to_preferred(api.peers.clone())
         }),
+        Job::continuous("fitness", &api.readiness, NodeReadiness::watch_fitness).essential(),
         Job::continuous("step-down", &api.vitals.leadership, ShardLeadership::step_down_while_unfit),
         Job::continuous("self-check", api, |api| {
             HealthWatchdog::new(api.vitals.leadership.clone(), api.readiness.clone(), api.config.storage.dir.clone())

@@ -40,6 +40,9 @@ pub(super) async fn open(
     let local = LocalNode {
         groups: raft.groups.clone(),
         channels: raft.peers.clone(),
+        raft_threads: raft.threads.handle().clone(),
+        poll_channels: context.peers(),
+        fitness: disk.readiness.fitness(),
         disk: disk.readiness.disk(),
         loads: Arc::default(),
         free_min_bytes: context.config.storage.free_min_mib << 20,

@@ -30,7 +30,7 @@ enum LeaderStatus {
 
 /// Returns all cluster-related reasons why this node is not ready.
 pub(super) fn obstacles(leadership: &ShardLeadership) -> Vec<ReadinessBlocker> {
-    let ShardLeadership { system, shards, fitness: clocks, .. } = leadership;
+    let ShardLeadership { system, shards, clocks, .. } = leadership;
     let topology = system.topology();
     if system.is_removed() {
         let detail = "this node was removed from the cluster and rejects all requests: stop it. To add it again, \
@@ -58,8 +58,7 @@ pub(super) fn obstacles(leadership: &ShardLeadership) -> Vec<ReadinessBlocker> {
         reason: "suppression_list",
         detail: "this node is still receiving the suppression list".to_owned(),
     });
-    let of_node =
-        [unreachable(leadership, &topology), replacing(system, &topology), copies_list, catching_up(system, &observed)];
+    let of_node = [replacing(system, &topology), copies_list, catching_up(system, &observed)];
     of_node.into_iter().flatten().chain(of_groups).collect()
 }
 
@@ -75,19 +74,6 @@ fn catching_up(system: &SystemGroup, observed: &ObservedState) -> Option<Readine
     let behind: Vec<_> = behind.map(|group| group.to_string()).collect();
     let detail = format!("still catching up on {}", behind.join(", "));
     (!behind.is_empty()).then_some(ReadinessBlocker { reason: "catching_up", detail })
-}
-
-fn unreachable(leadership: &ShardLeadership, topology: &Topology) -> Option<ReadinessBlocker> {
-    if !leadership.peers.is_unreachable_for_most() {
-        return None;
-    }
-    let nodes: Vec<String> = leadership.peers.unreachable_from().iter().map(|node| format!("node {node}")).collect();
-    let address = &topology.nodes.get(&leadership.system.node()).filter(|_| !nodes.is_empty())?.peer_address;
-    let detail = format!(
-        "{} cannot connect to this node at {address}, so it gives up its shards: check firewalls, DNS and node.peer",
-        nodes.join(" and ")
-    );
-    Some(ReadinessBlocker { reason: "unreachable", detail })
 }
 
 /// A replacement is not ready before it has its replicas, so that a rolling restart does not take the next node

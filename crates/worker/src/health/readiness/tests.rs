@@ -1,5 +1,6 @@
 //! Tests what a node's readiness reports while it is stopping or low on disk space.
 
+use baton_placement::fitness::Exclusion;
 use baton_storage::log::config::RaftLogConfig;
 use baton_storage::log::disk::DirectoryDisk;
 use baton_storage::log::disk_guard::DiskGuardConfig;
@@ -11,17 +12,17 @@ fn node(directory: &std::path::Path, watermark_bytes: u64) -> Arc<NodeReadiness>
     std::fs::create_dir_all(directory).unwrap();
     let log = RaftLog::open(RaftLogConfig::default(), Arc::new(DirectoryDisk::open(directory).unwrap())).unwrap();
     let guard = DiskGuardConfig { watermark_bytes, reserve_bytes: 4096, ..DiskGuardConfig::new(directory.to_owned()) };
-    NodeReadiness::new(log, DiskGuard::new(guard).unwrap(), &JobRunner::default()).unwrap()
+    NodeReadiness::new(log, DiskGuard::new(guard).unwrap(), Arc::default(), &JobRunner::default()).unwrap()
 }
 
 #[tokio::test]
 async fn a_stopping_or_full_node_declines_leadership() {
     let directory = tempfile::tempdir().unwrap();
     let node_with_room = node(&directory.path().join("one"), 0);
-    assert!(!node_with_room.declines_leadership());
+    assert_eq!(node_with_room.exclusions(), []);
     node_with_room.stopping();
-    assert!(node_with_room.declines_leadership());
-    assert!(node(&directory.path().join("other"), 1 << 60).declines_leadership());
+    assert_eq!(node_with_room.exclusions(), [Exclusion::Stopping]);
+    assert_eq!(node(&directory.path().join("other"), 1 << 60).exclusions(), [Exclusion::DiskFull]);
 }
 
 #[tokio::test]
