@@ -123,9 +123,10 @@ async fn node_is_unready_while_its_certificate_is_expired() {
     let says_so =
         async || get(cluster.node(1).http(), "/readyz").await.unwrap().body.contains("expired at").then_some(());
     eventually("it is not ready", says_so).await;
-    admin.run(&renew).await;
+    admin.run(&format!("{renew} --for 2d")).await;
     cluster.wait_until_ready(WAIT_MAX).await.unwrap();
-    admin.run("cluster health").await;
+    let health = admin.run("cluster health").await;
+    assert!(health.contains("renew it"), "a certificate that expires soon is only a warning: {health}");
 }
 
 #[tokio::test]

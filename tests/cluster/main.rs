@@ -14,6 +14,7 @@
 mod at_most_once;
 mod backup;
 mod bench;
+mod busy_nodes;
 mod catching_up;
 mod checker;
 mod clock;

@@ -6,9 +6,12 @@
 
 mod campaign;
 mod feed;
+mod grey_faults;
 mod growth;
+mod logins;
 mod merges;
 mod opt_outs;
+mod outcomes;
 mod providers;
 mod skew;
 mod sync;
@@ -230,5 +233,7 @@ async fn only_transactional_messages_go_out_while_the_list_has_no_quorum() {
     assert_eq!(state_after(&operator, &reached, "code", "code").await, "accepted");
     assert_eq!(state_after(&operator, &suppressed, "code", "code").await, "failed");
     assert_eq!(state_after(&operator, &reached, "Sale", "sms").await, "released");
+    let says_stall = async || operator.try_run("cluster health").await.err()?.find("messages do not leave");
+    eventually("health reports the waiting message", says_stall).await;
     assert_eq!(providers.arrivals(CampaignChannel::Sms).len(), 1);
 }

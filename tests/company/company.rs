@@ -17,6 +17,7 @@ use tests::binary::baton;
 use tests::caller::TestCaller;
 use tests::curl::{curl, public_address};
 use tests::events::track;
+use tests::faulty_disks::FaultyDisks;
 use tests::waiting::eventually;
 use tonic::client::Grpc;
 use tonic::{Code, Request};
@@ -30,6 +31,7 @@ pub(crate) type CallCounts = BTreeMap<String, u64>;
 
 pub(crate) struct Company {
     pub(crate) cluster: LocalCluster,
+    pub(crate) disks: FaultyDisks,
     pub(crate) providers: Providers,
     pub(crate) cli: TestCaller,
     pub(crate) rng: SimRng,
@@ -71,6 +73,8 @@ impl Company {
             providers.settings()
         );
         config.every_node.settings = settings.parse().unwrap();
+        let disks = FaultyDisks::build();
+        disks.configure(&mut config);
         let cluster = LocalCluster::start(config).await.unwrap();
         let cli = TestCaller::new(cluster.node(1).endpoint());
         cli.until_settled().await;
@@ -78,6 +82,7 @@ impl Company {
             channel: cli.channel().await,
             client: cli.client(),
             cluster,
+            disks,
             providers,
             cli,
             rng: SimRng::new(seed),

@@ -25,6 +25,7 @@ async fn after_a_quarter_the_company_can_read_everything_and_its_books_balance()
     analytics::set_up(company).await;
     marketing::build_the_list(company).await;
     support::set_up(company).await;
+    platform::ride_out_a_hanging_disk(company).await;
 
     for week in 1..=13 {
         println!("week {week}");

@@ -39,7 +39,8 @@ pub(crate) async fn cluster_recovers_from_full_disks() -> Result<String, Skipped
     config.every_node.settings = "storage.free_min_mib = 64\nstorage.checkpoint_seconds = 2".parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let mut sent = SentEvents::default();
-    sent.send_more(&cluster).await;
+    let default_client = ClientConfig::to(cluster.endpoints());
+    sent.send_more(default_client.clone()).await;
     assert_eq!(sent.acknowledged.len(), sent.count, "there is room");
 
     let mut fillers: Vec<_> = disks.iter().map(SmallDisk::filler).collect();
@@ -47,7 +48,7 @@ pub(crate) async fn cluster_recovers_from_full_disks() -> Result<String, Skipped
     while Instant::now() < full_until {
         // Also fill any space that a node frees.
         assert!(fillers.iter_mut().all(|filler| filler.grow(DISK_MIB)), "the disks are full");
-        sent.send_more(&cluster).await;
+        sent.send_more(ClientConfig { give_up_after: GIVE_UP_AFTER, ..default_client.clone() }).await;
         start_again(&mut cluster);
     }
     eventually("every node runs and reports why it is not ready", async || {
@@ -70,7 +71,7 @@ pub(crate) async fn cluster_recovers_from_full_disks() -> Result<String, Skipped
     })
     .await;
     let refused = sent.count - sent.acknowledged.len();
-    let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
+    let client = Client::connect(default_client).unwrap();
     let retried = client.ingest(sent.acknowledged.iter().map(|number| event(*number)).collect()).await;
     assert!(
         retried.iter().all(|answer| matches!(answer, Answer::Duplicate)),
@@ -95,8 +96,7 @@ struct SentEvents {
 }
 
 impl SentEvents {
-    async fn send_more(&mut self, cluster: &LocalCluster) {
-        let config = ClientConfig { give_up_after: GIVE_UP_AFTER, ..ClientConfig::to(cluster.endpoints()) };
+    async fn send_more(&mut self, config: ClientConfig) {
         let numbers: Vec<usize> = (self.count..self.count + 50).collect();
         self.count += numbers.len();
         let answers =

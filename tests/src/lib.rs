@@ -21,6 +21,7 @@ pub mod curl;
 pub mod enrolments;
 pub mod events;
 pub mod fake_http;
+pub mod faulty_disks;
 pub mod forensics;
 pub mod logs;
 pub mod page;

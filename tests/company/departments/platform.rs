@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use serde_json::json;
 use tests::caller::TestCaller;
+use tests::waiting::eventually;
 
+use super::shop;
 use crate::company::Company;
 
 pub(crate) async fn set_up(company: &mut Company) {
@@ -22,12 +24,26 @@ pub(crate) async fn split_a_shard_and_survive_a_crash(company: &mut Company) {
     company.cli.run("cluster health --wait=1m").await;
 }
 
+/// The other nodes take over while one disk hangs, and the shop keeps trading.
+pub(crate) async fn ride_out_a_hanging_disk(company: &Company) {
+    company.disks.hang(3);
+    let names_the_disk = async || company.cli.try_run("cluster health").await.err()?.find("the disk is slow or hangs");
+    eventually("health names the disk", names_the_disk).await;
+    let visits = shop::customers().map(|customer| company.event(customer, "Page Viewed", &json!({})));
+    company.ingest(visits.collect()).await;
+    company.disks.heal(3);
+    company.cli.run("cluster health --wait=1m").await;
+}
+
 pub(crate) async fn do_the_chores(company: &Company) {
     admin(company).run("key rotate shop").await;
     admin(company).run("key revoke shop").await;
+    let drill = json!({"channel": "sms", "reason": "a drill", "duration_ms": 60_000});
+    company.act("ClusterService/SetKillSwitch", drill).await;
+    let health = company.cli.run("cluster health --wait=1m").await;
+    assert!(health.contains("the kill switch for channel sms expires in 1m"), "{health}");
     for (method, request) in [
         ("RenewJoinToken", json!({})),
-        ("SetKillSwitch", json!({"channel": "sms", "reason": "a drill", "duration_ms": 60_000})),
         ("SetKillSwitch", json!({"channel": "sms", "off": true})),
         ("SetThrottles", json!({"moves_at_once": 2})),
         ("PauseBalancer", json!({"reason": "kernel update", "duration_ms": 60_000})),
