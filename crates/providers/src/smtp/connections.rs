@@ -17,10 +17,6 @@ use tokio::time::{Instant, timeout};
 use super::reply::{describe, describe_io};
 use super::{SmtpConfig, SmtpTlsMode};
 
-/// The most idle connections. When it is full, a connection that becomes idle is closed. How many are in use at once is
-/// bounded by the sender's concurrency for this provider.
-const IDLE_MAX: usize = 16;
-
 /// A connection that was idle for longer is discarded. A firewall may have dropped it silently, and an attempt would
 /// then wait for a reply that never comes.
 const IDLE_FOR_MAX: Duration = Duration::from_mins(1);
@@ -60,12 +56,11 @@ impl SmtpConnectionPool {
         idle.pop().map(|idle| idle.connection)
     }
 
-    /// Keeps a connection whose transaction has ended.
+    /// Keeps a connection whose transaction has ended. The provider's slots bound the pool, because a connection is
+    /// opened only when none is idle.
     pub(super) fn put_back(&self, connection: AsyncSmtpConnection) {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        if idle.len() < IDLE_MAX {
-            idle.push(IdleConnection { connection, since: Instant::now() });
-        }
+        idle.push(IdleConnection { connection, since: Instant::now() });
     }
 
     /// Resets a refused transaction and returns the connection to the pool, because relays reject clients that open too
