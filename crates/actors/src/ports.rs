@@ -56,8 +56,10 @@ pub struct ShardPorts {
     pub library: Arc<RwLock<Arc<DefinitionsLibrary>>>,
     /// The cluster-wide settings; replaced as a whole when they change.
     pub settings: Arc<RwLock<Arc<DecisionSettings>>>,
-    /// The runtime on which deliveries run.
+    /// The runtime for tasks that mostly wait.
     pub runtime: tokio::runtime::Handle,
+    /// The runtime on which messages are rendered and sent, so that a broadcast does not delay API calls.
+    pub delivery_runtime: tokio::runtime::Handle,
     /// Receives metrics.
     pub observer: Arc<dyn ActorObserver>,
     /// The memory limit that the customers of all shards share.

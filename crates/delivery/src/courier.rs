@@ -100,10 +100,10 @@ impl NodeCourier {
 }
 
 impl ProviderAdmission for NodeAdmission {
-    fn pace(&mut self) -> BoxFuture<'_, ()> {
-        async {
+    fn pace(&mut self, thread_wait: Duration) -> BoxFuture<'_, ()> {
+        async move {
             if let Some(slot) = &mut self.slot {
-                slot.pace().await;
+                slot.pace(thread_wait).await;
             }
         }
         .boxed()

@@ -21,7 +21,7 @@ use baton_worker::leadership::ShardLeadership;
 use futures::future::BoxFuture;
 use tokio::time::timeout;
 
-use self::start::{RaftThreads, RunningServers};
+use self::start::{RunningServers, ThreadPool};
 use crate::bootstrap::BootstrapMode;
 use crate::start_error::StartError;
 
@@ -40,7 +40,8 @@ pub struct RunningNode {
     arbiters: Arc<Arbiters>,
     jobs: JobRunner,
     servers: RunningServers,
-    raft: RaftThreads,
+    raft: ThreadPool,
+    delivery: ThreadPool,
     failures: FatalErrorSources,
     /// The data directory.
     directory: PathBuf,
@@ -130,6 +131,7 @@ impl RunningNode {
             let arbiters = self.arbiters;
             // Stopping joins threads, so it must not run on an async worker. A panic in it has already been reported.
             let _ = tokio::task::spawn_blocking(move || arbiters.stop()).await;
+            drop(self.delivery);
             drop(self.raft);
         })
     }

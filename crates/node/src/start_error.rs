@@ -71,9 +71,9 @@ pub enum StartError {
         /// The minimum limit.
         needed: u64,
     },
-    /// The threads of Raft do not start.
-    #[error("cannot start the Raft threads")]
-    Raft(#[source] io::Error),
+    /// The threads of Raft or of deliveries do not start.
+    #[error("cannot start threads")]
+    Threads(#[source] io::Error),
     /// A group does not start.
     #[error(transparent)]
     Group(#[from] baton_consensus::group::error::CreateGroupError),

@@ -54,7 +54,10 @@ pub trait Courier: Send + Sync {
 pub trait ProviderAdmission: Send {
     /// Waits until the provider's rate allows a request. Attempts whose permits were committed together would otherwise
     /// arrive as a burst.
-    fn pace(&mut self) -> BoxFuture<'_, ()>;
+    ///
+    /// `thread_wait` is how long the attempt has waited for a thread to render it. Fewer sends are admitted while that
+    /// takes long.
+    fn pace(&mut self, thread_wait: Duration) -> BoxFuture<'_, ()>;
 
     /// Makes the attempt, within the provider's time limit. An error means that the final checks forbid sending to this
     /// address.

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
 
 use baton_model::queue::DeliveryRoute;
 use baton_model::text_id::ChannelId;
@@ -56,7 +57,7 @@ pub struct ProviderCourier {
     by_name: BTreeMap<String, usize>,
     by_channel: BTreeMap<ChannelId, Vec<usize>>,
     gates: Mutex<ProviderGates>,
-    attempt_ended: Notify,
+    capacity_freed: Notify,
     is_isolated: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     clock: Arc<dyn Clock>,
 }
@@ -113,7 +114,7 @@ impl ProviderCourier {
             by_name,
             by_channel,
             gates,
-            attempt_ended: Notify::new(),
+            capacity_freed: Notify::new(),
             is_isolated: OnceLock::new(),
             clock,
         }))
@@ -221,7 +222,7 @@ impl ProviderCourier {
         let Some(mut slot) = self.admit(&route, 1, SHORT_ADMISSION_WAIT).await.pop() else {
             return self.admission_blocker(&route).into();
         };
-        slot.pace().await;
+        slot.pace(Duration::ZERO).await;
         slot.deliver(delivery).await
     }
 
@@ -236,6 +237,9 @@ impl ProviderCourier {
         let working = order.iter().find(|index| !gates.all()[**index].is_circuit_open());
         let reason = match working {
             Some(index) if gates.all()[*index].is_busy() => "the provider is at its concurrency limit".to_owned(),
+            Some(index) if gates.all()[*index].starting.is_full() => {
+                "the node is busy preparing earlier messages".to_owned()
+            }
             Some(_) => AdmissionBlocker::RATE_LIMIT.to_owned(),
             None => {
                 let is_paused =

@@ -14,9 +14,11 @@ mod gate;
 mod gates;
 pub(crate) mod lending;
 mod rate;
+mod start_window;
 
 pub use breaker::{BreakerConfig, BreakerPass, CircuitBreaker};
 pub use failure_streak::ProviderFailureStreak;
 pub use gate::{GateBlocker, GateConfig, ProviderGate};
 pub use gates::{GatePermit, GateWait, ProviderGates};
 pub use rate::{ProviderRate, RateError, TokenBucket};
+pub use start_window::StartWindow;

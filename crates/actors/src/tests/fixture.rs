@@ -147,6 +147,7 @@ impl Fixture {
             library: library.clone(),
             settings: Arc::clone(&settings),
             runtime: runtime.handle().clone(),
+            delivery_runtime: runtime.handle().clone(),
             observer: observer.clone(),
             memory: Arc::clone(&memory),
         };
@@ -394,7 +395,7 @@ impl Courier for CourierAdapter {
 }
 
 impl ProviderAdmission for FakeAdmission {
-    fn pace(&mut self) -> BoxFuture<'_, ()> {
+    fn pace(&mut self, _: Duration) -> BoxFuture<'_, ()> {
         async {}.boxed()
     }
 

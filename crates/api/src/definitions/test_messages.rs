@@ -1,6 +1,8 @@
 //! Test messages. The node that leads the customer's shard renders one; the leader of the system group, which keeps the
 //! audit log, sends it.
 
+use std::time::Duration;
+
 use baton_control::system::audit::AuditedCall;
 use baton_model::audit::AuditChange;
 use baton_model::ids::{Epoch, SendId};
@@ -129,7 +131,7 @@ impl DefinitionService {
             let Some(mut admission) = courier.admit(route.clone(), 1, SHORT_ADMISSION_WAIT).await.pop() else {
                 return Ok(courier.blocker(&route).into());
             };
-            admission.pace().await;
+            admission.pace(Duration::ZERO).await;
             admission.attempt(delivery, screening).await
         });
         let attempted = attempt.await.map_err(QueryError::internal)?;

@@ -233,7 +233,7 @@ impl WebhookSender {
             .await
             .pop()
             .ok_or_else(|| not_asked(providers.courier.admission_blocker(&route).reason))?;
-        slot.pace().await;
+        slot.pace(Duration::ZERO).await;
         let message = RenderedMessage::Feed(FeedNotice { kind, data_json: data.to_string() });
         match slot
             .deliver(DeliveryAttempt { send_id: SendId(id), ..standalone_delivery(message, &*providers.clock) })

@@ -201,7 +201,7 @@ impl SyncPass<'_> {
             .await
             .pop()
             .ok_or_else(|| self.unavailable_reason(&route))?;
-        slot.pace().await;
+        slot.pace(Duration::ZERO).await;
         let is_removal = changes.iter().all(|change| change.customer.is_none());
         let mut current = if is_removal { BTreeMap::new() } else { self.current_fields(changes).await? };
         let now = system.now();

@@ -19,6 +19,7 @@ mod servers;
 mod shards;
 mod suppression_list;
 mod system_group;
+mod thread_pool;
 
 use std::sync::Arc;
 
@@ -56,8 +57,8 @@ use crate::bootstrap::BootstrapMode;
 use crate::certificates::load_certificates;
 use crate::start_error::StartError;
 
-pub(super) use self::raft::RaftThreads;
 pub(super) use self::servers::RunningServers;
+pub(super) use self::thread_pool::ThreadPool;
 
 /// Rejects a configuration that [`start`] would reject, as far as that is possible without opening a directory or a
 /// port.
@@ -134,6 +135,7 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
         jobs,
         servers,
         raft: threads,
+        delivery: started.delivery,
         failures,
         directory: config.storage.dir,
     })

@@ -67,7 +67,7 @@ impl ProviderCourier {
         let Ok(_turn) = timeout_at(deadline, self.queue_for(*first, route).acquire()).await else { return Vec::new() };
         loop {
             // Enabled before the gates are checked, so that an attempt that ends in between is not missed.
-            let mut ended = pin!(self.attempt_ended.notified());
+            let mut ended = pin!(self.capacity_freed.notified());
             ended.as_mut().enable();
             let wait = match self.enter(&order, route) {
                 Ok(slot) => return self.gather(slot, &order, route, wanted).await,
@@ -98,7 +98,7 @@ impl ProviderCourier {
         let mut slots = vec![first];
         let deadline = Instant::now() + GATHER_MAX;
         while slots.len() < wanted.min(half) {
-            let mut ended = pin!(self.attempt_ended.notified());
+            let mut ended = pin!(self.capacity_freed.notified());
             ended.as_mut().enable();
             match self.enter(order, route) {
                 Ok(slot) => slots.push(slot),
@@ -168,11 +168,21 @@ impl ProviderSlot {
         Some(next)
     }
 
-    /// Waits until a request can be made within the provider's rate.
-    pub async fn pace(&mut self) {
+    /// Waits until a request can be made within the provider's rate. Call it once, when the message is rendered.
+    /// `thread_wait` is how long the attempt has waited for a thread.
+    pub async fn pace(&mut self, thread_wait: Duration) {
         let Some(permit) = self.permit else { return };
         let now = self.courier.clock.machine_now();
-        let wait = self.courier.gates().gate_mut(permit.provider).pace(now).since(now);
+        let (wait, has_made_room) = {
+            let mut gates = self.courier.gates();
+            let gate = gates.gate_mut(permit.provider);
+            let has_made_room = gate.starting.is_full() && !gate.is_busy();
+            gate.starting.leave(thread_wait);
+            (gate.pace(now).since(now), has_made_room)
+        };
+        if has_made_room {
+            self.courier.capacity_freed.notify_waiters();
+        }
         self.is_paced = true;
         if !wait.is_zero() {
             sleep(wait).await;
@@ -232,14 +242,16 @@ impl Drop for ProviderSlot {
         if let Some(GatePermit { provider, pass }) = self.permit {
             let mut gates = self.courier.gates();
             let gate = gates.gate_mut(provider);
-            if self.is_paced && !self.made_request {
+            if !self.is_paced {
+                gate.starting.cancel();
+            } else if !self.made_request {
                 gate.skip_request();
             }
             gate.leave(pass, self.made_request);
             let concerns_line = !gate.is_busy() || gate.is_circuit_open();
             drop(gates);
             if concerns_line {
-                self.courier.attempt_ended.notify_waiters();
+                self.courier.capacity_freed.notify_waiters();
             }
         }
     }
@@ -250,6 +262,6 @@ struct WakeOnDrop<'c>(&'c ProviderCourier);
 
 impl Drop for WakeOnDrop<'_> {
     fn drop(&mut self) {
-        self.0.attempt_ended.notify_waiters();
+        self.0.capacity_freed.notify_waiters();
     }
 }

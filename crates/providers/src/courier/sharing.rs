@@ -27,7 +27,7 @@ impl ProviderCourier {
             });
         }
         // Waiting sends check the gates again, which also renews their demand.
-        self.attempt_ended.notify_waiters();
+        self.capacity_freed.notify_waiters();
     }
 
     /// Returns the parts of a provider's rate that another node may use for its next round.

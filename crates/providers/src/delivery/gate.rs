@@ -9,6 +9,7 @@ use baton_ports::clock::MachineTime;
 use super::breaker::{BreakerConfig, BreakerPass, CircuitBreaker};
 use super::failure_streak::ProviderFailureStreak;
 use super::rate::{ProviderRate, TokenBucket};
+use super::start_window::StartWindow;
 
 /// How long the probe of a paused account is reserved for a message that was refused before. Such a message is retried
 /// with growing backoff, so after about a minute other messages get to probe.
@@ -37,7 +38,7 @@ pub struct GateConfig {
 pub enum GateBlocker {
     /// The breaker is open until then.
     CircuitOpen(MachineTime),
-    /// Every slot is taken; one is free when an attempt ends.
+    /// Every slot is taken, or the [`StartWindow`] is full.
     Busy,
     /// The rate is used up until then.
     Throttled(MachineTime),
@@ -55,6 +56,8 @@ pub struct ProviderGate {
     requests: TokenBucket,
     in_flight: u32,
     in_flight_max: u32,
+    /// The attempts in flight that are not rendered yet. The gate adds them, and their slots remove them.
+    pub starting: StartWindow,
 }
 
 impl ProviderGate {
@@ -68,6 +71,7 @@ impl ProviderGate {
             requests: TokenBucket::new(config.rate),
             in_flight: 0,
             in_flight_max: config.in_flight_max.max(1),
+            starting: StartWindow::default(),
         }
     }
 
@@ -91,6 +95,9 @@ impl ProviderGate {
     }
 
     fn admit(&mut self, now: MachineTime) -> Result<BreakerPass, GateBlocker> {
+        if self.starting.is_full() {
+            return Err(GateBlocker::Busy);
+        }
         let soon = MachineTime(now.0.saturating_add(PACING_MAX));
         self.requests
             .clone()
@@ -99,6 +106,7 @@ impl ProviderGate {
         self.admissions.take(now).map_err(GateBlocker::Throttled)?;
         let pass = self.breaker.enter(now).map_err(GateBlocker::CircuitOpen)?;
         self.in_flight += 1;
+        self.starting.enter(now);
         Ok(pass)
     }
 

@@ -52,7 +52,7 @@ impl ShardActor {
         let mut span = waiting.trace.client(if permit.lacks_items { "read items" } else { "send" });
         span.set("baton.journey", &permit.journey);
         span.set("baton.channel", &permit.channel);
-        let running = self.ports.runtime.spawn(span.trace().scope(async move {
+        let running = self.ports.delivery_runtime.spawn(span.trace().scope(async move {
             let mut admitted = admitted;
             let result = job.run(*permit, admitted.as_mut().map(|admitted| &mut admitted.admission)).await;
             result.end_span(span);

@@ -3,7 +3,6 @@
 //! A node that is busy with customers would otherwise be late with votes and heartbeats, lose leadership for it, and be
 //! busier still with reading customers again. Threads that seldom work get a processor at once.
 
-use std::io;
 use std::sync::Arc;
 
 use baton_consensus::config::ConsensusConfig;
@@ -12,10 +11,10 @@ use baton_consensus::snapshot::local::LocalSnapshots;
 use baton_rpc::peer::channels::PeerChannels;
 use baton_rpc::peer::transport::PeerTransport;
 use baton_worker::observer::GroupsObserver;
-use tokio::runtime::{Builder, Handle, Runtime};
 
 use super::StartContext;
 use super::disk::NodeStorage;
+use super::thread_pool::ThreadPool;
 use crate::start_error::StartError;
 
 /// Raft accounts for about a fifth of a node's work.
@@ -26,7 +25,7 @@ const SNAPSHOT_LOG_BYTES_MIN: u64 = 64 << 20;
 
 /// The threads and the registry of Raft groups, which starts empty.
 pub(super) struct RaftRuntime {
-    pub(super) threads: RaftThreads,
+    pub(super) threads: ThreadPool,
     pub(super) groups: RaftGroups,
     /// The connections for everything but Raft, which has its own.
     pub(super) peers: PeerChannels,
@@ -34,7 +33,7 @@ pub(super) struct RaftRuntime {
 
 impl RaftRuntime {
     pub(super) fn start(context: &StartContext, disk: &NodeStorage) -> Result<Self, StartError> {
-        let threads = RaftThreads::start().map_err(StartError::Raft)?;
+        let threads = ThreadPool::start("raft", CORES_PER_THREAD).map_err(StartError::Threads)?;
         let guard = Arc::clone(&context.guard);
         let transport =
             Arc::new(PeerTransport::new(context.peers()).with_addresses(move |node| guard.peer_address(node)));
@@ -62,35 +61,5 @@ fn group_config(context: &StartContext) -> ConsensusConfig {
         snapshot_bytes_per_second: raft.snapshot_mib_per_second << 20,
         local_snapshots,
         ..ConsensusConfig::default()
-    }
-}
-
-/// The threads for Raft and for traffic between nodes. Dropping this stops them.
-pub(crate) struct RaftThreads {
-    runtime: Option<Runtime>,
-    handle: Handle,
-}
-
-impl RaftThreads {
-    fn start() -> io::Result<Self> {
-        let processors = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let threads = processors.div_ceil(CORES_PER_THREAD);
-        let runtime = Builder::new_multi_thread().worker_threads(threads).thread_name("raft").enable_all().build()?;
-        let handle = runtime.handle().clone();
-        Ok(Self { runtime: Some(runtime), handle })
-    }
-
-    /// Returns the handle for spawning tasks on these threads.
-    pub(super) fn handle(&self) -> &Handle {
-        &self.handle
-    }
-}
-
-impl Drop for RaftThreads {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.runtime.take() {
-            // This may be an async worker, which must not wait.
-            runtime.shutdown_background();
-        }
     }
 }

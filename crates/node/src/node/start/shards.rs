@@ -32,15 +32,17 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 use super::StartContext;
 use super::disk::NodeStorage;
 use super::raft::RaftRuntime;
+use super::thread_pool::ThreadPool;
 use crate::start_error::StartError;
 
 /// The capacity of the queue of the shards' merge requests and reports. A request that does not fit is retried.
 const MERGE_WORK_MAX: usize = 4_096;
 
-/// The shards, and the threads of their actors.
+/// The shards, and the threads of their actors and deliveries.
 pub(super) struct StartedShards {
     pub(super) shards: Arc<LocalShards>,
     pub(super) arbiters: Arc<Arbiters>,
+    pub(super) delivery: ThreadPool,
     pub(super) settings: Arc<SettingsUpdater>,
     pub(super) items: Arc<CatalogItems>,
     pub(super) budgets: Arc<NodeBudgets>,
@@ -58,6 +60,7 @@ pub(super) async fn start(
     providers: ConfiguredProviders,
 ) -> Result<StartedShards, StartError> {
     let arbiters = Arc::new(Arbiters::start(threads(&context.config))?);
+    let delivery = ThreadPool::start("delivery", 1).map_err(StartError::Threads)?;
     let capabilities = providers.capabilities();
     let accounts = providers.accounts.clone();
     let country = context.config.delivery.default_country.clone();
@@ -94,6 +97,7 @@ pub(super) async fn start(
     let shared_ports = SharedPorts {
         budgets: Arc::clone(&budgets),
         merge_work,
+        delivery_runtime: delivery.handle().clone(),
         node: context.node(),
         cluster: context.cluster(),
         clock: context.clock(),
@@ -120,7 +124,7 @@ pub(super) async fn start(
         make_ports: Box::new(move |shard| shared_ports.ports(shard)),
     });
     shards.match_topology(&system.topology()).await?;
-    Ok(StartedShards { shards, arbiters, settings: keeper, items, budgets, courier, merges })
+    Ok(StartedShards { shards, arbiters, delivery, settings: keeper, items, budgets, courier, merges })
 }
 
 fn threads(config: &Config) -> usize {
@@ -133,6 +137,7 @@ fn threads(config: &Config) -> usize {
 /// The dependencies that all shards of a node share.
 struct SharedPorts {
     merge_work: Sender<MergeWork>,
+    delivery_runtime: Handle,
     node: NodeId,
     cluster: ClusterId,
     clock: Arc<dyn Clock>,
@@ -149,7 +154,7 @@ struct SharedPorts {
 }
 
 impl SharedPorts {
-    /// The ports of one shard. Call it on the runtime on which deliveries are to run.
+    /// The ports of one shard. Call it on the runtime of the API.
     fn ports(&self, shard: ShardReplica) -> ShardPorts {
         ShardPorts {
             node: self.node,
@@ -167,6 +172,7 @@ impl SharedPorts {
             library: self.definitions.library(),
             settings: self.settings.for_shard(shard.shard),
             runtime: Handle::current(),
+            delivery_runtime: self.delivery_runtime.clone(),
             observer: shard.observer,
             memory: Arc::clone(&self.memory),
             traffic: Arc::clone(&self.traffic),

@@ -29,8 +29,22 @@ fn accepted() -> ProviderOutcome {
 }
 
 fn settle(gates: &mut ProviderGates, permit: GatePermit, outcome: &ProviderOutcome, now: MachineTime) {
+    gates.gate_mut(permit.provider).starting.leave(Duration::ZERO);
     gates.gate_mut(permit.provider).record(permit.pass, outcome, now);
     gates.gate_mut(permit.provider).leave(permit.pass, true);
+}
+
+#[test]
+fn many_slots_fill_only_as_fast_as_attempts_are_rendered() {
+    let mut gates = gates(512, 1e6, 512);
+    let admit_all = |gates: &mut ProviderGates| std::iter::from_fn(|| gates.enter(BOTH, at(0), false).ok()).count();
+    let mut admitted = admit_all(&mut gates);
+    assert_eq!(admitted, 32);
+    for _ in 0..512 {
+        gates.gate_mut(0).starting.leave(Duration::ZERO);
+        admitted += admit_all(&mut gates);
+    }
+    assert_eq!(admitted, 512);
 }
 
 #[test]

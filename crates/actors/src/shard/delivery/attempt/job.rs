@@ -1,4 +1,4 @@
-//! The part of a delivery attempt that runs on the tokio runtime: reading catalog items, rendering, and calling a
+//! The part of a delivery attempt that runs on the delivery threads: reading catalog items, rendering, and calling a
 //! provider.
 //!
 //! Its inputs are a *permit*, the customer's committed decision to allow the attempt, and usually an *admission*, a
@@ -106,6 +106,7 @@ impl AttemptJob {
 
     async fn send(&self, permit: DeliveryPermit, admission: Option<&mut Box<dyn ProviderAdmission>>) -> AttemptResult {
         let Self { ports, .. } = self;
+        let thread_wait = self.permit_times.map(|(_, applied_at)| ports.clock.machine_now().since(applied_at));
         let route = route(&permit);
         let screening = self.screening(&permit);
         let mut delivery = match self.render(permit, screening.destination.as_ref()) {
@@ -122,7 +123,10 @@ impl AttemptJob {
             Vec::new()
         };
         let result = match admission.or(late_admissions.first_mut()) {
-            Some(admission) => self.request(admission.as_mut(), delivery, screening).await,
+            Some(admission) => {
+                admission.pace(thread_wait.unwrap_or_default()).await;
+                self.request(admission.as_mut(), delivery, screening).await
+            }
             None => Ok(ports.courier.blocker(&route).into()),
         };
         let name = result.as_ref().map_or("failed", |result| result.outcome.name());
@@ -285,7 +289,6 @@ impl AttemptJob {
         delivery: DeliveryAttempt,
         screening: ScreeningInput,
     ) -> Result<courier::AttemptReport, Reason> {
-        admission.pace().await;
         if !self.is_permit_current().await {
             let reason = "the node was delayed after the permit, so it checks the message again".to_owned();
             return Ok(AdmissionBlocker { provider: None, reason }.into());
