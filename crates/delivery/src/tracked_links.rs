@@ -28,9 +28,9 @@ pub(crate) fn track(links: &MessageLinks, delivery: &mut DeliveryAttempt) {
     let is_form = |page: &str| {
         page.strip_prefix(url.as_str()).is_some_and(|path| path.starts_with(SURVEY) || path.starts_with(CONFIRM))
     };
-    *html = baton_templates::add_tracking(
+    baton_templates::add_tracking(
         html,
-        |page| (tracking.clicks && !is_form(page)).then(|| link(page)),
+        &|page| (tracking.clicks && !is_form(page)).then(|| link(page)),
         image.as_deref(),
     );
 }

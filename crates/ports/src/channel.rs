@@ -6,6 +6,7 @@
 //! A *send* is one message to one customer. Every attempt carries the send id as its idempotency key, along with the
 //! epoch and attempt number, so that a receiver can distinguish a retry from a new message.
 
+mod email_html;
 mod extras;
 mod feed_notice;
 mod list_change;
@@ -29,6 +30,7 @@ use futures::future::BoxFuture;
 use jiff::Timestamp;
 
 use crate::items::ItemsError;
+pub use email_html::{EmailHtml, HtmlLink, HtmlPiece, SharedHtml};
 pub use extras::{EmailAttachment, EmailExtras};
 pub use feed_notice::FeedNotice;
 pub use list_change::ExternalListChange;
@@ -150,7 +152,7 @@ pub struct EmailMessage {
     /// The plain text.
     pub text: Option<String>,
     /// The HTML.
-    pub html: Option<String>,
+    pub html: Option<EmailHtml>,
     /// Copies, custom headers and attachments.
     pub extras: Box<EmailExtras>,
 }

@@ -32,7 +32,7 @@ pub(crate) fn message(message: &RenderedMessage) -> Json {
                 "unsubscribe_url": email.unsubscribe,
                 "subject": email.subject,
                 "text": email.text,
-                "html": email.html,
+                "html": email.html.as_ref().map(ToString::to_string),
             }),
         ),
         RenderedMessage::Note(ShortMessage { to, title, body, data, hosted_template: held }) => {

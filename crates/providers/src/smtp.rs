@@ -33,6 +33,7 @@ use reply::{describe, describe_acceptance, text};
 
 mod connections;
 mod email;
+mod html_body;
 mod refusal;
 mod reply;
 

@@ -34,7 +34,7 @@ pub(crate) fn email(send: u128, attempt: u32) -> DeliveryAttempt {
         unsubscribe: Some("https://shop.example/unsubscribe/customer-1".to_owned()),
         subject: "Your order – 3 × tea".to_owned(),
         text: Some("Dear Ada,\n.\n..\n.leading dot\nthe end\n".to_owned()),
-        html: Some("<p>Dear Ada, žluťoučký</p>".to_owned()),
+        html: Some("<p>Dear Ada, žluťoučký</p>".to_owned().into()),
         extras: Box::default(),
     };
     delivery(send, attempt, "email", RenderedMessage::Email(email))

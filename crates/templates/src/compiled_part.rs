@@ -1,10 +1,14 @@
 //! Compiles, checks and renders one part of a message, such as its sender, subject or body.
 
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use baton_ports::channel::EmailHtml;
 
 use crate::constants;
 use crate::error::{ERRORS_MAX, LiquidError};
 use crate::html;
+use crate::layout::{self, HtmlFrame};
 use crate::links;
 use crate::mailbox::mailbox;
 use crate::mjml::{self, MjmlShape};
@@ -80,16 +84,44 @@ impl CompiledPart {
         shared: &TemplateLookup<'_>,
         mut missing_names: Option<&mut Vec<String>>,
     ) -> Result<String, RenderPartError> {
+        let text = self.run_liquid(roots, shared, missing_names.as_deref_mut())?.finish();
+        self.finish(text, missing_names.is_some_and(|missing_names| !missing_names.is_empty()))
+    }
+
+    /// Renders an HTML or MJML part like [`Self::render`], but shares the work with other recipients. `literals` are the
+    /// strings that documents supply for the template's variables.
+    pub(crate) fn render_html(
+        &self,
+        roots: &GlobalVariables,
+        shared: &TemplateLookup<'_>,
+        literals: &BTreeSet<String>,
+    ) -> Result<EmailHtml, RenderPartError> {
+        let output = self.run_liquid(roots, shared, None)?;
+        let frame = HtmlFrame::new(&output, self.part == MessagePart::Mjml, literals);
+        match frame.and_then(|(frame, values)| layout::fill(&frame, &values)) {
+            Some(html) => Ok(html),
+            None => self.finish(output.finish(), false).map(EmailHtml::from),
+        }
+    }
+
+    fn run_liquid(
+        &self,
+        roots: &GlobalVariables,
+        shared: &TemplateLookup<'_>,
+        missing_names: Option<&mut Vec<String>>,
+    ) -> Result<BoundedOutput, RenderPartError> {
         let mut out = BoundedOutput::new(self.part.bytes_max());
-        let holes_here = missing_names.as_deref_mut();
-        let render = || LiquidRenderer::new(roots, shared, self.part, holes_here).render(&self.body, &mut out);
+        let render = || LiquidRenderer::new(roots, shared, self.part, missing_names).render(&self.body, &mut out);
         // A panic in the renderer must fail only this message, not the shard that sends it.
         let rendered = catch_unwind(AssertUnwindSafe(render));
         rendered
             .unwrap_or_else(|_| Err(RenderPartError::Other("internal error while rendering the template".to_owned())))
             .map_err(unmark_error)?;
-        let text = out.finish();
-        let has_holes = missing_names.is_some_and(|missing_names| !missing_names.is_empty());
+        Ok(out)
+    }
+
+    /// Converts the output of Liquid to the form of this part. `has_holes` says that a preview lacks values.
+    fn finish(&self, text: String, has_holes: bool) -> Result<String, RenderPartError> {
         match self.part {
             MessagePart::Subject
             | MessagePart::Header(_)

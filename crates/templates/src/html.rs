@@ -40,6 +40,11 @@ pub(crate) fn plain(text: &str) -> Cow<'_, str> {
     text.chars().map(plain).collect()
 }
 
+/// Whether the string has markup that can begin or end a tag or an attribute.
+pub(crate) fn has_structure(text: &str) -> bool {
+    MARKS.iter().any(|(plain, mark, _)| *plain != '&' && text.contains(*mark))
+}
+
 /// Turns markup into text, and text into markup.
 pub(crate) fn swap_marks(text: &str) -> String {
     let swap = |char| {

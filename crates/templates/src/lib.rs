@@ -10,6 +10,8 @@
 //!                            └────render, filters──▶ text ──html──▶ values escaped ──mjml──▶ email layout
 //! ```
 //!
+//! Recipients share the last of these steps where they can (`layout`).
+//!
 //! HTML escaping applies to everything except the markup that a document's author wrote.
 //!
 //! The crate has its own Liquid implementation because the published crates differ from Liquid in much of the language,
@@ -22,6 +24,7 @@ mod decimal;
 mod error;
 mod filters;
 mod html;
+mod layout;
 mod leftovers;
 mod links;
 mod loop_iteration;

@@ -9,7 +9,7 @@ use baton_model::language::Language;
 use baton_model::text_id::TemplateId;
 use baton_model::value::Value;
 use baton_ports::channel::{
-    EmailMessage, HostedTemplate, MessageFormat, RenderError, RenderRequest, RenderedMessage, ShortMessage,
+    EmailHtml, EmailMessage, HostedTemplate, MessageFormat, RenderError, RenderRequest, RenderedMessage, ShortMessage,
     TemplateVariables,
 };
 use baton_ports::preview::{MessagePreview, PreviewProblem};
@@ -53,7 +53,6 @@ impl MessageBuilder<'_> {
             return Ok(RenderedMessage::Note(ShortMessage { to, title: subject, body, data, hosted_template }));
         };
         let subject = subject.ok_or_else(|| self.failed(MessagePart::Subject, NO_SUBJECT.to_owned()))?;
-        let html = if self.content().mjml.is_some() { MessagePart::Mjml } else { MessagePart::Html };
         let shared = &self.template.source.content;
         let mut options = BTreeMap::new();
         for part in MessagePart::options(shared) {
@@ -72,7 +71,7 @@ impl MessageBuilder<'_> {
             unsubscribe: request.unsubscribe.clone(),
             subject,
             text: text.map(|text| tags.in_text(text)),
-            html: self.render(html, &self.html_roots(roots), None)?.map(|html| tags.in_html(html)),
+            html: self.render_html(&self.html_roots(roots))?.map(|html| tags.in_html(html)),
             extras: Box::new(extras),
         }))
     }
@@ -121,7 +120,7 @@ impl MessageBuilder<'_> {
         }
         let (extras, tags) = options::assemble(&shared.email, &options, to);
         let text = preview.text.map(|text| tags.in_text(text));
-        let html = preview.html.map(|html| tags.in_html(html));
+        let html = preview.html.map(|html| tags.in_html(html.into()).to_string());
         MessagePreview {
             text,
             html,
@@ -150,22 +149,32 @@ impl MessageBuilder<'_> {
     ) -> Result<Option<String>, RenderError> {
         let Some(TemplatePart { compiled, .. }) = self.template.part(self.language, part) else { return Ok(None) };
         let shared = |id: &TemplateId| self.set.included_body(id, self.language, part);
-        let rendered = compiled.render(roots, &shared, missing_names).map_err(|failure| {
-            let template = self.template.source.id.clone();
-            let path = self.path(part);
-            match failure {
-                RenderPartError::Missing(variable) if variable == LINK => {
-                    RenderError::Failed { template, part: path, reason: format!("`{LINK}` {NO_LINK}") }
-                }
-                RenderPartError::Missing(variable) => {
-                    let customer = self.customer().to_owned();
-                    RenderError::MissingVariable { template, part: path, variable, customer }
-                }
-                RenderPartError::TooLong => RenderError::TooLong { template, part: path, bytes_max: part.bytes_max() },
-                RenderPartError::Other(reason) => RenderError::Failed { template, part: path, reason },
+        compiled.render(roots, &shared, missing_names).map(Some).map_err(|failure| self.part_error(part, failure))
+    }
+
+    /// Renders the HTML body. Returns `None` if the template has none.
+    fn render_html(&self, roots: &GlobalVariables) -> Result<Option<EmailHtml>, RenderError> {
+        let part = if self.content().mjml.is_some() { MessagePart::Mjml } else { MessagePart::Html };
+        let Some(TemplatePart { compiled, .. }) = self.template.part(self.language, part) else { return Ok(None) };
+        let shared = |id: &TemplateId| self.set.included_body(id, self.language, part);
+        let rendered = compiled.render_html(roots, &shared, &self.template.source.trusted_literals);
+        rendered.map(Some).map_err(|failure| self.part_error(part, failure))
+    }
+
+    fn part_error(&self, part: MessagePart, failure: RenderPartError) -> RenderError {
+        let template = self.template.source.id.clone();
+        let path = self.path(part);
+        match failure {
+            RenderPartError::Missing(variable) if variable == LINK => {
+                RenderError::Failed { template, part: path, reason: format!("`{LINK}` {NO_LINK}") }
             }
-        });
-        rendered.map(Some)
+            RenderPartError::Missing(variable) => {
+                let customer = self.customer().to_owned();
+                RenderError::MissingVariable { template, part: path, variable, customer }
+            }
+            RenderPartError::TooLong => RenderError::TooLong { template, part: path, bytes_max: part.bytes_max() },
+            RenderPartError::Other(reason) => RenderError::Failed { template, part: path, reason },
+        }
     }
 
     /// Returns the path of the part in the template's document.

@@ -29,6 +29,9 @@ pub(crate) const RENDER_DEPTH_MAX: usize = 8;
 /// The most missing values that a preview lists for one part. Further ones are only shown in the text.
 const MISSING_NAMES_MAX: usize = 100;
 
+/// The most captures whose structure is remembered. An older one is printed as one value.
+const CAPTURES_MAX: usize = 4;
+
 /// Why a part does not render.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum RenderPartError {
@@ -68,6 +71,8 @@ pub(crate) struct LiquidRenderer<'r, 'a> {
     is_url: bool,
     scope: RenderScope,
     budget: RenderBudget,
+    /// The latest captured HTML. When it is printed, the template's text in it is still told apart from the values.
+    captures: Vec<BoundedOutput>,
     /// The current nesting of `render` tags.
     depth: usize,
     /// Collects the names of missing values in a preview. `None` for a real message.
@@ -90,6 +95,7 @@ impl<'r, 'a> LiquidRenderer<'r, 'a> {
             is_url,
             scope: RenderScope::default(),
             budget: RenderBudget::default(),
+            captures: Vec::new(),
             depth: 0,
             missing_names,
         }
@@ -126,7 +132,7 @@ impl<'r, 'a> LiquidRenderer<'r, 'a> {
 
     fn node(&mut self, node: &LiquidNode, out: &mut BoundedOutput) -> Result<Flow, RenderPartError> {
         match node {
-            LiquidNode::Text { text, .. } => self.write(text, out)?,
+            LiquidNode::Text { text, .. } => self.write_literal(text, out)?,
             // A value inside a URL stays one component of it.
             LiquidNode::Output(value)
                 if self.is_url
@@ -186,8 +192,22 @@ impl<'r, 'a> LiquidRenderer<'r, 'a> {
         self.write(&require_value(value)?.to_text(), out)
     }
 
-    /// All output goes through here, because a `capture` holds its text while those inside it run.
+    /// Writes text that may depend on the recipient. All output is charged, because a `capture` holds its text while
+    /// those inside it run.
     fn write(&self, text: &str, out: &mut BoundedOutput) -> Result<(), RenderPartError> {
+        self.budget.charge_each(1, text.len())?;
+        let Some(capture) = self.captures.iter().find(|capture| capture.as_str() == text) else {
+            return Ok(out.push_value(text)?);
+        };
+        for (literal, value) in capture.runs() {
+            out.push(literal)?;
+            out.push_value(value)?;
+        }
+        Ok(())
+    }
+
+    /// Writes the template's own text.
+    fn write_literal(&self, text: &str, out: &mut BoundedOutput) -> Result<(), RenderPartError> {
         self.budget.charge_each(1, text.len())?;
         Ok(out.push(text)?)
     }
@@ -199,6 +219,10 @@ impl<'r, 'a> LiquidRenderer<'r, 'a> {
             RenderPartError::TooLong => RenderPartError::Other(too_long()),
             failure => failure,
         })?;
+        if self.is_html {
+            self.captures.truncate(CAPTURES_MAX - 1);
+            self.captures.insert(0, text.clone());
+        }
         Ok((text.finish(), flow))
     }
 
@@ -295,7 +319,7 @@ impl<'r, 'a> LiquidRenderer<'r, 'a> {
 
     /// Writes HTML that a tag generates, without escaping it.
     fn markup(&self, markup: &str, out: &mut BoundedOutput) -> Result<(), RenderPartError> {
-        if self.is_html { self.write(&html::markup(markup), out) } else { self.write(markup, out) }
+        if self.is_html { self.write_literal(&html::markup(markup), out) } else { self.write_literal(markup, out) }
     }
 }
 

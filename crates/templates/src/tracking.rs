@@ -1,7 +1,10 @@
-//! Adds click and open tracking to the HTML of an email, and leaves all other bytes unchanged.
+//! Finds and rewrites the links in the HTML of an email, and leaves all other bytes unchanged.
 
 use std::fmt::Write;
+use std::ops::Range;
+use std::sync::Arc;
 
+use baton_ports::channel::{EmailHtml, HtmlLink, HtmlPiece};
 use html5gum::{DefaultEmitter, StartTag, Token, Tokenizer};
 
 use crate::html::finish as escaped;
@@ -15,53 +18,96 @@ const URL_BYTES_MAX: usize = 1_200;
 
 /// Rewrites the web links in `html`. `link` returns the replacement for a URL, or `None` to keep it. `image` is the URL
 /// of a tracking pixel to add.
-pub fn add_tracking(html: &str, link: impl Fn(&str) -> Option<String>, image: Option<&str>) -> String {
-    let image = image.map(|url| format!(r#"<img src="{}" width="1" height="1" alt="" border="0">"#, escaped(url)));
-    let mut out = String::with_capacity(2 * html.len());
-    let mut done = 0;
-    let mut image = image;
-    let mut emitter = DefaultEmitter::<usize>::new_with_span();
-    emitter.naively_switch_states(true);
-    for Ok(token) in Tokenizer::new_with_emitter(html, emitter) {
-        let (start, end, new) = match token {
-            Token::StartTag(tag) => (tag.span.start, tag.span.end, rewrite_link(&tag, &link)),
-            Token::EndTag(tag) if tag.name.as_slice() == b"body" => (tag.span.start, tag.span.start, image.take()),
-            _ => continue,
-        };
-        if let Some((new, before)) = new.zip(html.get(done..start)) {
-            out.extend([before, &new]);
-            done = end;
+pub fn add_tracking(html: &mut EmailHtml, link: &dyn Fn(&str) -> Option<String>, image: Option<&str>) {
+    let mut pieces = Vec::with_capacity(html.0.len() + 1);
+    for piece in html.0.drain(..) {
+        match piece {
+            HtmlPiece::Unsearched(html) => split_at_links(&html, &mut pieces),
+            piece => pieces.push(piece),
         }
     }
-    out + &html[done..] + &image.unwrap_or_default()
+    for piece in &mut pieces {
+        if let HtmlPiece::Link(old) = piece
+            && old.url.len() <= URL_BYTES_MAX
+            && let Some(url) = link(&old.url)
+        {
+            let html = ["<", old.element, " href=\"", &escaped(&url), "\"", &old.rest].concat();
+            *old = Arc::new(HtmlLink { html, element: old.element, url, rest: Arc::clone(&old.rest) });
+        }
+    }
+    if let Some(url) = image {
+        let end = pieces.iter().position(|piece| matches!(piece, HtmlPiece::BodyEnd)).unwrap_or(pieces.len());
+        let image = format!(r#"<img src="{}" width="1" height="1" alt="" border="0">"#, escaped(url));
+        pieces.insert(end, HtmlPiece::Personal(image));
+    }
+    html.0 = pieces;
 }
 
-/// Returns the tag with its link replaced, or `None` if the link is not tracked.
-fn rewrite_link(tag: &StartTag<usize>, link: impl Fn(&str) -> Option<String>) -> Option<String> {
-    if !matches!(tag.name.as_slice(), b"a" | b"area") || tag.attributes.contains_key(UNTRACKED) {
-        return None;
+/// Splits HTML into tokens with their positions.
+pub(crate) fn tokens(html: &str) -> impl Iterator<Item = Token<usize>> {
+    let mut emitter = DefaultEmitter::<usize>::new_with_span();
+    emitter.naively_switch_states(true);
+    Tokenizer::new_with_emitter(html, emitter).map(|Ok(token)| token)
+}
+
+/// If a token of `html` is a tracked link or the end of the body, returns its piece and the bytes that this replaces.
+pub(crate) fn tracked_piece(html: &str, token: &Token<usize>) -> Option<(Range<usize>, HtmlPiece)> {
+    match token {
+        Token::StartTag(tag) => Some((tag.span.start..tag.span.end, HtmlPiece::Link(Arc::new(web_link(html, tag)?)))),
+        Token::EndTag(tag) if tag.name.as_slice() == b"body" => {
+            Some((tag.span.start..tag.span.start, HtmlPiece::BodyEnd))
+        }
+        _ => None,
     }
+}
+
+/// Returns the name of the tag's element, if that is a link.
+pub(crate) fn link_element(tag: &StartTag<usize>) -> Option<&'static str> {
+    ["a", "area"].into_iter().find(|name| name.as_bytes() == tag.name.as_slice())
+}
+
+fn split_at_links(html: &str, pieces: &mut Vec<HtmlPiece>) {
+    let mut done = 0;
+    for (bytes, piece) in tokens(html).filter_map(|token| tracked_piece(html, &token)) {
+        if let Some(before) = html.get(done..bytes.start) {
+            pieces.extend([HtmlPiece::Personal(before.to_owned()), piece]);
+            done = bytes.end;
+        }
+    }
+    pieces.push(HtmlPiece::Personal(html[done..].to_owned()));
+}
+
+/// Returns `None` unless the tag is a link that may be tracked.
+fn web_link(html: &str, tag: &StartTag<usize>) -> Option<HtmlLink> {
+    let element = link_element(tag).filter(|_| !tag.attributes.contains_key(UNTRACKED))?;
     // Strip white space from the URL as browsers do.
     let url =
         str::from_utf8(tag.attributes.get(b"href".as_slice())?).ok()?.trim_ascii().replace(['\t', '\n', '\r'], "");
     let lower = url.to_ascii_lowercase();
     let is_page = lower.starts_with("https://") || lower.starts_with("http://");
-    if !is_page || lower.contains("unsubscribe") || url.len() > URL_BYTES_MAX {
+    if !is_page || lower.contains("unsubscribe") {
         return None;
     }
-    let mut new = format!(r#"<{} href="{}""#, String::from_utf8_lossy(&tag.name), escaped(&link(&url)?));
+    let mut rest = String::new();
     for (name, value) in tag.attributes.iter().filter(|(name, _)| name.as_slice() != b"href") {
-        write!(new, r#" {}="{}""#, String::from_utf8_lossy(name), escaped(&String::from_utf8_lossy(value))).ok()?;
+        write!(rest, r#" {}="{}""#, String::from_utf8_lossy(name), escaped(&String::from_utf8_lossy(value))).ok()?;
     }
-    Some(new + if tag.self_closing { "/>" } else { ">" })
+    rest.push_str(if tag.self_closing { "/>" } else { ">" });
+    Some(HtmlLink { html: html.get(tag.span.start..tag.span.end)?.to_owned(), element, url, rest: rest.into() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn tracked(html: &str, image: Option<&str>) -> String {
+        let mut html = html.to_owned().into();
+        add_tracking(&mut html, &|url| Some(format!("[{url}]")), image);
+        html.to_string()
+    }
+
     fn check(html: &str, expected: &str) {
-        assert_eq!(add_tracking(html, |url| Some(format!("[{url}]")), None), expected);
+        assert_eq!(tracked(html, None), expected);
     }
 
     #[test]
@@ -93,7 +139,7 @@ mod tests {
     #[test]
     fn tracking_pixel_is_added_at_the_end_of_the_body() {
         let image = r#"<img src="i" width="1" height="1" alt="" border="0">"#;
-        assert_eq!(add_tracking("<body>a</BODY></html>", |_| None, Some("i")), format!("<body>a{image}</BODY></html>"));
-        assert_eq!(add_tracking("<p>a</p>", |_| None, Some("i")), format!("<p>a</p>{image}"));
+        assert_eq!(tracked("<body>a</BODY></html>", Some("i")), format!("<body>a{image}</BODY></html>"));
+        assert_eq!(tracked("<p>a</p>", Some("i")), format!("<p>a</p>{image}"));
     }
 }

@@ -1,5 +1,6 @@
 //! Adds UTM parameters to the links of an email.
 
+use baton_ports::channel::EmailHtml;
 use baton_ports::public_paths::{CONFIRM, SURVEY};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
@@ -22,8 +23,11 @@ pub(crate) struct UtmParameters<'a> {
 }
 
 impl UtmParameters<'_> {
-    pub(crate) fn in_html(&self, html: String) -> String {
-        if self.parameters.is_empty() { html } else { add_tracking(&html, |url| self.tagged(url), None) }
+    pub(crate) fn in_html(&self, mut html: EmailHtml) -> EmailHtml {
+        if !self.parameters.is_empty() {
+            add_tracking(&mut html, &|url| self.tagged(url), None);
+        }
+        html
     }
 
     pub(crate) fn in_text(&self, text: String) -> String {

@@ -171,7 +171,7 @@ fn preview_to_message(preview: pb::TemplatePreview, to: String) -> Result<Render
         unsubscribe: None,
         subject,
         text: Some(text),
-        html: stated(html),
+        html: stated(html).map(Into::into),
         extras: Box::new(email_extras::for_test(extras.unwrap_or_default())),
     }))
 }

@@ -193,7 +193,7 @@ fn to_pb(message: RenderedMessage, from: Option<String>, attempted_at: Option<Ti
             to,
             subject,
             text: text.unwrap_or_default(),
-            html: html.unwrap_or_default(),
+            html: html.unwrap_or_default().to_string(),
             ..whole
         },
         RenderedMessage::Note(ShortMessage { to, title, body, data, hosted_template: held }) => {

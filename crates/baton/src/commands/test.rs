@@ -150,7 +150,7 @@ fn render(
     Ok(match templates.render(&request).map_err(|error| error.to_string())? {
         RenderedMessage::Email(email) => ScenarioMessage {
             subject: email.subject,
-            body: email.text.into_iter().chain(email.html).collect::<Vec<_>>().join("\n"),
+            body: email.text.into_iter().chain(email.html.map(|html| html.to_string())).collect::<Vec<_>>().join("\n"),
         },
         RenderedMessage::Note(note) => ScenarioMessage { subject: note.title.unwrap_or_default(), body: note.body },
         RenderedMessage::Request(_) | RenderedMessage::List(_) | RenderedMessage::Feed(_) => ScenarioMessage::default(),

@@ -109,6 +109,7 @@ impl VariablesBuilder {
             self.text("reply_to", reply_to.to_string()).text("reply_to_address", reply_to.email.to_string());
         }
         self.text("text_as_html", text.as_deref().map(as_html));
+        let html = html.map(|html| html.to_string());
         self.text("subject", subject).text("text", text).text("html", html).text("unsubscribe_url", unsubscribe);
         Ok(())
     }

@@ -11,6 +11,7 @@ use lettre::address::AddressError;
 use lettre::message::header::{ContentDisposition, ContentTransferEncoding, ContentType, HeaderName, HeaderValue};
 use lettre::message::{Mailbox, MessageBuilder, MultiPart, SinglePart};
 
+use super::html_body;
 use crate::payload::media_type;
 
 /// The header with the send id.
@@ -83,7 +84,8 @@ pub(super) fn build(
 fn with_body(builder: MessageBuilder, email: &EmailMessage, send: &str) -> Result<Message, BuildEmailError> {
     let files = &email.extras.attachments;
     let mixed = MultiPart::mixed().boundary(format!("=_files_{send}"));
-    let mixed = match (email.text.clone().map(SinglePart::plain), email.html.clone().map(SinglePart::html)) {
+    let html = email.html.as_ref().map(|html| SinglePart::html(html_body::encode(html)));
+    let mixed = match (email.text.clone().map(SinglePart::plain), html) {
         (Some(text), Some(html)) => {
             let both = MultiPart::alternative().boundary(format!("=_{send}")).singlepart(text).singlepart(html);
             if files.is_empty() {

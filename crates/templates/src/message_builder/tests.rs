@@ -252,7 +252,7 @@ fn each_language_has_html_or_mjml_of_its_own() {
     let set = compile([template("hello", TemplateContent { mjml, ..texts("", "", "S", "T") }, &[("de", german)])]);
     for (language, expected) in [(None, "<!doctype html>"), (Some("de"), "<p>Hallo")] {
         let request = request(&[], language);
-        let html = render_email(&set, &request).unwrap().html;
+        let html = render_email(&set, &request).unwrap().html.map(|html| html.to_string());
         assert_eq!(set.preview(&request).unwrap().html, html);
         assert!(html.unwrap().starts_with(expected));
     }

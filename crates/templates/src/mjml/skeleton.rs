@@ -28,6 +28,9 @@ const CAROUSEL_IMAGES_MAX: usize = 50;
 /// only copy.
 const VALUE_BYTES_MAX: usize = 256;
 
+/// The attributes that are withheld at any length. They do not affect the layout, and often contain a recipient's values.
+const COPIED_ATTRIBUTES: [&str; 4] = ["alt", "href", "src", "title"];
+
 /// Delimits the number of a placeholder. `mrml` never emits this character, and it is escaped in values.
 const MARK: char = '`';
 
@@ -144,7 +147,11 @@ impl<'a> MjmlSkeleton<'a> {
         self.mjml.extend(["<", tag.name]);
         for (name, value) in &tag.attributes {
             self.mjml.extend([" ", name, "=\""]);
-            self.value(value);
+            if value.len() > VALUE_BYTES_MAX || COPIED_ATTRIBUTES.contains(name) {
+                self.extract(without_quotes(value));
+            } else {
+                self.value(value);
+            }
             self.mjml.push('"');
         }
         self.mjml.push_str(if tag.is_closed || component.allowed == AllowedContent::Nothing { "/>" } else { ">" });
@@ -175,9 +182,6 @@ impl<'a> MjmlSkeleton<'a> {
     /// Appends an attribute value. `mrml` prints values with `Debug`, so characters that this would escape with a
     /// backslash, such as quotes and Hindi vowels, become character references.
     fn value(&mut self, value: &'a str) {
-        if value.len() > VALUE_BYTES_MAX {
-            return self.extract(without_quotes(value));
-        }
         for char in value.chars() {
             if char == MARK || (char != '\'' && char.escape_debug().len() > 1) {
                 write!(self.mjml, "&#{};", u32::from(char)).unwrap_or_default();

@@ -50,7 +50,7 @@ fn render(mjml: &str, name: &str) -> Result<String, String> {
     let set = compile(mjml);
     assert_eq!(set.errors(), [], "{mjml}");
     match set.render(&request(name)).map_err(|error| error.to_string())? {
-        RenderedMessage::Email(email) => Ok(email.html.unwrap()),
+        RenderedMessage::Email(email) => Ok(email.html.unwrap().to_string()),
         other => panic!("expected an email: {other:?}"),
     }
 }
@@ -133,7 +133,9 @@ fn content_and_attribute_values_are_preserved() {
     let text = in_column("<mj-text>{{ customer.name }}</mj-text>");
     check(text, "</mj-text><mj-raw>\u{1b}", "&lt;/mj-text&gt;&lt;mj-raw&gt;\u{1b}");
     let image = in_column(r#"<mj-image alt='the "{{ customer.name }}"'/>"#);
-    check(image.clone(), "कु\\`0`' x=\"", r#"alt="the &#34;क&#2369;&#92;&#96;0&#96;&#39; x=&quot;&#34;""#);
+    let awkward = "कु\\`0`' x=\"";
+    check(image.clone(), awkward, r#"alt="the &quot;कु\`0`&#39; x=&quot;&quot;""#);
+    check(image.replace("alt", "srcset"), awkward, r#"srcset="the &#34;क&#2369;&#92;&#96;0&#96;&#39; x=&quot;&#34;""#);
     check(image, &"a".repeat(300), &format!(r#"alt="the &quot;{}&quot;""#, "a".repeat(300)));
     check(in_head(r#"<mj-title>"{{ customer.name }}"</mj-title>"#), "कु", r#"aria-label="&quot;कु&quot;""#);
     check(in_column("{{ customer.name | raw }}"), "<mj-text>ours</mj-text>", ">ours<");

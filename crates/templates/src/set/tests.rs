@@ -72,7 +72,7 @@ fn one_template_renders_as_email_and_short_message() {
         unsubscribe: Some("https://shop.example/u/1".to_owned()),
         subject: "Hi Ada & co".to_owned(),
         text: Some("Order Completed c-1 m-1".to_owned()),
-        html: Some("<p>Ada &amp; co</p>".to_owned()),
+        html: Some("<p>Ada &amp; co</p>".to_owned().into()),
         extras: Box::default(),
     };
     assert_eq!(set.render(&request("cart", EMAIL)).unwrap(), RenderedMessage::Email(email));
@@ -119,7 +119,7 @@ fn html_escapes_customer_data_but_not_document_literals() {
     assert_eq!(email.subject, "<a href='//evil.example'>Ada</a> Bcc: all");
     assert_eq!(email.text.unwrap(), "<a href='//evil.example'>Ada</a>\r\nBcc: all");
     assert_eq!(
-        email.html.unwrap(),
+        email.html.unwrap().to_string(),
         "<p>&lt;a href=&#39;//evil.example&#39;&gt;Ada&lt;/a&gt;\r\nBcc: all <b>10 % off</b> \
          <b>10 % off</b>&lt;b&gt;free&lt;/b&gt;</p>"
     );
@@ -174,7 +174,7 @@ fn templates_render_shared_parts() {
     request.variables.vars.insert("list".to_owned(), Value::List(vec![Value::from("a"), Value::from("<b>")]));
     let RenderedMessage::Email(email) = set.render(&request).unwrap() else { panic!("expected an email") };
     assert_eq!(email.text.unwrap(), "Hi-- shop://cart Ada & co 1a 2<b>");
-    assert_eq!(email.html.unwrap(), "Hi<i>shop://cart</i> Ada &amp; coa&lt;b&gt;");
+    assert_eq!(email.html.unwrap().to_string(), "Hi<i>shop://cart</i> Ada &amp; coa&lt;b&gt;");
 }
 
 #[test]
