@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use baton_control::system::topology::Topology;
-use baton_customer::Customer;
+use baton_customer::{Customer, SectionSet};
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::printable::one_line;
 use baton_model::text_id::CustomerId;
@@ -120,7 +120,11 @@ impl CustomerService {
             } else {
                 CustomerScan::new(records, search.cursor.after.as_ref(), ScanDetail::State)
             };
-            let mut scan = scan.with_budget(page_budget(clock));
+            let mut sections = SectionSet::PROFILE.with(SectionSet::FAILURES);
+            if search.messages.is_some() {
+                sections = sections.with(SectionSet::LEDGER);
+            }
+            let mut scan = scan.reading(sections).with_budget(page_budget(clock));
             let mut page = SearchPage::default();
             let mut hits = Vec::new();
             let mut count = 0;

@@ -169,7 +169,9 @@ impl JourneyService {
         let clock = Arc::clone(&self.clock);
         let scan_shard = move |records: &dyn Records| {
             let environment = DecisionEnvironment { at: clock.now(), ..snapshot.environment() };
-            let mut scan = CustomerScan::new(records, after.as_ref(), detail).with_budget(page_budget(clock));
+            let mut scan = CustomerScan::new(records, after.as_ref(), detail)
+                .reading(query.sections())
+                .with_budget(page_budget(clock));
             let mut page = AudiencePage::default();
             for customer in &mut scan {
                 let mut customer = customer?;

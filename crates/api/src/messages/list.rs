@@ -1,6 +1,7 @@
 //! Lists sends (outgoing messages): those of one customer, newest first, or those of all customers, shard by shard.
 
 use baton_actors::WaitingSendGroup;
+use baton_customer::SectionSet;
 use baton_governance::SendLedger;
 use baton_model::attempt_summary::AttemptSummary;
 use baton_model::format::DataFormat;
@@ -212,7 +213,8 @@ fn scan_shard(
     let mut left = wanted;
     let last = after.map(|(customer, _)| customer);
     let unfinished = last.and_then(|id| load_customer_lazily(records, id).transpose());
-    for customer in unfinished.into_iter().chain(CustomerScan::new(records, last, ScanDetail::State)) {
+    let others = CustomerScan::new(records, last, ScanDetail::State).reading(SectionSet::LEDGER);
+    for customer in unfinished.into_iter().chain(others) {
         let customer = customer?;
         let mut sends = matching(customer.sections().ledger, filter);
         if let Some((_, after)) = after.filter(|(id, _)| id == customer.id()) {

@@ -5,7 +5,7 @@ use baton_model::text_id::SegmentId;
 use baton_rules::RuleReads;
 
 use crate::phases::segments;
-use crate::{Customer, DecisionEnvironment};
+use crate::{Customer, DecisionEnvironment, SectionSet};
 
 /// A segment and those that it depends on.
 #[derive(Debug)]
@@ -33,6 +33,18 @@ impl SegmentQuery {
     /// Whether a customer must be read with their history.
     pub fn reads_events(&self) -> bool {
         self.reads.all_events || !self.reads.events.is_empty()
+    }
+
+    /// The sections of a customer's state that [`Self::matches`] reads.
+    pub fn sections(&self) -> SectionSet {
+        let mut sections = SectionSet::ALL;
+        if !self.reads.sends {
+            sections = sections.without(SectionSet::LEDGER);
+        }
+        if self.reads.journeys.is_empty() {
+            sections = sections.without(SectionSet::ENROLMENTS);
+        }
+        sections
     }
 
     /// Whether the customer would be a member. The newest documents in `environment` must be those passed to

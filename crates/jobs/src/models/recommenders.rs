@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use baton_customer::SectionSet;
 use baton_journey::recommender::RecommenderDefinition;
 use baton_learning::recommender::{self, Basket, CUSTOMERS_MIN, LATEST_MAX};
 use baton_learning::{Fit, FitTable};
@@ -81,7 +82,7 @@ impl ModelFitter {
         let shards = self.customers.led().len();
         let scan = move |records: &dyn Records| {
             let mut sample = BasketSample::new(shards);
-            for customer in CustomerScan::new(records, None, ScanDetail::History) {
+            for customer in CustomerScan::new(records, None, ScanDetail::History).reading(SectionSet::HEAD) {
                 let customer = customer?;
                 sample.offer(customer.id().as_str(), || to_pb(recommender.basket(customer.history(), now)));
             }

@@ -7,7 +7,7 @@
 use std::ops::Range;
 
 use baton_customer::{
-    Customer, CustomerHead, DedupEntry, EventEntry, EventsOnDisk, HistoryRow, StateRows, StoredCustomer,
+    Customer, CustomerHead, DedupEntry, EventEntry, EventsOnDisk, HistoryRow, SectionSet, StateRows, StoredCustomer,
     StoredRuleState, StoredSections,
 };
 use baton_model::history::InputNumber;
@@ -129,9 +129,15 @@ pub(super) struct CustomerLoader {
     dedup_ids: Vec<DedupEntry>,
     rules: StoredRuleState,
     state_rows: StateRows,
+    skipped: SectionSet,
 }
 
 impl CustomerLoader {
+    /// Creates a loader that may leave the `skipped` sections empty.
+    pub(super) fn skipping(skipped: SectionSet) -> Self {
+        Self { skipped, ..Self::default() }
+    }
+
     /// Returns whether the added rows form a customer, and are not just the remains of an unfinished erasure.
     pub(super) fn customer_exists(&self) -> bool {
         self.state_rows != StateRows::None
@@ -151,13 +157,24 @@ impl CustomerLoader {
         self.state_rows = StateRows::Base { base: base.into(), delta: delta.map(Box::from) };
         let state = EncodedState::parse(base, delta).and_then(|state| {
             for number in 0..state::RECENT_EVENTS {
-                if let Some(section) = state.section(number)? {
+                if !self.skips(number)
+                    && let Some(section) = state.section(number)?
+                {
                     self.add_section(number, &section)?;
                 }
             }
             Ok(state)
         });
         state.map_err(|cause| ReadRowError::row("customer", &key::base(id), cause))
+    }
+
+    /// Only the sections that grow with each message are worth skipping.
+    fn skips(&self, section: u8) -> bool {
+        match section {
+            enrolments::SECTION => self.skipped.contains(SectionSet::ENROLMENTS),
+            ledger::SECTION => self.skipped.contains(SectionSet::LEDGER),
+            _ => false,
+        }
     }
 
     fn add_range(&mut self, records: &dyn Records, id: &CustomerId, range: KeyRange) -> Result<(), ReadRowError> {
@@ -217,7 +234,7 @@ impl CustomerLoader {
     }
 
     pub(super) fn finish(self, id: CustomerId) -> Customer {
-        let Self { sections, mut on_disk, events, dedup_ids: dedup_entries, rules, state_rows } = self;
+        let Self { sections, mut on_disk, events, dedup_ids: dedup_entries, rules, state_rows, .. } = self;
         on_disk.remove_before(sections.head.first_input);
         let mut customer = Customer::restore(id, StoredCustomer { sections, on_disk, events, dedup_entries, rules });
         customer.state_rows = state_rows;

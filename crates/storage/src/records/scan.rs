@@ -3,7 +3,7 @@
 //! A customer's state (a base row and a delta row) and their history are different kinds of rows, so a scan merges two
 //! cursors. In the legacy layout there is no base row, and the sections of the state are stored with the history.
 
-use baton_customer::{Customer, CustomerHead};
+use baton_customer::{Customer, CustomerHead, SectionSet};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records, Row, Rows};
 use bytes::Bytes;
@@ -36,6 +36,7 @@ pub struct CustomerScan<'r> {
     records: &'r dyn Records,
     source: IdSource<'r>,
     with_aliases: bool,
+    skipped: SectionSet,
     is_spent: Box<dyn Fn() -> bool + 'r>,
     /// The last id that was read. `None` before the first and after the end.
     last: Option<CustomerId>,
@@ -83,6 +84,12 @@ impl<'r> CustomerScan<'r> {
         Self { with_aliases: true, ..self }
     }
 
+    /// Names the sections that the caller reads. The enrolments and the ledger of messages are not decoded unless they
+    /// are among them, and are then empty.
+    pub fn reading(self, sections: SectionSet) -> Self {
+        Self { skipped: SectionSet::ALL.without(sections), ..self }
+    }
+
     /// Ends the scan early once `is_spent` returns `true`, but not before one id was read.
     pub fn with_budget(self, is_spent: impl Fn() -> bool + 'r) -> Self {
         Self { is_spent: Box::new(is_spent), ..self }
@@ -94,7 +101,14 @@ impl<'r> CustomerScan<'r> {
     }
 
     fn from_source(records: &'r dyn Records, source: IdSource<'r>) -> Self {
-        Self { records, source, with_aliases: false, is_spent: Box::new(|| false), last: None }
+        Self {
+            records,
+            source,
+            with_aliases: false,
+            skipped: SectionSet::default(),
+            is_spent: Box::new(|| false),
+            last: None,
+        }
     }
 
     fn next_id(&mut self) -> Option<Result<CustomerId, ReadRowError>> {
@@ -109,7 +123,7 @@ impl<'r> CustomerScan<'r> {
             self.last = self.next_id().transpose()?;
             let Some(id) = &self.last else { break };
             let customer = match &mut self.source {
-                IdSource::All(ids, detail) => ids.read(id, *detail)?,
+                IdSource::All(ids, detail) => ids.read(id, *detail, self.skipped)?,
                 IdSource::Index(_) => load_customer_lazily(self.records, id)?,
             };
             if customer.as_ref().is_some_and(|customer| self.with_aliases || !customer.is_alias()) {
@@ -169,8 +183,13 @@ impl<'r> CustomerIds<'r> {
         self.histories.as_mut().filter(|histories| histories.id == self.current)
     }
 
-    fn read(&mut self, id: &CustomerId, detail: ScanDetail) -> Result<Option<Customer>, ReadRowError> {
-        let mut loader = CustomerLoader::default();
+    fn read(
+        &mut self,
+        id: &CustomerId,
+        detail: ScanDetail,
+        skipped: SectionSet,
+    ) -> Result<Option<Customer>, ReadRowError> {
+        let mut loader = CustomerLoader::skipping(skipped);
         if let Some((base, delta)) = self.state_rows()? {
             loader.add_state(id, &base, delta.as_deref())?;
         }

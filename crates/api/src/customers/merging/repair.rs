@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_customer::SectionSet;
 use baton_customer::{CrossCustomerRequest, CrossCustomerTask, MergeStep};
 use baton_rpc::status::RpcError;
 use baton_storage::records::merges::{self, MergeCall};
@@ -35,7 +36,9 @@ impl CustomerService {
         let mut after = None;
         loop {
             let page = served.scan(move |records| {
-                let mut scan = CustomerScan::new(records, after.as_ref(), ScanDetail::State).with_aliases();
+                let mut scan = CustomerScan::new(records, after.as_ref(), ScanDetail::State)
+                    .reading(SectionSet::IDENTITY)
+                    .with_aliases();
                 let mut requests = Vec::new();
                 for customer in scan.by_ref().take(PAGE) {
                     let customer = customer?;
