@@ -164,7 +164,7 @@ impl Definitions {
             let reads = journey.entry.schedule.as_ref().map(|schedule| &schedule.candidates.reads);
             reads.is_some_and(|reads| reads.subscriptions || reads.addresses || reads.consents)
         };
-        let audiences = self.taxonomy != before.taxonomy && self.index.scheduled.iter().any(reads_taxonomy);
+        let audiences = self.taxonomy != before.taxonomy && self.journeys.values().any(reads_taxonomy);
         let awaited =
             |set: &Self| set.policies.values().filter(|policy| !policy.awaited.is_empty()).cloned().collect::<Vec<_>>();
         if segments
@@ -205,7 +205,7 @@ impl Definitions {
                 .get(id)
                 .is_none_or(|journey| journey.entry.broadcast().is_some_and(|once| once.start == intervention.start))
         });
-        for journey in &self.index.scheduled {
+        for journey in self.journeys.values().filter(|journey| journey.entry.schedule.is_some()) {
             let is_kept = |known: &&Arc<Journey>| {
                 known.digest == journey.digest || (is_immediate(known) && is_immediate(journey))
             };

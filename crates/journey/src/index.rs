@@ -10,7 +10,6 @@ use baton_model::sensitive::SensitiveValues;
 use baton_model::text_id::{EventName, JourneyId, SegmentId};
 use baton_rules::{Rule, RuleReads};
 
-use crate::due_date::DueDate;
 use crate::journey::{EntryTrigger, Journey, journey_started_by};
 use crate::measure::EventMeasure;
 
@@ -22,12 +21,8 @@ pub struct DependencyIndex {
     /// The segments by what they read, as positions in
     /// [`Definitions::segments`](crate::definitions::Definitions::segments).
     pub segments: ReadersByFact,
-    /// The journeys that have a schedule.
-    pub scheduled: Vec<Arc<Journey>>,
     /// The measures by the names of the events that they read.
     pub measures: BTreeMap<EventName, Vec<Arc<EventMeasure>>>,
-    /// The scheduled journeys by what their dates and audiences read, as positions in `scheduled`.
-    pub schedules: ReadersByFact,
 }
 
 /// The journeys that events of one name trigger.
@@ -67,12 +62,6 @@ impl DependencyIndex {
                     None => others,
                 };
                 list.push(Arc::clone(journey));
-            }
-            if let Some(schedule) = &journey.entry.schedule {
-                let mut reads = journey.entry.customer_date().and_then(DueDate::reads).cloned().unwrap_or_default();
-                reads.merge(&schedule.candidates.reads);
-                index.schedules.push(&reads);
-                index.scheduled.push(Arc::clone(journey));
             }
         }
         index
@@ -129,7 +118,7 @@ pub struct ReadersByFact {
 }
 
 impl ReadersByFact {
-    fn push(&mut self, reads: &RuleReads) {
+    pub(crate) fn push(&mut self, reads: &RuleReads) {
         fn add<K: Ord + Clone>(map: &mut BTreeMap<K, Vec<usize>>, keys: &BTreeSet<K>, position: usize) {
             for key in keys {
                 map.entry(key.clone()).or_default().push(position);

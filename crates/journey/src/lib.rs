@@ -55,6 +55,7 @@ pub mod suggestions;
 pub mod sync;
 pub mod template;
 pub mod text;
+pub mod timetable;
 
 pub use baton_model::weekdays;
 pub use error::DocumentError;

@@ -23,6 +23,7 @@ use crate::definitions::Definitions;
 use crate::journey::Journey;
 use crate::step::message::MessageStep;
 use crate::step::{JourneyStep, StepKind};
+use crate::timetable::Timetable;
 
 /// The most versions that stay in memory although they were not used since the last sweep: the most recently used ones.
 const IDLE_VERSIONS_MAX: usize = 32;
@@ -70,6 +71,8 @@ pub struct CompiledVersion {
     /// The version that last changed each journey.
     pub last_changed: BTreeMap<JourneyId, DefinitionsVersion>,
     date_reads: Option<RuleReads>,
+    /// Only built for a version under which customers decide.
+    timetable: OnceLock<Timetable>,
 }
 
 impl CompiledVersion {
@@ -81,7 +84,7 @@ impl CompiledVersion {
         {
             dates.get_or_insert_default().merge(reads);
         }
-        Self { definitions, last_changed, date_reads: dates }
+        Self { definitions, last_changed, date_reads: dates, timetable: OnceLock::new() }
     }
 }
 
@@ -144,6 +147,12 @@ impl DefinitionsLibrary {
     /// The newest version; what new enrolments use.
     pub fn current(&self) -> &Arc<Definitions> {
         &self.current.definitions
+    }
+
+    /// The timetable of the newest version.
+    pub fn timetable(&self) -> &Timetable {
+        let CompiledVersion { definitions, last_changed, timetable, .. } = &*self.current;
+        timetable.get_or_init(|| Timetable::new(definitions, last_changed))
     }
 
     /// Returns a version, or `None` if it was never published. Blocks if it has to be loaded.

@@ -150,7 +150,7 @@ fn compile(mut set: Definitions, documents: &[Document], errors: &mut DocumentEr
     set.index =
         DependencyIndex::new(&journeys, set.segments.iter().map(|segment| &segment.rule), set.measures.values());
     set.entered_by = by_entry(&journeys);
-    set.selectors = Arc::new(crate::selectors::collect(&set));
+    set.selectors = Arc::new(crate::selectors::collect(&set, &BTreeSet::new()));
     set.references.extend(std::mem::take(&mut errors.references));
     set
 }

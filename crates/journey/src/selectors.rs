@@ -1,6 +1,9 @@
 //! Collects the events that a version's rules read from the history, so that each customer can track them
 //! incrementally.
 
+use std::collections::BTreeSet;
+
+use baton_model::text_id::JourneyId;
 use baton_rules::{EventSelectors, Rule};
 
 use crate::definitions::Definitions;
@@ -9,8 +12,9 @@ use crate::journey::{ExitTrigger, Journey};
 use crate::step::StepKind;
 use crate::step::wait_for::WaitCondition;
 
-/// Returns the event selectors of all segments, journeys, measures and policies in a set.
-pub(crate) fn collect(set: &Definitions) -> EventSelectors {
+/// Returns the event selectors of all segments, journeys, measures and policies in a set, except those of the
+/// `omitted` journeys.
+pub(crate) fn collect(set: &Definitions, omitted: &BTreeSet<&JourneyId>) -> EventSelectors {
     let segments = set.segments.iter().map(|segment| &segment.rule);
     let orders = set.revenue.iter().map(|revenue| &revenue.orders);
     let events = set.measures.values().flat_map(|measure| measure.events()).chain(orders);
@@ -20,7 +24,7 @@ pub(crate) fn collect(set: &Definitions) -> EventSelectors {
     for rule in segments.chain(measures).chain(set.policies.values().flat_map(baton_governance::Policy::rules)) {
         selectors.add(rule);
     }
-    for journey in set.journeys.values() {
+    for journey in set.journeys.values().filter(|journey| !omitted.contains(&journey.id)) {
         selectors.add_journey(&journey.id, &rules_of(journey));
     }
     selectors

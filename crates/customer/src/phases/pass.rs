@@ -105,9 +105,7 @@ fn pass(turn: &mut Turn<'_>, stimulus: Stimulus) {
     if changed_facts.affects_local_times() {
         scheduled_entries::on_zone_change(turn);
     }
-    if !turn.current.index.scheduled.is_empty() {
-        scheduled_entries::on_facts_change(turn, &changed_facts, &stimulus);
-    }
+    scheduled_entries::on_facts_change(turn, &changed_facts, &stimulus);
     if let Some(event) = stimulus.event() {
         measures::observe(turn, event);
     }

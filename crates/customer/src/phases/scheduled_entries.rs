@@ -15,11 +15,12 @@ use baton_journey::definitions::Definitions;
 use baton_journey::due_date::DueDate;
 use baton_journey::journey::{EntryTrigger, Journey};
 use baton_journey::schedule::ScheduleKind;
+use baton_journey::timetable::{LATE_MAX, TimetableEntry};
 use baton_model::format::DataFormat;
 use baton_model::text_id::{JourneyId, SegmentId};
 use baton_model::time::saturating_add;
+use jiff::Timestamp;
 use jiff::civil::DateTime;
-use jiff::{SignedDuration, Timestamp};
 
 use super::entries;
 use super::pass::changed_facts::ChangedFacts;
@@ -29,10 +30,6 @@ use crate::steps::emit;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
-
-/// A customer who adopts a schedule (moves to the version that has it) more than this long after its time does not
-/// enter. Customers outside its audience may adopt it only years later, when they match an edited segment.
-const LATE_MAX: SignedDuration = SignedDuration::from_hours(24);
 
 /// For each journey, the next entry and the local time up to which its schedule is served.
 #[derive(Debug, Default)]
@@ -47,9 +44,13 @@ impl ScheduledEntries {
         self.due.extend(due.map(|due| (journey.id.clone(), due)));
     }
 
-    /// Sets a schedule's progress and its next entry.
+    /// Sets a schedule's progress and its next entry. A broadcast needs no progress after its only entry.
     fn set_next(&mut self, journey: &Journey, served: DateTime, due: Option<Timestamp>) {
-        self.served.insert(journey.id.clone(), served);
+        if due.is_none() && journey.entry.broadcast().is_some() {
+            self.served.remove(&journey.id);
+        } else {
+            self.served.insert(journey.id.clone(), served);
+        }
         self.set_due(journey, due);
     }
 
@@ -78,13 +79,12 @@ impl ScheduledEntries {
 
 /// Schedules the entries of newly published documents. `before` are the documents of the last decision.
 pub(crate) fn adopt(turn: &mut Turn<'_>, before: Option<&Arc<Definitions>>) {
-    let current = Arc::clone(&turn.current);
     let is_new = |journey: &Journey| {
         let known = before.and_then(|before| before.journeys.get(&journey.id));
         known.is_none_or(|known| known.entry.existing.is_none())
     };
     let mut scheduled = ScheduledEntries::default();
-    for journey in current.journeys.values() {
+    for journey in journeys_to_adopt(turn, before).into_values() {
         let stored_due = turn.state.enrolments.scheduled_entries.get(&journey.id).copied();
         match (&journey.entry.existing, &journey.entry.on) {
             (Some(existing), EntryTrigger::Segment { segment, .. }) if is_new(journey) => {
@@ -111,6 +111,25 @@ pub(crate) fn adopt(turn: &mut Turn<'_>, before: Option<&Arc<Definitions>>) {
         }
     }
     scheduled.store(turn);
+}
+
+/// Returns the journeys for which the customer has a timer, or may get one under the newest documents.
+fn journeys_to_adopt<'t>(turn: &Turn<'t>, before: Option<&Arc<Definitions>>) -> BTreeMap<&'t JourneyId, &'t Journey> {
+    let may_enter = |entry: &&TimetableEntry| {
+        entry.end >= turn.at
+            || before.is_some_and(|before| before.version < entry.unchanged_since)
+            || turn.environment.settings.evaluates_all_rules
+    };
+    let open = open_at(turn, saturating_add(turn.at, -LATE_MAX)).iter().filter(may_enter).map(|entry| &entry.journey);
+    let journeys = &turn.environment.library.current().journeys;
+    let with_timer = turn.state.enrolments.scheduled_entries.keys().filter_map(|id| journeys.get(id));
+    open.chain(with_timer).map(|journey| (&journey.id, &**journey)).collect()
+}
+
+/// Returns the timetable without the broadcasts that were over by `instant`, unless a test evaluates all rules.
+fn open_at<'t>(turn: &Turn<'t>, instant: Timestamp) -> &'t [TimetableEntry] {
+    let instant = if turn.environment.settings.evaluates_all_rules { Timestamp::MIN } else { instant };
+    turn.environment.library.timetable().open_at(instant)
 }
 
 /// From when a schedule counts for a customer who adopts it. Shards take a while to visit their customers, so a new or
@@ -182,6 +201,10 @@ pub(crate) fn on_zone_change(turn: &mut Turn<'_>) {
 
 /// Recomputes the schedules whose date may have changed, or for which the customer may have become a candidate.
 pub(crate) fn on_facts_change(turn: &mut Turn<'_>, changed_facts: &ChangedFacts, stimulus: &Stimulus) {
+    let open = open_at(turn, turn.due);
+    if open.is_empty() {
+        return;
+    }
     let current = Arc::clone(&turn.current);
     let known = Arc::clone(&turn.state.enrolments);
     let due = turn.due;
@@ -190,8 +213,8 @@ pub(crate) fn on_facts_change(turn: &mut Turn<'_>, changed_facts: &ChangedFacts,
     // At one instant, other timers come before scheduled entries, and events come after them.
     let is_in_time = matches!(stimulus, Stimulus::Timer(timer) if *timer < TimerKey::Invitations);
     let from = if is_in_time { just_before(due) } else { due };
-    for position in changed_facts.readers(&current.index.schedules) {
-        let journey = &current.index.scheduled[position];
+    for position in changed_facts.readers(&turn.environment.library.timetable().readers, open.len()) {
+        let journey = &open[position].journey;
         let Some(schedule) = &journey.entry.schedule else { continue };
         let stored_due = known.scheduled_entries.get(&journey.id).copied();
         let candidates = &schedule.candidates;

@@ -24,7 +24,8 @@ pub(crate) fn update(turn: &mut Turn<'_>) {
     let current = Arc::clone(&turn.current);
     let readers = &current.index.segments;
     let any_due = turn.state.segments.flips.values().any(|flip| *flip <= turn.due);
-    let mut pending = if any_due { (0..readers.count).collect() } else { turn.changed_facts.readers(readers) };
+    let mut pending =
+        if any_due { (0..readers.count).collect() } else { turn.changed_facts.readers(readers, readers.count) };
     while let Some(position) = pending.pop_first() {
         let segment = &current.segments[position];
         let due = any_due && turn.state.segments.flips.get(&segment.id).is_some_and(|flip| *flip <= turn.due);

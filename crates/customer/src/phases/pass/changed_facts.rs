@@ -111,25 +111,26 @@ impl ChangedFacts {
             || self.journeys.iter().any(|journey| reads.journeys.contains(journey))
     }
 
-    /// Returns the positions of all segments or schedules for which [`ChangedFacts::affects`] may be true, without
-    /// visiting the others.
-    pub fn readers(&self, readers: &ReadersByFact) -> BTreeSet<usize> {
+    /// Returns the positions below `end` of all segments or schedules for which [`ChangedFacts::affects`] may be true,
+    /// without visiting the others.
+    pub fn readers(&self, readers: &ReadersByFact, end: usize) -> BTreeSet<usize> {
         if self.all || self.exhaustive {
-            return (0..readers.count).collect();
+            return (0..end).collect();
         }
         let mut found = BTreeSet::new();
-        if readers.count == 0 || self.is_empty() {
+        if end == 0 || self.is_empty() {
             return found;
         }
-        found.extend(&readers.wildcard);
-        found.extend(self.events.iter().filter_map(|event| readers.by_event.get(event)).flatten());
-        found.extend(self.segments.iter().filter_map(|segment| readers.by_segment.get(segment)).flatten());
-        found.extend(self.journeys.iter().filter_map(|journey| readers.by_journey.get(journey)).flatten());
+        let mut add = |positions: &Vec<usize>| found.extend(positions.iter().take_while(|position| **position < end));
+        add(&readers.wildcard);
+        self.events.iter().filter_map(|event| readers.by_event.get(event)).for_each(&mut add);
+        self.segments.iter().filter_map(|segment| readers.by_segment.get(segment)).for_each(&mut add);
+        self.journeys.iter().filter_map(|journey| readers.by_journey.get(journey)).for_each(&mut add);
         if self.traits || self.consents || self.subscriptions || self.addresses || self.tickets || self.zone {
-            found.extend(&readers.profile);
+            add(&readers.profile);
         }
         if self.sends {
-            found.extend(&readers.sends);
+            add(&readers.sends);
         }
         found
     }
