@@ -172,7 +172,7 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             if !uses.is_empty() {
                 let used = parse_document_key(&uses)
                     .ok_or_else(|| invalid_field("uses", "expected a kind and an id, such as `Segment/buyers`"))?;
-                let users = self.definitions.users(used).await?;
+                let users = self.definitions.users(&used);
                 documents.retain(|document| {
                     users.iter().any(|(kind, id)| kind.name() == document.kind && *id == document.id)
                 });

@@ -4,15 +4,14 @@
 //! *definitions*. A publish is one atomic batch that creates the next version. Only the newest version is compiled at
 //! start. Older ones are compiled on demand, and unloaded when they are idle.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 
 use baton_journey::definitions::Definitions;
-use baton_journey::document::{Document, DocumentKind};
 use baton_journey::error::DocumentError;
 use baton_journey::library::{DefinitionsLibrary, LoadVersionError};
-use baton_journey::publish;
-use baton_journey::references::{DocumentDependents, DocumentKey};
+use baton_journey::references::DocumentKey;
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::span::CalendarSpan;
@@ -20,7 +19,7 @@ use baton_ports::channel::MessageRenderer;
 use baton_ports::clock::Clock;
 use baton_ports::errors::{DefinitionsError, DocumentDiagnostic};
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::{PublishedDocument, audit_write, cluster, documents_at, revision_at};
+use baton_storage::records::{PublishedDocument, audit_write, cluster, documents_at, named_documents_at, revision_at};
 use baton_templates::TemplateSet;
 use baton_wire::pb::v1::{DeletedDefinition, DocumentFile};
 use tokio::sync::{Mutex, Notify};
@@ -36,7 +35,7 @@ use crate::system::audit::AuditedCall;
 use crate::system::{SystemGroup, SystemReadError};
 use archive::{StoredDocumentsError, StoredVersions};
 use changes::audit_change;
-use panic_guard::catch_parser_panic;
+use compilation::CompiledDocuments;
 use renderer::VersionedRenderer;
 use template_sources::template_sources;
 
@@ -45,6 +44,7 @@ pub use validation::{check_offline, check_set, source_ids};
 
 mod archive;
 mod changes;
+mod compilation;
 mod configuration;
 mod consequences;
 mod deletion;
@@ -339,16 +339,19 @@ impl DefinitionStore {
         Ok(documents.map_err(|error| unavailable(&error))?.into_iter().map(view).collect())
     }
 
+    /// Returns those of the named documents that exist at `version`.
+    async fn named_views(
+        &self,
+        names: Vec<DocumentKey>,
+        version: DefinitionsVersion,
+    ) -> Result<BTreeMap<DocumentKey, DocumentView>, DefinitionsError> {
+        let rows = self.system.read(move |records| named_documents_at(records, &names, version)).await;
+        Ok(rows.map_err(|error| unavailable(&error))?.into_iter().map(|(name, row)| (name, view(row))).collect())
+    }
+
     /// Returns the documents of the newest version that refer directly to `used`.
-    pub async fn users(&self, used: DocumentKey) -> Result<Vec<DocumentKey>, DefinitionsError> {
-        let find = self.run_blocking(move |library, _| {
-            let mut references = library.current().references.clone();
-            if used.0 == DocumentKind::Template {
-                TemplateSet::parse(template_sources(library.current())).report_references(&mut references);
-            }
-            Ok(references.dependents().direct(&used).map(|(user, _)| user.clone()).collect())
-        });
-        find.await.map_err(|error| unavailable(&error))
+    pub fn users(&self, used: &DocumentKey) -> Vec<DocumentKey> {
+        self.newest().current().references.dependents().direct(used).map(|(user, _)| user.clone()).collect()
     }
 
     /// Returns one document as of `version` (`None` for the newest).
@@ -371,7 +374,8 @@ impl DefinitionStore {
     /// Checks that no rule in the newest documents needs events older than `history`. Blocks the thread.
     pub fn check_history(&self, history: CalendarSpan) -> Result<(), LoadDefinitionsError> {
         let version = self.version();
-        match Self::compile(&self.archive.documents(version)?, version, history).err().as_deref() {
+        let documents = self.archive.documents(version)?;
+        match CompiledDocuments::new(&Definitions::empty(), &documents, version, history).err().as_deref() {
             Some([DocumentDiagnostic { file, line, message, .. }, ..]) => {
                 Err(LoadVersionError { version, reason: format!("{file}:{line}: {message}") }.into())
             }
@@ -391,23 +395,6 @@ impl DefinitionStore {
             .await
     }
 
-    fn compile(
-        documents: &[Document],
-        version: DefinitionsVersion,
-        history: CalendarSpan,
-    ) -> Result<CompiledDocuments, Vec<DocumentDiagnostic>> {
-        let published = catch_parser_panic(documents, |documents| publish(documents, version, history))
-            .map_err(|fault| vec![fault])?;
-        let mut definitions = published.map_err(|errors| errors.iter().map(to_diagnostic).collect::<Vec<_>>())?;
-        let templates = TemplateSet::compile(template_sources(&definitions));
-        templates.report_references(&mut definitions.references);
-        Ok(CompiledDocuments {
-            users: definitions.references.dependents(),
-            definitions: Arc::new(definitions),
-            templates: Arc::new(templates),
-        })
-    }
-
     /// Acquires the system group's exclusive writer, and compiles the newest version if this node has not done so yet.
     async fn writer(&self) -> Result<GroupWriter<'_>, DefinitionsError> {
         let writer = self.system.writer().await.map_err(|error| unavailable(&error))?;
@@ -420,13 +407,6 @@ impl DefinitionStore {
 
 fn unavailable(error: &dyn std::fmt::Display) -> DefinitionsError {
     DefinitionsError::Unavailable { reason: error.to_string() }
-}
-
-/// A compiled set of documents. Its references between documents include those inside template texts.
-struct CompiledDocuments {
-    definitions: Arc<Definitions>,
-    templates: Arc<TemplateSet>,
-    users: DocumentDependents,
 }
 
 fn view(

@@ -1,7 +1,7 @@
 //! The documents of one version, compiled together: everything that a journey names is in the same set.
 
 use std::borrow::Borrow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_governance::Policies;
@@ -26,7 +26,7 @@ use crate::measure::EventMeasure;
 use crate::publish::TopicTexts;
 use crate::rebuild::SegmentRebuild;
 use crate::recommender::RecommenderDefinition;
-use crate::references::DocumentReferences;
+use crate::references::{DocumentKey, DocumentReferences};
 use crate::revenue::Revenue;
 use crate::score::Score;
 use crate::segment::Segment;
@@ -38,6 +38,8 @@ use crate::template::Template;
 pub struct Definitions {
     /// The version number.
     pub version: DefinitionsVersion,
+    /// The kind and id of every document.
+    pub documents: BTreeSet<DocumentKey>,
     /// The display names of documents, by kind and id.
     pub names: BTreeMap<(DocumentKind, String), String>,
     /// Journeys by id.
@@ -83,7 +85,7 @@ pub struct Definitions {
     pub entry_numbers: BTreeMap<SourceId, Vec<usize>>,
     /// The segments that wait for a fit.
     pub rebuilds: BTreeMap<SegmentId, SegmentRebuild>,
-    /// What the documents refer to. The texts of templates are compiled elsewhere, and are not included.
+    /// What the documents refer to. The texts of templates are compiled elsewhere, which adds their references.
     pub references: DocumentReferences,
     /// Which journeys and segments an input can affect.
     pub index: DependencyIndex,
@@ -124,6 +126,7 @@ impl Definitions {
     pub fn empty() -> Self {
         Self {
             version: DefinitionsVersion(0),
+            documents: BTreeSet::new(),
             names: BTreeMap::new(),
             journeys: BTreeMap::new(),
             segments: Vec::new(),
@@ -258,8 +261,10 @@ impl Definitions {
 
     /// Removes a document. The set must be compiled again afterwards.
     pub(crate) fn remove(&mut self, kind: DocumentKind, id: &str) {
-        self.references.remove(&(kind, id.to_owned()));
-        self.names.remove(&(kind, id.to_owned()));
+        let name = (kind, id.to_owned());
+        self.documents.remove(&name);
+        self.references.remove(&name);
+        self.names.remove(&name);
         match kind {
             DocumentKind::Journey => drop(self.journeys.remove(id)),
             DocumentKind::Segment => self.segments.retain(|segment| segment.id.as_str() != id),

@@ -32,6 +32,7 @@ mod broadcasts;
 mod catalogs;
 mod charter;
 mod compile_context;
+mod document_limits;
 mod due_date;
 mod event_sources;
 mod goal;
@@ -61,6 +62,7 @@ use compile_context::CompileContext;
 use names::DocumentIds;
 
 pub use broadcasts::broadcast_warnings;
+pub use document_limits::check_live_documents;
 pub use due_date::check_dates;
 pub use links::check_links;
 pub use migrations::check_migrations;
@@ -69,10 +71,6 @@ pub use topic_texts::TopicTexts;
 pub use unknown_names::unseen_names;
 pub use warnings::likely_mistakes;
 
-/// The most documents of one set; a larger one is refused, because every version in use is held in memory on every
-/// node.
-pub const DOCUMENTS_MAX: usize = 2_000;
-
 /// Validates a whole set and compiles it as `version`, or returns up to 100 errors. `history` is the retention period
 /// of events: a rule that looks back further is rejected.
 pub fn publish(
@@ -80,12 +78,27 @@ pub fn publish(
     version: DefinitionsVersion,
     history: CalendarSpan,
 ) -> Result<Definitions, Vec<DocumentError>> {
-    let mut errors = DocumentErrors::default();
-    check_set(documents, &mut errors);
+    publish_onto(&Definitions::empty(), documents, version, history)
+}
 
+/// Like [`publish`], but keeps the other documents of `base` without compiling or checking them again. `documents` must
+/// therefore include all that the changes among them can affect.
+pub fn publish_onto(
+    base: &Definitions,
+    documents: &[Document],
+    version: DefinitionsVersion,
+    history: CalendarSpan,
+) -> Result<Definitions, Vec<DocumentError>> {
+    let mut set = Definitions { version, scheduled_since: BTreeMap::new(), ..base.clone() };
+    for document in documents {
+        set.remove(document.kind, &document.id);
+    }
+    document_limits::check_total(&set, documents)?;
+    let mut errors = DocumentErrors::default();
+    check_ids(documents, &mut errors);
     charter::check(documents, &mut errors);
     journey::check_sensitive_keys(documents, &mut errors);
-    let set = compile(Definitions { version, ..Definitions::empty() }, documents, &mut errors);
+    let set = compile(set, documents, &mut errors);
     requirements::check_history(documents, &set, history, &mut errors);
     errors.finish(set)
 }
@@ -115,6 +128,7 @@ pub fn revise(
 /// Adds documents to a set, and rebuilds its indexes.
 fn compile(mut set: Definitions, documents: &[Document], errors: &mut DocumentErrors) -> Definitions {
     let all = DocumentIds::collect(&set, documents);
+    set.documents.extend(documents.iter().map(Document::name));
     taxonomy::compile(documents, &mut set.taxonomy, errors);
     set.topic_texts.extend(topic_texts::compile(documents, errors));
     for brand in documents.iter().filter_map(|document| brand::compile(document, errors)) {
@@ -164,17 +178,11 @@ pub(crate) struct ReferenceTargets<'a> {
     revenue: Option<&'a Arc<Revenue>>,
 }
 
-/// Checks that ids are unique, and that the set is not too large.
-fn check_set(documents: &[Document], errors: &mut DocumentErrors) {
+/// Checks that ids are unique.
+fn check_ids(documents: &[Document], errors: &mut DocumentErrors) {
     let mut first: BTreeMap<_, &Document> = BTreeMap::new();
-    for (index, document) in documents.iter().enumerate() {
+    for document in documents {
         let mut reporter = reporter(document, errors);
-        if index == DOCUMENTS_MAX {
-            reporter.add(
-                &DocumentPath::root(),
-                format!("too many documents: at most {DOCUMENTS_MAX} can be published in total, so delete some"),
-            );
-        }
         let path = DocumentPath::root().field("id");
         if document.id == baton_model::conversation::AGENT_REPLY_ID {
             reporter.add(&path, "this id is reserved for the replies of agents: choose another");

@@ -121,7 +121,7 @@ pub use customer_rows::CustomerRows;
 pub use decision::decision_records;
 pub use documents::{
     BROADCAST_STATE, JOURNEY_EXIT, PublishedDocument, SEGMENT_STATE, SOURCE_STATE, document_names, document_write,
-    documents_at, revision_at, revisions,
+    documents_at, named_documents_at, revision_at, revisions,
 };
 pub use failures::is_parked;
 pub use history::{decode_outcome, encode_outcome};

@@ -16,6 +16,7 @@ use baton_journey::journey::Journey;
 use baton_journey::library::{CompiledVersion, DefinitionsLibrary, LoadVersionError, VersionArchive};
 use baton_journey::parse::parse;
 use baton_journey::publish::revise;
+use baton_journey::references::DocumentKey;
 use baton_journey::step::StepKind;
 use baton_journey::template::Template;
 use baton_journey::text::SourceText;
@@ -23,12 +24,15 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CatalogId, JourneyId};
 use baton_ports::record_store::Records;
 use baton_storage::records::{
-    JOURNEY_EXIT, PublishedDocument, ReadRowError, document_names, documents_at, revision_at, revisions,
+    JOURNEY_EXIT, PublishedDocument, ReadRowError, document_names, documents_at, named_documents_at, revision_at,
+    revisions,
 };
+use baton_templates::TemplateSet;
 use jiff::Timestamp;
 
 use super::panic_guard::catch_parser_panic;
 use super::states;
+use super::template_sources::template_sources_of;
 use crate::system::SystemGroup;
 
 /// The documents in this node's replica of the system group. Every method blocks.
@@ -53,6 +57,15 @@ impl StoredVersions {
     /// Reads and parses the documents of a version.
     pub(super) fn documents(&self, version: DefinitionsVersion) -> Result<Vec<Document>, StoredDocumentsError> {
         self.read(|records| parse_rows(&documents_at(records, version)?))
+    }
+
+    /// Reads and parses those of the named documents that a version has.
+    pub(super) fn named_documents(
+        &self,
+        names: &[&DocumentKey],
+        version: DefinitionsVersion,
+    ) -> Result<Vec<Document>, StoredDocumentsError> {
+        self.read(|records| parse_rows(named_documents_at(records, names.iter().copied(), version)?.values()))
     }
 
     /// The versions up to `newest` that changed a journey, and when they were published, newest first.
@@ -135,11 +148,12 @@ fn derive_version(
         }
         rows.extend(row);
     }
-    let revised =
-        catch_parser_panic(&parse_rows(&rows)?, |documents| revise(&base.definitions, version, &removed, documents));
+    let documents = parse_rows(&rows)?;
+    let revised = catch_parser_panic(&documents, |documents| revise(&base.definitions, version, &removed, documents));
     let mut definitions = revised.map_err(|fault| {
         StoredDocumentsError::Invalid(format!("{}:{}: {}", fault.file, fault.line, fault.message))
     })??;
+    TemplateSet::parse(template_sources_of(&definitions, &documents)).report_references(&mut definitions.references);
     definitions.deletions = deletions;
     for (kind, id, row) in others {
         states::read(&mut definitions, &kind, &id, row.as_ref())
@@ -238,11 +252,7 @@ fn journey_versions(
     let mut later = None;
     for row in revisions(records, DocumentKind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
         let row = row?;
-        let digest = if row.is_deletion() {
-            None
-        } else {
-            Some(DocumentDigest::from_documents(&parse_rows(std::slice::from_ref(&row))?))
-        };
+        let digest = if row.is_deletion() { None } else { Some(DocumentDigest::from_documents(&parse_rows([&row])?)) };
         if digest.is_some() && digest == later {
             versions.pop();
         } else if versions.len() == limit {
@@ -263,7 +273,7 @@ fn immediate_since(
     let mut since = None;
     for row in revisions(records, DocumentKind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
         let row = row?;
-        if !parse_rows(std::slice::from_ref(&row))?.iter().any(Document::is_immediate) {
+        if !parse_rows([&row])?.iter().any(Document::is_immediate) {
             break;
         }
         since = Some(row.published_at);
@@ -272,9 +282,11 @@ fn immediate_since(
 }
 
 /// Parses the rows that contain documents, and skips the others.
-fn parse_rows(rows: &[PublishedDocument]) -> Result<Vec<Document>, StoredDocumentsError> {
+fn parse_rows<'r>(
+    rows: impl IntoIterator<Item = &'r PublishedDocument>,
+) -> Result<Vec<Document>, StoredDocumentsError> {
     let mut documents = Vec::new();
-    for row in rows.iter().filter(|row| row.is_document()) {
+    for row in rows.into_iter().filter(|row| row.is_document()) {
         let name = row.file.as_str().into();
         let text = row.text.as_str().into();
         documents.extend(parse(&SourceText { name, first_line: row.first_line, text })?);

@@ -44,9 +44,10 @@ impl DefinitionStore {
                 }
             }
         }
-        let published = self.views().await?;
+        let names = validated.changed.iter().map(Document::name).chain(validated.deleted.clone()).collect();
+        let published = self.named_views(names, self.version()).await?;
         let change = |kind: DocumentKind, id: &str, text: &str| {
-            let before = published.iter().find(|view| view.kind == kind.name() && view.id == id).cloned();
+            let before = published.get(&(kind, id.to_owned())).cloned();
             let users = validated
                 .compiled
                 .users

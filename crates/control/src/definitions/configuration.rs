@@ -11,12 +11,12 @@ impl DefinitionStore {
     pub(super) fn configuration_warnings(
         &self,
         compiled: &CompiledDocuments,
-        all_documents: &[Document],
+        affected_documents: &[Document],
     ) -> Vec<DocumentDiagnostic> {
         let CompiledDocuments { definitions, templates, .. } = compiled;
         let mut warnings = Vec::new();
         let mut warn = |kind: DocumentKind, id: &str, message: String| {
-            let document = all_documents.iter().find(|document| document.kind == kind && document.id == id);
+            let document = affected_documents.iter().find(|document| document.kind == kind && document.id == id);
             warnings.extend(document.map(|document| {
                 to_diagnostic(&document.diagnostic(DiagnosticCode::NotConfigured, &DocumentPath::root(), message))
             }));

@@ -29,8 +29,8 @@ use super::{CompiledDocuments, template_source, to_diagnostic};
 pub(super) struct PublishDiff<'a> {
     pub before: &'a Definitions,
     pub next: &'a CompiledDocuments,
-    /// All documents of the new version.
-    pub all_documents: &'a [Document],
+    /// The documents that were compiled, which include all that the changed ones affect.
+    pub affected_documents: &'a [Document],
     /// The documents in the request. `changed` is the subset that is new or differs.
     pub submitted: &'a [Document],
     pub changed: &'a [Document],
@@ -63,7 +63,7 @@ impl PublishDiff<'_> {
         }
         let mut outdated = Vec::new();
         let edited = self.edited_templates();
-        for document in self.all_documents.iter().filter(|document| document.kind == DocumentKind::Journey) {
+        for document in self.affected_documents.iter().filter(|document| document.kind == DocumentKind::Journey) {
             let id = document.id.as_str();
             let is_broadcast = next.journeys.get(id).is_some_and(|journey| journey.entry.broadcast().is_some());
             if is_broadcast && changed.contains(id) && self.paused.iter().any(|paused| paused.as_str() == id) {
@@ -135,7 +135,7 @@ impl PublishDiff<'_> {
 /// Returns warnings about likely mistakes in the `examined` documents and the templates that they use.
 pub(super) fn mistake_warnings(
     examined: &[Document],
-    all_documents: &[Document],
+    affected_documents: &[Document],
     compiled: &CompiledDocuments,
     before: &Definitions,
 ) -> Vec<DocumentDiagnostic> {
@@ -144,7 +144,7 @@ pub(super) fn mistake_warnings(
     let names: BTreeSet<_> = examined.iter().map(Document::name).collect();
     let edited = with_users(examined.iter().filter(|document| document.kind == DocumentKind::Template), users);
     let marketing = marketing_emails(definitions);
-    for document in all_documents.iter().filter(|document| document.kind == DocumentKind::Template) {
+    for document in affected_documents.iter().filter(|document| document.kind == DocumentKind::Template) {
         let Some((id, _)) = definitions.templates.get_key_value(document.id.as_str()) else { continue };
         let dependants = users.closure(&document.name());
         if !dependants.is_disjoint(&names) {

@@ -24,18 +24,14 @@ use crate::sole_writer::GroupWriter;
 const ITEM_BATCH_SIZE: usize = 2_000;
 
 impl DefinitionStore {
-    /// Returns the documents of `base` (the published ones) that a request deletes. With `request.exit`, these include
+    /// Returns the documents of `before` (the published ones) that a request deletes. With `request.exit`, these include
     /// named journeys that were deleted earlier, so that enrolments which were left to finish can still be ended.
     pub(super) async fn documents_to_delete(
         &self,
         request: &ApplyRequest,
-        base: &[Document],
         changes: &[Document],
         before: &Definitions,
     ) -> Result<Vec<DocumentKey>, DefinitionsError> {
-        let names = |documents: &[Document]| -> BTreeSet<DocumentKey> {
-            documents.iter().map(|document| (document.kind, document.id.clone())).collect()
-        };
         let named = match &request.delete {
             DeleteSelection::Nothing => return Ok(Vec::new()),
             DeleteSelection::Prune if changes.is_empty() => {
@@ -44,8 +40,9 @@ impl DefinitionStore {
             }
             DeleteSelection::Prune => {
                 self.check_deletable().await?;
-                return Ok(names(base)
-                    .difference(&names(changes))
+                return Ok(before
+                    .documents
+                    .difference(&changes.iter().map(Document::name).collect())
                     .filter(|(kind, _)| *kind != DocumentKind::Fit)
                     .cloned()
                     .collect());
@@ -53,7 +50,6 @@ impl DefinitionStore {
             DeleteSelection::Named(named) => named,
         };
         self.check_deletable().await?;
-        let existing = names(base);
         let version = before.version;
         let mut deleted = BTreeSet::new();
         for (kind, id) in named {
@@ -62,7 +58,7 @@ impl DefinitionStore {
             let is_finishing = |at| before.deletions.exit_before.get(id.as_str()) != Some(at);
             let is_finishing =
                 name.0 == DocumentKind::Journey && before.deletions.deleted.get(id.as_str()).is_some_and(is_finishing);
-            if existing.contains(&name) || (request.exit && is_finishing) {
+            if before.documents.contains(&name) || (request.exit && is_finishing) {
                 deleted.insert(name);
             } else {
                 // Repeating a deletion succeeds. Only a document that never existed is an error.
@@ -170,13 +166,13 @@ pub(super) fn compile_without(
     history: CalendarSpan,
 ) -> Result<(CompiledDocuments, Vec<Document>), DefinitionsError> {
     let removed: Vec<_> = documents.extract_if(.., |document| deleted.contains(&document.name())).collect();
-    match DefinitionStore::compile(&documents, version, history) {
+    match CompiledDocuments::new(&Definitions::empty(), &documents, version, history) {
         Ok(compiled) => check_unreferenced(&compiled, deleted).map(|()| (compiled, documents)),
         Err(faults) => {
             // A document with errors does not report all of its references.
             documents.extend(removed);
             if !deleted.is_empty()
-                && let Ok(complete) = DefinitionStore::compile(&documents, version, history)
+                && let Ok(complete) = CompiledDocuments::new(&Definitions::empty(), &documents, version, history)
             {
                 check_unreferenced(&complete, deleted)?;
             }

@@ -11,7 +11,7 @@ use baton_templates::TemplateCompileError;
 pub(super) fn template_faults(
     errors: &[TemplateCompileError],
     known: &[TemplateCompileError],
-    all_documents: &[Document],
+    affected_documents: &[Document],
     changed: &[Document],
 ) -> Vec<DocumentDiagnostic> {
     let is_changed = |error: &TemplateCompileError| changed.iter().any(|document| is_template(document, error));
@@ -19,7 +19,7 @@ pub(super) fn template_faults(
     let distinct =
         errors.iter().enumerate().filter(|(index, error)| error.line > 0 || !errors[..*index].contains(error));
     let new = distinct.map(|(_, error)| error).filter(|error| is_changed(error) || !known.contains(error));
-    new.map(|error| to_diagnostic(all_documents, error)).collect()
+    new.map(|error| to_diagnostic(affected_documents, error)).collect()
 }
 
 fn is_template(document: &Document, error: &TemplateCompileError) -> bool {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use baton_journey::binding::ValueBinding;
 use baton_journey::definitions::Definitions;
+use baton_journey::document::{Document, DocumentKind};
 use baton_journey::step::StepKind;
 use baton_journey::template::Template;
 use baton_model::text_id::TemplateId;
@@ -13,6 +14,12 @@ use baton_templates::TemplateSource;
 /// Returns the sources of all templates.
 pub(super) fn template_sources(definitions: &Definitions) -> impl Iterator<Item = TemplateSource> {
     definitions.templates.keys().filter_map(|id| template_source(definitions, id))
+}
+
+/// Returns the sources of the templates among `documents`.
+pub(super) fn template_sources_of(definitions: &Definitions, documents: &[Document]) -> Vec<TemplateSource> {
+    let templates = documents.iter().filter(|document| document.kind == DocumentKind::Template);
+    templates.filter_map(|document| template_source(definitions, &document.id.parse().ok()?)).collect()
 }
 
 /// Returns the source of one template, or `None` if it does not exist.
@@ -29,6 +36,9 @@ pub fn template_source(definitions: &Definitions, id: &TemplateId) -> Option<Tem
 /// Returns every literal string that documents assign to the template's variables, as a default or in a message step.
 fn literal_strings(definitions: &Definitions, template: &Template) -> BTreeSet<String> {
     let mut strings = BTreeSet::new();
+    if template.variables.is_empty() {
+        return strings;
+    }
     for default in template.variables.values().filter_map(|variable| variable.default.as_ref()) {
         collect_strings(default, &mut strings);
     }

@@ -13,7 +13,7 @@ use baton_journey::document::{Document, DocumentKind, overlay};
 use baton_journey::error::DocumentError;
 use baton_journey::parse::parse_all;
 use baton_journey::publish::{
-    check_dates, check_format, check_links, check_migrations, long_message_windows, unseen_names,
+    check_dates, check_format, check_links, check_live_documents, check_migrations, long_message_windows, unseen_names,
 };
 use baton_journey::references::DocumentKey;
 use baton_journey::text::SourceText;
@@ -29,12 +29,12 @@ use baton_wire::pb::v1::DocumentFile;
 use jiff::Timestamp;
 use tokio::sync::OwnedMutexGuard;
 
+use super::compilation::Revision;
 use super::consequences::{PublishDiff, mistake_warnings};
-use super::deletion::compile_without;
 use super::requests::{ApplyRequest, PublishConsequences};
 use super::states::{self, StateRow};
 use super::template_faults::template_faults;
-use super::template_sources::template_sources;
+use super::template_sources::template_sources_of;
 use super::{CompiledDocuments, DefinitionStore, invalid, to_diagnostic, unavailable};
 
 /// A publish request that has passed validation.
@@ -64,9 +64,8 @@ impl DefinitionStore {
     ) -> Result<ValidatedPublish, DefinitionsError> {
         let guard = Arc::new(Arc::clone(&self.checking).lock_owned().await);
         let next = DefinitionsVersion(self.version().0 + 1);
-        let read = self
-            .run_blocking(move |library, archive| Ok((library.load(version)?.cloned(), archive.documents(version)?)));
-        let (before, base) = read.await.map_err(|error| unavailable(&error))?;
+        let read = self.run_blocking(move |library, _| Ok(library.load(version)?.cloned()));
+        let before = read.await.map_err(|error| unavailable(&error))?;
         let before = &before
             .ok_or_else(|| DefinitionsError::NotFound { kind: "version".to_owned(), id: version.to_string() })?;
         let sources: Vec<SourceText> =
@@ -74,17 +73,32 @@ impl DefinitionStore {
         let mut changes =
             run_blocking_locked(&guard, move || parse_all(&sources)).await?.map_err(|errors| invalid(&errors))?;
         let ignored = if request.is_fit { Vec::new() } else { take_fits(&mut changes) };
-        let mut deleted = self.documents_to_delete(request, &base, &changes, before).await?;
+        let mut deleted = self.documents_to_delete(request, &changes, before).await?;
         let kept = keep_guardrail_stops(&mut deleted, before).map_err(|errors| invalid(&errors))?;
         changes.extend(kept.iter().cloned());
-        let (changed, unchanged) = changed_documents(&base, &changes);
+        let changed = self.changed_documents(&changes, version).await?;
+        let unchanged = changes.len() - changed.len();
         let mut submitted = changes.clone();
         let history = self.history_retention().await.map_err(|error| unavailable(&error))?;
-        let names = deleted.clone();
-        let compile = move || compile_without(overlay(base, changes), &names, next, history);
-        let (mut compiled, all_documents) = run_blocking_locked(&guard, compile).await??;
+        // Without a public URL, unchanged documents get warnings about their links too.
+        let with_link_warnings = changes.iter().filter(|_| !self.has_links).map(Document::name);
+        let examined = request.examined.iter().map(|id| (DocumentKind::Journey, id.to_string()));
+        let revision = Revision {
+            before: Arc::clone(before),
+            changed: changed.iter().map(Document::name).collect(),
+            examined: examined.chain(with_link_warnings).collect(),
+            submitted: changes,
+            deleted: deleted.clone(),
+            version: next,
+            history,
+        };
+        let archive = Arc::clone(&self.archive);
+        let compile = move || {
+            revision.compile(&|names| archive.named_documents(names, version).map_err(|error| unavailable(&error)))
+        };
+        let (mut compiled, affected_documents) = run_blocking_locked(&guard, compile).await??;
         let format = self.format().await.map_err(|error| unavailable(&error))?;
-        check_changes(&compiled, before, &all_documents, &changed, format)?;
+        check_changes(&compiled, before, &affected_documents, &changed, format)?;
 
         let now = self.clock.now();
         let definitions = Arc::make_mut(&mut compiled.definitions);
@@ -100,9 +114,10 @@ impl DefinitionStore {
             exited.extend(cancelled.iter().filter(|_| !request.let_finish).map(ToString::to_string));
         }
         let states = states::rows(before, definitions);
+        check_live_documents(&changed, definitions, before, now).map_err(|errors| invalid(&errors))?;
 
         let mut examined = changed.clone();
-        let requested = all_documents.iter().find(|it| {
+        let requested = affected_documents.iter().find(|it| {
             it.kind == DocumentKind::Journey && request.examined.as_ref().is_some_and(|id| id.as_str() == it.id)
         });
         if let Some(journey) = requested {
@@ -110,9 +125,9 @@ impl DefinitionStore {
             submitted = overlay(submitted, vec![journey.clone()]);
         }
         let set = &compiled.definitions;
-        let mut warnings = self.configuration_warnings(&compiled, &all_documents);
+        let mut warnings = self.configuration_warnings(&compiled, &affected_documents);
         warnings.extend(ignored);
-        warnings.extend(mistake_warnings(&examined, &all_documents, &compiled, before));
+        warnings.extend(mistake_warnings(&examined, &affected_documents, &compiled, before));
         warnings.extend(
             examined
                 .iter()
@@ -137,7 +152,7 @@ impl DefinitionStore {
         let mut consequences = PublishDiff {
             before,
             next: &compiled,
-            all_documents: &all_documents,
+            affected_documents: &affected_documents,
             submitted: &submitted,
             changed: &changed,
             paused,
@@ -146,6 +161,17 @@ impl DefinitionStore {
         .consequences();
         consequences.warnings.splice(0..0, warnings);
         Ok(ValidatedPublish { compiled, next, changed, deleted, unchanged, exited, states, consequences })
+    }
+
+    /// Returns the submitted documents that are new, or differ from those of `version`.
+    async fn changed_documents(
+        &self,
+        submitted: &[Document],
+        version: DefinitionsVersion,
+    ) -> Result<Vec<Document>, DefinitionsError> {
+        let published = self.named_views(submitted.iter().map(Document::name).collect(), version).await?;
+        let differs = |new: &&Document| published.get(&new.name()).is_none_or(|old| *old.text != *new.source.text);
+        Ok(submitted.iter().filter(differs).cloned().collect())
     }
 
     fn paused_journeys(&self, now: Timestamp) -> Vec<JourneyId> {
@@ -173,11 +199,13 @@ pub fn check_offline(
 pub fn check_set(documents: &[Document]) -> Result<Vec<DocumentDiagnostic>, Vec<DocumentDiagnostic>> {
     let faults = |errors: Vec<DocumentError>| errors.iter().map(to_diagnostic).collect::<Vec<_>>();
     let history = crate::settings::days(DAYS_MAX);
-    let compiled = DefinitionStore::compile(documents, DefinitionsVersion(1), history)?;
+    let compiled = CompiledDocuments::new(&Definitions::empty(), documents, DefinitionsVersion(1), history)?;
     let CompiledDocuments { definitions, templates, .. } = &compiled;
     if !templates.errors().is_empty() {
         return Err(template_faults(templates.errors(), &[], documents, documents));
     }
+    // Without a clock, every broadcast is assumed to have finished.
+    check_live_documents(documents, definitions, &Definitions::empty(), Timestamp::MAX).map_err(faults)?;
     check_dates(documents, definitions).map_err(faults)?;
     check_links(documents, documents, definitions, &|template| templates.prints_link(template)).map_err(faults)?;
     Ok(mistake_warnings(documents, documents, &compiled, &Definitions::empty()))
@@ -187,22 +215,24 @@ pub fn check_set(documents: &[Document]) -> Result<Vec<DocumentDiagnostic>, Vec<
 fn check_changes(
     compiled: &CompiledDocuments,
     before: &Definitions,
-    all_documents: &[Document],
+    affected_documents: &[Document],
     changed: &[Document],
     format: DataFormat,
 ) -> Result<(), DefinitionsError> {
     let CompiledDocuments { definitions, templates, .. } = compiled;
     if !templates.errors().is_empty() {
-        let known = TemplateSet::compile(template_sources(before));
-        let faults = template_faults(templates.errors(), known.errors(), all_documents, changed);
+        let known = TemplateSet::compile(template_sources_of(before, affected_documents));
+        let faults = template_faults(templates.errors(), known.errors(), affected_documents, changed);
         if !faults.is_empty() {
             return Err(DefinitionsError::Invalid { faults });
         }
     }
-    check_migrations(all_documents, definitions, before)
+    check_migrations(affected_documents, definitions, before)
         .and_then(|()| check_dates(changed, definitions))
         .and_then(|()| check_format(changed, definitions, format))
-        .and_then(|()| check_links(all_documents, changed, definitions, &|template| templates.prints_link(template)))
+        .and_then(|()| {
+            check_links(affected_documents, changed, definitions, &|template| templates.prints_link(template))
+        })
         .map_err(|errors| invalid(&errors))
 }
 
@@ -252,14 +282,4 @@ pub fn source_ids(files: &[DocumentFile]) -> Vec<String> {
     let files: Vec<SourceText> = files.iter().map(|file| SourceText::new(&file.name, &file.text)).collect();
     let documents = parse_all(&files).unwrap_or_default().into_iter();
     documents.filter(|document| document.kind == DocumentKind::Source).map(|document| document.id).collect()
-}
-
-/// Returns the documents in `changes` that are new or differ from `base`, and the number of the others.
-fn changed_documents(base: &[Document], changes: &[Document]) -> (Vec<Document>, usize) {
-    let same = |change: &Document| {
-        base.iter().any(|old| old.kind == change.kind && old.id == change.id && old.source.text == change.source.text)
-    };
-    let changed: Vec<Document> = changes.iter().filter(|change| !same(change)).cloned().collect();
-    let unchanged = changes.len() - changed.len();
-    (changed, unchanged)
 }

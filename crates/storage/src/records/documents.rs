@@ -7,8 +7,10 @@
 //! A row with empty text records a deletion. If the customers of a deleted journey exit, there is also a row of the
 //! kind [`JOURNEY_EXIT`].
 
+use std::collections::BTreeMap;
 use std::ops::{Bound, RangeInclusive};
 
+use baton_model::document_kind::DocumentKind;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::record_store::{KeyRange, Records, Row};
 use baton_shard_protocol::entry::RowWrite;
@@ -118,6 +120,20 @@ pub fn documents_at(
     let mut documents = Vec::new();
     for (kind, id) in document_names(records)? {
         documents.extend(revision_at(records, &kind, &id, version)?.filter(PublishedDocument::is_document));
+    }
+    Ok(documents)
+}
+
+/// Reads those of the named documents that exist at `version`.
+pub fn named_documents_at<'n>(
+    records: &dyn Records,
+    names: impl IntoIterator<Item = &'n (DocumentKind, String)>,
+    version: DefinitionsVersion,
+) -> Result<BTreeMap<(DocumentKind, String), PublishedDocument>, ReadRowError> {
+    let mut documents = BTreeMap::new();
+    for name @ (kind, id) in names {
+        let row = revision_at(records, kind.name(), id, version)?.filter(PublishedDocument::is_document);
+        documents.extend(row.map(|row| (name.clone(), row)));
     }
     Ok(documents)
 }
