@@ -102,7 +102,7 @@ pub mod unread;
 
 pub use addresses::{
     AddressIndexProgress, address_index_progress, address_index_progress_write, address_writes, customers_with_address,
-    index_addresses, profile_of, stored_address_write,
+    index_addresses, prefix_of_address_row, profile_of, stored_address_write,
 };
 pub use adoption::{AdoptionProgress, OutdatedCustomers, adoption, adoption_write, outdated_customers};
 pub use approvals::approvals;

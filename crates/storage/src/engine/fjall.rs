@@ -4,6 +4,7 @@
 //! [`persist`](RecordStore::persist). fjall syncs a full journal before it starts the next, so syncing the newest
 //! journal persists everything, and a power loss keeps a prefix of the batches.
 
+mod address_filter;
 mod journals;
 mod reclaimer;
 mod scrub;
@@ -13,8 +14,8 @@ mod write_behind;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ::fjall::config::{BloomConstructionPolicy, FilterPolicy, FilterPolicyEntry};
 use ::fjall::{Database, Guard, Keyspace as Tree, KeyspaceCreateOptions, PersistMode, Readable, Snapshot};
@@ -25,6 +26,7 @@ use baton_ports::record_store::{
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
+use self::address_filter::AddressFilter;
 use self::tiered_compaction::Compactor;
 use self::write_behind::WriteBehind;
 use super::half_created;
@@ -53,6 +55,8 @@ pub struct FjallStore {
     directory: PathBuf,
     database: Database,
     background: Arc<BackgroundWorkers>,
+    /// All handles of a keyspace share its filter.
+    address_filters: Mutex<BTreeMap<KeyspaceName, Arc<AddressFilter>>>,
 }
 
 /// The background threads of a store.
@@ -88,7 +92,16 @@ impl FjallStore {
         let database = database.map_err(|e| to_record_error("open the record store", e))?;
         let background =
             BackgroundWorkers::start(directory).map_err(|e| to_record_error("start the record store", e.into()))?;
-        Ok(Self { directory: directory.to_owned(), database, background: Arc::new(background) })
+        Ok(Self {
+            directory: directory.to_owned(),
+            database,
+            background: Arc::new(background),
+            address_filters: Mutex::default(),
+        })
+    }
+
+    fn address_filters(&self) -> MutexGuard<'_, BTreeMap<KeyspaceName, Arc<AddressFilter>>> {
+        self.address_filters.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -108,6 +121,7 @@ impl RecordStore for FjallStore {
         Ok(Arc::new(FjallKeyspace {
             database: self.database.clone(),
             tree,
+            addresses: Arc::clone(self.address_filters().entry(name.clone()).or_default()),
             background: Arc::clone(&self.background),
             grown_bytes: AtomicU64::new(0),
         }))
@@ -129,6 +143,7 @@ impl RecordStore for FjallStore {
         if !self.database.keyspace_exists(name.as_str()) {
             return Ok(());
         }
+        self.address_filters().remove(name);
         let action = "drop a keyspace";
         let tree = self
             .database
@@ -164,6 +179,7 @@ fn name_hash(name: &KeyspaceName) -> u32 {
 struct FjallKeyspace {
     database: Database,
     tree: Tree,
+    addresses: Arc<AddressFilter>,
     background: Arc<BackgroundWorkers>,
     /// The bytes written since the last check for a due compaction.
     grown_bytes: AtomicU64,
@@ -172,6 +188,7 @@ struct FjallKeyspace {
 impl Keyspace for FjallKeyspace {
     fn write(&self, writes: &[RowWrite]) -> Result<(), RecordError> {
         check_keys(writes)?;
+        self.addresses.add_writes(writes);
         // All rows of a batch get one sequence number, so each key may appear only once.
         let last_of_each: BTreeMap<&Bytes, &Option<Bytes>> = writes.iter().map(|row| (&row.key, &row.value)).collect();
         let mut batch = ::fjall::OwnedWriteBatch::with_capacity(self.database.clone(), last_of_each.len());
@@ -204,7 +221,11 @@ impl Keyspace for FjallKeyspace {
 
 impl FjallKeyspace {
     fn view(&self) -> FjallSnapshot {
-        FjallSnapshot { tree: self.tree.clone(), snapshot: self.database.snapshot() }
+        FjallSnapshot {
+            tree: self.tree.clone(),
+            addresses: Arc::clone(&self.addresses),
+            snapshot: self.database.snapshot(),
+        }
     }
 }
 
@@ -222,6 +243,7 @@ impl Records for FjallKeyspace {
 
 struct FjallSnapshot {
     tree: Tree,
+    addresses: Arc<AddressFilter>,
     snapshot: Snapshot,
 }
 
@@ -232,10 +254,13 @@ impl Records for FjallSnapshot {
     }
 
     fn range(&self, range: KeyRange) -> Rows {
-        if range.is_empty() {
+        let read = |range: KeyRange| {
+            until_error(self.snapshot.range::<Bytes, _>(&self.tree, (range.start, range.end)).map(row))
+        };
+        if range.is_empty() || self.addresses.excludes(&range, read) {
             return Box::new(std::iter::empty());
         }
-        until_error(self.snapshot.range::<Bytes, _>(&self.tree, (range.start, range.end)).map(row))
+        read(range)
     }
 }
 

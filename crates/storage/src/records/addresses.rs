@@ -11,6 +11,7 @@
 
 use baton_customer::AddressChange;
 use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::ids::WorkspaceId;
 use baton_model::profile::Profile;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
@@ -132,6 +133,13 @@ pub(super) fn customer_in_key(key: &[u8]) -> Result<CustomerId, ReadRowError> {
 /// Reads a customer's profile, which is empty if none is stored.
 pub fn profile_of(records: &dyn Records, customer: &CustomerId) -> Result<Profile, ReadRowError> {
     Ok(read_section(records, customer, profile::SECTION, profile::read)?.unwrap_or_default())
+}
+
+/// Returns the start of a key that all rows of its address share, or `None` if it is not a key of the index.
+pub fn prefix_of_address_row(key: &[u8]) -> Option<&[u8]> {
+    let address_start = 1 + size_of::<WorkspaceId>();
+    let rest = key.get(address_start..).filter(|_| RowKind::from_key(key) == Some(RowKind::Address))?;
+    Some(&key[..=address_start + rest.iter().position(|byte| *byte == 0)?])
 }
 
 fn address_prefix(address: &LookupAddress) -> Vec<u8> {
