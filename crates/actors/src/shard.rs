@@ -257,7 +257,7 @@ impl ShardActor {
         if self.erasures.is_pending(id) && !matches!(command, CustomerCommand::Erase(_)) {
             return reply(self, ctx, CommandOutcome::Retry(RetryReason::CustomerBusy));
         }
-        let customer = self.customers.get_or_load(id, context);
+        let customer = self.customers.get_or_load(id, &command, context, &self.config);
         let busy = customer.as_ref().and_then(|customer| customer.admit(self.config.customer_queue_max));
         let Some((customer, busy)) = customer.zip(busy) else {
             self.ports.observer.limit_exceeded(ShardLimit::CustomerQueue);

@@ -10,6 +10,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::mem;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use baton_customer::CustomerCommand;
 use baton_model::ids::Epoch;
@@ -31,11 +32,18 @@ use crate::standby::WarmStandby;
 /// 100 events, and other shards need the same thread.
 const DROPPED_AT_ONCE: usize = 8;
 
+/// How long a customer stays after bulk work, such as an import or a broadcast, which does not make another event
+/// likely. It is long enough for the decisions about one message.
+const BULK_IDLE_MAX: Duration = Duration::from_secs(2);
+
+/// In a shard with no more customers in memory than this, bulk work keeps them as long as other commands do.
+const FEW_CUSTOMERS: usize = 256;
+
 /// The active customers of one shard.
 pub(crate) struct ActiveCustomers {
     by_id: HashMap<CustomerId, Entry>,
-    /// The eviction order, longest idle first. A customer's key is updated lazily, when it reaches the front.
-    by_age: BTreeSet<(MachineTime, CustomerId)>,
+    /// The eviction order, earliest expiry first. A customer's key is updated lazily, when it reaches the front.
+    by_expiry: BTreeSet<(MachineTime, CustomerId)>,
     /// The estimated size of all these customers.
     bytes: Rc<Cell<usize>>,
     /// The usage that was reported to the node at the last housekeeping tick.
@@ -55,7 +63,9 @@ pub(crate) struct ActiveCustomers {
 struct Entry {
     customer: Rc<ActiveCustomer>,
     last_command_at: MachineTime,
-    /// The customer's key in `by_age`.
+    /// When the customer is evicted, unless another command arrives.
+    expires_at: MachineTime,
+    /// The customer's key in `by_expiry`.
     indexed_at: MachineTime,
     faulted: bool,
 }
@@ -64,12 +74,12 @@ impl ActiveCustomers {
     /// Creates an empty set.
     pub(crate) fn new(memory: Arc<CustomerMemory>, standby: Arc<WarmStandby>) -> Self {
         let by_id = HashMap::new();
-        let by_age = BTreeSet::new();
+        let by_expiry = BTreeSet::new();
         let bytes = Rc::default();
         let share = MemoryShare::new(memory);
         let retired = Vec::new();
         let queue = Rc::default();
-        Self { by_id, by_age, bytes, share, memory_pressure: false, standby, is_handing_off: false, retired, queue }
+        Self { by_id, by_expiry, bytes, share, memory_pressure: false, standby, is_handing_off: false, retired, queue }
     }
 
     /// Returns the shard's warm standby.
@@ -79,14 +89,24 @@ impl ActiveCustomers {
 
     /// Returns the customer, and starts to load them if necessary. Returns `None` while a faulted customer has commands
     /// in flight, because a further command would delay the reload.
-    pub(crate) fn get_or_load(&mut self, id: &CustomerId, context: &Rc<ShardContext>) -> Option<Rc<ActiveCustomer>> {
+    pub(crate) fn get_or_load(
+        &mut self,
+        id: &CustomerId,
+        command: &CustomerCommand,
+        context: &Rc<ShardContext>,
+        config: &ActorsConfig,
+    ) -> Option<Rc<ActiveCustomer>> {
         let now = context.machine_now();
+        let is_brief = self.by_id.len() > FEW_CUSTOMERS && is_bulk_work(command);
+        let idle_max = if is_brief { config.idle_max.min(BULK_IDLE_MAX) } else { config.idle_max };
+        let expires_at = MachineTime(now.0.saturating_add(idle_max));
         if let Some(active) = self.by_id.get_mut(id) {
             if self.is_handing_off {
                 self.standby.invalidate(id);
             }
             if !active.faulted || active.customer.in_flight() > 0 {
                 active.last_command_at = now;
+                active.expires_at = active.expires_at.max(expires_at);
                 return (!active.faulted).then(|| Rc::clone(&active.customer));
             }
             self.evict(id);
@@ -98,10 +118,16 @@ impl ActiveCustomers {
         }
         let customer =
             ActiveCustomer::new(id.clone(), Rc::clone(context), load, CustomerFootprint::new(Rc::clone(&self.bytes)));
-        self.by_age.insert((now, id.clone()));
+        self.by_expiry.insert((expires_at, id.clone()));
         self.by_id.insert(
             id.clone(),
-            Entry { customer: Rc::clone(&customer), last_command_at: now, indexed_at: now, faulted: false },
+            Entry {
+                customer: Rc::clone(&customer),
+                last_command_at: now,
+                expires_at,
+                indexed_at: expires_at,
+                faulted: false,
+            },
         );
         Some(customer)
     }
@@ -131,21 +157,21 @@ impl ActiveCustomers {
     }
 
     /// Evicts customers who have been idle for too long. Above the limit on customers or on memory, it also evicts
-    /// those idle for longest.
+    /// those who would expire next.
     pub(crate) fn evict_idle(&mut self, now: MachineTime, config: &ActorsConfig) {
         let mut to_free = self.share.report_usage(self.bytes.get());
         self.memory_pressure = to_free > 0;
         let mut busy = Vec::new();
-        while let Some((indexed_at, id)) = self.by_age.pop_first() {
+        while let Some((indexed_at, id)) = self.by_expiry.pop_first() {
             let too_many = self.by_id.len() > config.active_customers_max;
             let Some(active) = self.by_id.get_mut(&id) else { continue };
-            if now.since(indexed_at) < config.idle_max && !too_many && to_free == 0 {
-                self.by_age.insert((indexed_at, id));
+            if now < indexed_at && !too_many && to_free == 0 {
+                self.by_expiry.insert((indexed_at, id));
                 break;
             }
-            if active.last_command_at > indexed_at {
-                active.indexed_at = active.last_command_at;
-                self.by_age.insert((active.last_command_at, id));
+            if active.expires_at > indexed_at {
+                active.indexed_at = active.expires_at;
+                self.by_expiry.insert((active.expires_at, id));
             } else if active.customer.in_flight() > 0 {
                 busy.push((indexed_at, id));
             } else {
@@ -153,7 +179,7 @@ impl ActiveCustomers {
                 self.evict(&id);
             }
         }
-        self.by_age.extend(busy);
+        self.by_expiry.extend(busy);
     }
 
     /// Makes the standby expect all active customers, in case leadership returns. Call it before a transfer, when
@@ -173,7 +199,7 @@ impl ActiveCustomers {
     /// Retires all customers at the end of an epoch. [`ActiveCustomers::drop_some_retired`] drops them.
     pub(crate) fn clear(&mut self) {
         self.queue.clear();
-        self.by_age.clear();
+        self.by_expiry.clear();
         let is_handing_off = mem::take(&mut self.is_handing_off);
         let retired = mem::take(&mut self.by_id).into_values();
         self.retired.extend(retired.map(|active| (active.customer, is_handing_off)));
@@ -210,7 +236,16 @@ impl ActiveCustomers {
             if self.is_handing_off {
                 self.standby.invalidate(id);
             }
-            self.by_age.remove(&(active.indexed_at, id.clone()));
+            self.by_expiry.remove(&(active.indexed_at, id.clone()));
         }
+    }
+}
+
+/// Whether a command is of a kind that reaches many customers without any action of theirs.
+fn is_bulk_work(command: &CustomerCommand) -> bool {
+    use CustomerCommand::{Adopt, Ingest, Load, Permit, Report, Settle, Unhold, Wake};
+    match command {
+        Ingest(event) => event.historical,
+        command => matches!(command, Adopt | Load | Unhold | Wake | Permit { .. } | Settle { .. } | Report { .. }),
     }
 }

@@ -195,6 +195,23 @@ fn only_idle_customers_are_evicted_and_they_reload_unchanged() {
     assert_eq!(fixture.courier.log().len(), 1);
 }
 
+#[test]
+fn imported_customers_leave_memory_soon_and_active_ones_stay() {
+    let fixture = Fixture::with(config(), DOCUMENTS);
+    let ingest = |customers: std::ops::Range<usize>, historical: bool| {
+        let event = |number| {
+            let mut viewed = named_event(&format!("customer-{number}"), &format!("m-{historical}"), "Viewed");
+            viewed.event.historical = historical;
+            viewed
+        };
+        fixture.ingest_all(customers.map(event).collect());
+    };
+    ingest(0..300, false);
+    ingest(0..600, true);
+    ingest(599..600, false);
+    fixture.until("only active customers remain", || fixture.shard.status().active_customers == 301);
+}
+
 /// A journey that sends a message to customers who leave after exactly 100 payments.
 const PAID_OFTEN: &str = "---\nkind: Journey\nid: thanks\ncategory: transactional\n\
     entry: {event: Left, where: {aggregate: {event: Paid, fn: count, is: {eq: 100}}}}\n\
