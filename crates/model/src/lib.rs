@@ -36,6 +36,7 @@ pub mod history;
 pub mod identity;
 pub mod ids;
 pub mod inbox;
+pub mod json_line;
 pub mod kill_switch;
 pub mod language;
 pub mod money;

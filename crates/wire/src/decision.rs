@@ -25,6 +25,11 @@ pub fn to_pb(record: &DecisionRecord) -> pb::DecisionRecord {
     with_verdict(message, &record.verdict)
 }
 
+/// Returns only the fields that describe a verdict, which is much cheaper than converting its whole record.
+pub fn verdict_to_pb(verdict: &DecisionOutcome) -> pb::DecisionRecord {
+    with_verdict(pb::DecisionRecord::default(), verdict)
+}
+
 /// Describes the decision's input, such as `event 7f3a`.
 fn cause(cause: &DecisionCause) -> String {
     match cause {

@@ -6,6 +6,8 @@
 
 use std::sync::Arc;
 
+use memchr::memmem::Finder;
+
 /// Replaces the token of a link.
 const HIDDEN_TOKEN: &str = "hidden";
 
@@ -21,8 +23,8 @@ const ESCAPES: [(&str, &str); 5] = [("/", ":"), ("\\/", ":"), ("&#x2F;", ":"), (
 /// Finds and disables signed links. The default finds none.
 #[derive(Debug, Clone, Default)]
 pub struct SignedLinks {
-    /// The host name, which escaping does not change.
-    host: Arc<str>,
+    /// Finds the host name, which escaping does not change.
+    host: Option<Arc<Finder<'static>>>,
     /// The URL prefixes that precede a token, in each escaped form.
     prefixes: Arc<[String]>,
 }
@@ -36,12 +38,13 @@ impl SignedLinks {
             ESCAPES.map(|(slash, colon)| prefix.replace(':', colon).replace('/', slash))
         };
         let host = base.split([':', '/']).next().unwrap_or_default();
-        Self { host: host.into(), prefixes: routes.iter().flat_map(spellings).collect() }
+        let host = (!host.is_empty()).then(|| Arc::new(Finder::new(host).into_owned()));
+        Self { host, prefixes: routes.iter().flat_map(spellings).collect() }
     }
 
     /// Returns whether these bytes can contain a link. It is much cheaper than decoding them.
     pub fn may_be_in(&self, bytes: &[u8]) -> bool {
-        !self.host.is_empty() && bytes.windows(self.host.len()).any(|window| window == self.host.as_bytes())
+        self.host.as_ref().is_some_and(|host| host.find(bytes).is_some())
     }
 
     /// Replaces the token of each link in `text`.

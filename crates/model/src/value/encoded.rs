@@ -4,6 +4,8 @@
 //! An object is its field count, followed by each name and value, sorted by name. A value is a type tag followed by its
 //! content. Stored rows contain the same bytes.
 
+mod to_json;
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -101,6 +103,13 @@ impl EncodedFields {
         } else {
             take_fields(&mut ByteReader::new(self.bytes())).unwrap_or_default()
         }
+    }
+
+    /// Returns the object as JSON, without building its values.
+    pub fn to_json(&self) -> String {
+        let mut json = Vec::with_capacity(2 * self.weight());
+        let written = to_json::write_fields(&mut ByteReader::new(self.bytes()), &mut json);
+        written.and_then(|()| String::from_utf8(json).ok()).unwrap_or_else(|| "{}".to_owned())
     }
 
     /// Appends the encoded object to `out`.

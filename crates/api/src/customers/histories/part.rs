@@ -6,7 +6,6 @@ use baton_control::suppression::ListHasher;
 use baton_model::erasure::Tombstone;
 use baton_model::redaction::SignedLinks;
 use baton_model::text_id::CustomerId;
-use baton_model::time::from_millis;
 use baton_ports::record_store::Records;
 use baton_storage::records::unread::{self, HistoryPosition, UnreadEntry};
 use baton_storage::records::{ReadRowError, erasures, load_customer_lazily};
@@ -15,8 +14,9 @@ use baton_wire::pb::peer::v1 as peer;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 
+use super::PAGE_BYTES;
+use super::rows::RowWriter;
 use super::state::{StateReader, TouchedMessages};
-use super::{PAGE_BYTES, rows};
 
 /// The least that each shard may read when several shards share a page.
 const PART_BYTES_MIN: usize = 128 << 10;
@@ -66,6 +66,7 @@ impl PartReader<'_> {
         let erasure = self.hasher.erasure_id(id);
         let before = HistoryPosition { input: known.input, input_time_ms: known.input_time_ms, record: known.record };
         let mut history = peer::History::default();
+        let mut rows = RowWriter::new(id, self.links);
         let mut touched = TouchedMessages::default();
         let mut take = |entry: UnreadEntry<'_>, stored_bytes: usize| {
             match entry {
@@ -74,12 +75,9 @@ impl PartReader<'_> {
                 UnreadEntry::Input(_) | UnreadEntry::Record(_) => {}
             }
             touched.add(&entry);
-            let mut bytes = stored_bytes;
-            if let Some((dataset, line)) = rows::line(id, &entry, self.now, self.links) {
-                bytes = bytes.max(line.len());
-                history.rows.entry(dataset.to_owned()).or_default().push_str(&line);
-            }
-            *room = room.saturating_sub(bytes);
+            let start = rows.bytes;
+            rows.entry(&entry, self.now);
+            *room = room.saturating_sub(stored_bytes.max(rows.bytes - start));
             *room > 0
         };
         let is_since =
@@ -96,13 +94,10 @@ impl PartReader<'_> {
         if let Some(state) = self.state.as_ref().filter(|_| input > 0 && !id.is_sign_up())
             && let Some(customer) = load_customer_lazily(self.records, id)?
         {
-            for (dataset, row) in state.rows(&customer, &touched, &mut position)? {
-                // With this timestamp, an erasure's row covers the state row just as it covers the history.
-                let line = rows::finish(row, id, position.revision, from_millis(input_time_ms), self.links);
-                *room = room.saturating_sub(line.len());
-                history.rows.entry(dataset.to_owned()).or_default().push_str(&line);
-            }
+            let start = rows.bytes;
+            state.write_rows(&customer, &touched, &mut position, &mut rows)?;
+            *room = room.saturating_sub(rows.bytes - start);
         }
-        Ok(peer::History { position: Some(position), ..history })
+        Ok(peer::History { position: Some(position), rows: rows.finish().collect(), ..history })
     }
 }

@@ -9,10 +9,12 @@ use baton_customer::{Customer, HistoryInput, HistoryRow};
 use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::decision::DecisionOutcome;
 use baton_model::ids::SendId;
+use baton_model::json_line::ColumnValue::{Any, Bool, Text, Time};
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
 use baton_model::send::{Category, OutboundMessage};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
-use baton_model::text_id::{CustomerId, SegmentId};
+use baton_model::text_id::{CustomerId, PurposeId, SegmentId, TopicId};
+use baton_model::time::from_millis;
 use baton_ports::record_store::Records;
 use baton_storage::records::ReadRowError;
 use baton_storage::records::unread::UnreadEntry;
@@ -20,7 +22,7 @@ use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use super::rows::time;
+use super::rows::{RowPosition, RowWriter};
 
 /// Makes the rows of one page.
 pub(super) struct StateReader<'a> {
@@ -56,19 +58,25 @@ impl TouchedMessages {
 }
 
 impl StateReader<'_> {
-    /// The rows that differ from what the position has, by dataset. The position is updated.
-    pub(super) fn rows(
+    /// Writes the rows that differ from what the position has, and updates the position.
+    pub(super) fn write_rows(
         &self,
         customer: &Customer,
         touched: &TouchedMessages,
         position: &mut pb::HistoryPosition,
-    ) -> Result<Vec<(&'static str, Value)>, ReadRowError> {
-        let mut rows = Vec::new();
+        rows: &mut RowWriter<'_>,
+    ) -> Result<(), ReadRowError> {
+        // With this time, an erasure's row covers the state rows just as it covers the history.
+        let next = RowPosition { number: position.revision + 1, at: from_millis(position.input_time_ms) };
+        let start = rows.bytes;
         let mut add_if_changed = |dataset, known: &mut u64, current: Vec<Value>| {
             let hash = Sha256::digest(current.iter().map(Value::to_string).collect::<String>());
             let hash = u64::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes"));
             if std::mem::replace(known, hash) != hash {
-                rows.extend(current.into_iter().map(|row| (dataset, row)));
+                for row in current.iter().filter_map(Value::as_object) {
+                    let columns: Vec<_> = row.iter().map(|(name, value)| (name.as_str(), Any(value))).collect();
+                    rows.row(dataset, next, &columns);
+                }
             }
         };
         add_if_changed("profiles", &mut position.profile_hash, vec![profile(customer)]);
@@ -81,9 +89,11 @@ impl StateReader<'_> {
             .sends()
             .iter()
             .filter(|send| touched.all || position.revision == 0 || touched.ids.contains(&send.id));
-        rows.extend(sends.map(|send| ("messages", message(customer.id(), &send))));
-        position.revision += u64::from(!rows.is_empty());
-        Ok(rows)
+        for send in sends {
+            write_message(rows, next, customer.id(), &send);
+        }
+        position.revision += u64::from(rows.bytes > start);
+        Ok(())
     }
 
     /// One row for each channel on which the customer has an address. There is always one for email, so that a customer
@@ -149,27 +159,28 @@ fn profile(customer: &Customer) -> Value {
     })
 }
 
-fn message(customer: &CustomerId, send: &OutboundMessage) -> Value {
+fn write_message(rows: &mut RowWriter<'_>, position: RowPosition, customer: &CustomerId, send: &OutboundMessage) {
     let message = baton_wire::message::to_pb(customer, send);
     let reports = send.engagement.get();
-    json!({
-        "message_id": message.id,
-        "journey": message.journey,
-        "step": message.step,
-        "enrolment_id": message.enrolment,
-        "channel": message.channel,
-        "template": message.template,
-        "category": message.category,
-        "topic": crate::string_or_empty(send.kind.topic.as_ref()),
-        "purpose": crate::string_or_empty(send.kind.purpose.as_ref()),
-        "decided_at": time(send.decided_at),
-        "state": message.state,
-        "reason": message.refused_by,
-        "delivered": reports.delivered.is_some(),
-        "opened": reports.opened.is_some(),
-        "clicked": reports.clicked.is_some(),
-        "bounced": reports.bounced.is_some(),
-        "complained": reports.complained.is_some(),
-        "unsubscribed": reports.unsubscribed.is_some(),
-    })
+    let columns = [
+        ("bounced", Bool(reports.bounced.is_some())),
+        ("category", Text(&message.category)),
+        ("channel", Text(&message.channel)),
+        ("clicked", Bool(reports.clicked.is_some())),
+        ("complained", Bool(reports.complained.is_some())),
+        ("decided_at", Time(send.decided_at)),
+        ("delivered", Bool(reports.delivered.is_some())),
+        ("enrolment_id", Text(&message.enrolment)),
+        ("journey", Text(&message.journey)),
+        ("message_id", Text(&message.id)),
+        ("opened", Bool(reports.opened.is_some())),
+        ("purpose", Text(send.kind.purpose.as_ref().map_or("", PurposeId::as_str))),
+        ("reason", Text(&message.refused_by)),
+        ("state", Text(&message.state)),
+        ("step", Text(&message.step)),
+        ("template", Text(&message.template)),
+        ("topic", Text(send.kind.topic.as_ref().map_or("", TopicId::as_str))),
+        ("unsubscribed", Bool(reports.unsubscribed.is_some())),
+    ];
+    rows.row("messages", position, &columns);
 }
