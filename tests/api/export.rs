@@ -103,6 +103,23 @@ async fn positions_carry_over_pages_parts_and_runs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn shards_that_are_read_together_keep_their_own_positions() {
+    let node = NodeProcess::with_test_clock(6, "2026-01-01T09:00:00Z", "").await;
+    let caller = TestCaller::new(node.endpoint().to_owned());
+    let export = Export::new();
+    // Each shard has more than one page, so the parts alternate between shards.
+    send_many(&caller, 0..1_000, 500, 8_000).await;
+    export.run(&node, 0).await;
+    let first_part = fs::File::open(export.files("_state").pop_first().unwrap()).unwrap();
+    let first_part: Value = serde_json::from_reader(GzDecoder::new(first_part)).unwrap();
+    let shards: BTreeSet<_> = first_part["positions"].as_array().unwrap().iter().map(|it| it[0].as_u64()).collect();
+    assert_eq!(shards.len(), 4);
+    send_many(&caller, 1_000..1_600, 600, 0).await;
+    export.run(&node, 0).await;
+    export.has_distinct("events", 1_600);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_export_continues_across_splits() {
     let (node, caller, export) = start("").await;
     caller.apply("{kind: Topic, id: news, default: subscribed}").await;

@@ -1,29 +1,31 @@
 //! `baton export`
 //!
-//! A *pass* visits all customers in order of shard and id, and continues each history from the position at which the
-//! previous pass left it. It is written in *parts*. Memory holds one part, and the positions of one older part. The
-//! cluster reads only the customers whom the [change feed](changed) names. If it names none, a large export needs no
-//! pass.
+//! A *pass* visits all customers, several shards at a time and each in order of id. It continues each history from the
+//! position at which the previous pass left it, and is written in *parts*. Memory holds one part, and older positions of
+//! the shards that are being read. The cluster reads only the customers whom the [change feed](changed) names. If it
+//! names none, a large export needs no pass.
 
 mod changed;
 mod checkpoint;
+mod dataset_files;
 mod destination;
 mod previous_positions;
 
 use std::collections::BTreeMap;
-use std::io::Write;
 
 use baton_backup::{StoreAddress, StoreDirectory};
 use baton_client::Node;
 use baton_model::plural::counted;
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
-use flate2::write::GzEncoder;
+use futures::TryFutureExt;
+use futures::future::{join, try_join_all};
 use indicatif::ProgressBar;
 use serde_json::json;
 
 use self::changed::ChangedCustomers;
-use self::checkpoint::{CustomerPosition, ExportCheckpoint, gzip};
+use self::checkpoint::{CustomerPosition, ExportCheckpoint};
+use self::dataset_files::DatasetFiles;
 use self::destination::{DATASETS, ExportDestination};
 use self::previous_positions::PreviousPositions;
 use super::backup::bar;
@@ -70,21 +72,21 @@ impl ExportArgs {
         {
             return Err(destination.other_cluster());
         }
-        let mut run = ExportRun {
+        let mut files = DatasetFiles::default();
+        let run = ExportRun {
             connection,
             destination: &destination,
             part_bytes: usize::from(self.part_mib) << 20,
             bar: bar(header.shard_count.into(), "{bar:30} {pos}/{len} shards {elapsed}"),
-            rows: DATASETS.map(|dataset| (dataset, 0)).into(),
-            files: BTreeMap::new(),
             has_feed: feed.is_some(),
             header,
         };
         // The first shards of an interrupted pass were read before this run began, so another pass follows.
-        run.finish_pass(&mut checkpoint, None).await?;
+        run.finish_pass(&mut checkpoint, &mut files, None).await?;
         if let Some(previous) = &self.previous {
             run.add_erasures(
                 &mut checkpoint,
+                &mut files,
                 &ExportDestination::new(StoreDirectory::open(previous, &self.server.to_config(process_env)).await?),
             )
             .await?;
@@ -94,14 +96,14 @@ impl ExportArgs {
             checkpoint.confirm_pass(&run.header);
         } else {
             checkpoint.begin_pass();
-            run.finish_pass(&mut checkpoint, changed.as_ref()).await?;
+            run.finish_pass(&mut checkpoint, &mut files, changed.as_ref()).await?;
         }
         if checkpoint.is_large() {
             checkpoint.begin_part();
-            run.commit(&mut checkpoint).await?;
+            destination.commit(&mut checkpoint, files.take()).await?;
         }
         run.bar.finish_and_clear();
-        Ok(self.build_output(&run.rows, &checkpoint))
+        Ok(self.build_output(&files.row_counts, &checkpoint))
     }
 
     fn build_output(
@@ -149,10 +151,6 @@ struct ExportRun<'a> {
     destination: &'a ExportDestination,
     part_bytes: usize,
     bar: ProgressBar,
-    /// The number of rows that this run has written, by dataset.
-    rows: BTreeMap<&'static str, usize>,
-    /// The files of the current part.
-    files: BTreeMap<&'static str, GzEncoder<Vec<u8>>>,
     /// Whether the cluster has the change feed, and so every node can export state.
     has_feed: bool,
     /// The first response, for what it says about the cluster.
@@ -161,44 +159,64 @@ struct ExportRun<'a> {
 
 impl ExportRun<'_> {
     async fn finish_pass(
-        &mut self,
+        &self,
         checkpoint: &mut ExportCheckpoint,
+        files: &mut DatasetFiles,
         changed: Option<&ChangedCustomers>,
     ) -> Result<(), CliError> {
         let mut known = PreviousPositions::new(self.destination, checkpoint.previous_pass.clone());
-        while checkpoint.shard.is_some() {
+        checkpoint.open_next_shards(self.header.shard_count);
+        while checkpoint.is_in_pass() {
             checkpoint.begin_part();
             let mut bytes = 0;
-            while let Some(shard) = checkpoint.shard.filter(|_| bytes < self.part_bytes) {
-                let start = checkpoint.start.as_ref().map(CustomerPosition::to_pb);
-                let known = known.after(shard, start.as_ref().map_or("", |start| &start.customer_id)).await?;
-                let request =
-                    pb::ReadHistoriesRequest { shard, start, known, with_state: self.has_feed, ..Default::default() };
-                let page = self.page(checkpoint, request, changed).await?;
-                bytes += self.add_rows(&page);
-                bytes +=
-                    page.positions.iter().map(|position| POSITION_BYTES + position.customer_id.len()).sum::<usize>();
-                self.bar.set_position(shard.into());
-                checkpoint.advance(shard, page);
+            let mut fetched = Vec::new();
+            while checkpoint.is_in_pass() && bytes < self.part_bytes {
+                let mut requests = Vec::new();
+                for (&shard, start) in &checkpoint.open_shards {
+                    let start = start.as_ref().map(CustomerPosition::to_pb);
+                    let known = known.after(shard, start.as_ref().map_or("", |start| &start.customer_id)).await?;
+                    let request = pb::ReadHistoriesRequest {
+                        shard,
+                        start,
+                        known,
+                        with_state: self.has_feed,
+                        ..Default::default()
+                    };
+                    requests.push(self.page(request, changed).map_ok(move |page| (shard, page)));
+                }
+                // The cluster reads the next pages while the previous ones are compressed.
+                let compress = async { files.add_rows(fetched.drain(..)) };
+                for (shard, mut page) in join(try_join_all(requests), compress).await.0? {
+                    if !page.origin.is_empty() {
+                        self.destination.check_origin(checkpoint, shard, &page.origin)?;
+                    }
+                    bytes += page.rows.values().map(String::len).sum::<usize>();
+                    bytes += page.positions.iter().map(|it| POSITION_BYTES + it.customer_id.len()).sum::<usize>();
+                    fetched.extend(std::mem::take(&mut page.rows));
+                    checkpoint.advance(shard, page);
+                }
+                checkpoint.open_next_shards(self.header.shard_count);
+                self.bar.set_position(
+                    checkpoint.open_shards.keys().next().map_or(self.header.shard_count, |it| *it).into(),
+                );
             }
-            self.commit(checkpoint).await?;
+            files.add_rows(fetched);
+            self.destination.commit(checkpoint, files.take()).await?;
         }
         Ok(())
     }
 
-    /// Fetches a page of histories. With `changed`, the cluster reads only those customers.
+    /// Fetches a page of histories. With `changed`, the cluster reads only those customers, and a page for which it is
+    /// not asked has no origin.
     async fn page(
         &self,
-        checkpoint: &mut ExportCheckpoint,
         mut request: pb::ReadHistoriesRequest,
         changed: Option<&ChangedCustomers>,
     ) -> Result<pb::ReadHistoriesResponse, CliError> {
-        let shard = request.shard;
         let (mut unchanged, next) = changed.map(|changed| changed.narrow(&mut request)).unwrap_or_default();
-        let mut page = self.header.clone();
+        let mut page = pb::ReadHistoriesResponse { origin: String::new(), ..self.header.clone() };
         if !request.only_known || !request.known.is_empty() {
             page = read_histories(self.connection, request).await?;
-            self.destination.check_origin(checkpoint, shard, &page.origin)?;
         }
         page.next = page.next.or(next);
         unchanged.retain(|position| {
@@ -212,8 +230,9 @@ impl ExportRun<'_> {
     /// Writes a part that lists the erased customers of an export from before a restore, which may have had other
     /// shards.
     async fn add_erasures(
-        &mut self,
+        &self,
         checkpoint: &mut ExportCheckpoint,
+        files: &mut DatasetFiles,
         previous: &ExportDestination,
     ) -> Result<(), CliError> {
         if !self.has_feed {
@@ -222,8 +241,9 @@ impl ExportRun<'_> {
         let newest = previous.newest().await?;
         for part in (newest.previous_pass.start..newest.current_pass.end).filter(|part| newest.needs(*part)) {
             let mut by_shard = BTreeMap::<_, BTreeMap<_, _>>::new();
+            let unfinished = newest.open_shards.values().flatten();
             for position in
-                previous.checkpoint(part).await?.positions.iter().chain(&newest.start).map(CustomerPosition::to_pb)
+                previous.checkpoint(part).await?.positions.iter().chain(unfinished).map(CustomerPosition::to_pb)
             {
                 let shard = changed::slot_of(&position.customer_id)
                     .map_or(0, |slot| slot.initial_shard(self.header.shard_count).0);
@@ -238,37 +258,14 @@ impl ExportRun<'_> {
                         pb::ReadHistoriesRequest { shard, known, only_erasures: true, ..Default::default() },
                     )
                     .await?;
-                    self.add_rows(&page);
+                    files.add_rows(page.rows);
                     rest = rest.split_off(&page.next.or(last).unwrap_or_default().customer_id);
                     rest.pop_first();
                 }
             }
         }
         checkpoint.begin_part();
-        self.commit(checkpoint).await
-    }
-
-    /// Adds a page's rows to the current part. Returns their uncompressed size.
-    fn add_rows(&mut self, page: &pb::ReadHistoriesResponse) -> usize {
-        let mut bytes = 0;
-        for (dataset, count) in &mut self.rows {
-            let Some(lines) = page.rows.get(*dataset) else { continue };
-            self.files
-                .entry(*dataset)
-                .or_insert_with(gzip)
-                .write_all(lines.as_bytes())
-                .expect("writing to memory cannot fail");
-            *count += lines.lines().count();
-            bytes += lines.len();
-        }
-        bytes
-    }
-
-    async fn commit(&mut self, checkpoint: &mut ExportCheckpoint) -> Result<(), CliError> {
-        let files = std::mem::take(&mut self.files)
-            .into_iter()
-            .map(|(dataset, file)| (dataset, file.finish().expect("writing to memory cannot fail")));
-        self.destination.commit(checkpoint, files.collect()).await
+        self.destination.commit(checkpoint, files.take()).await
     }
 }
 

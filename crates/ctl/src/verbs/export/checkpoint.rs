@@ -11,8 +11,12 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use serde::{Deserialize, Serialize};
 
-/// The layout that this release writes. Layout 1 lacks the fields that have defaults.
-const LAYOUT: u32 = 2;
+/// The layout that this release writes. Layout 1 lacks the fields that have defaults, and layouts 1 and 2 read one
+/// shard at a time.
+const LAYOUT: u32 = 3;
+
+/// A pass reads the shards in groups of this many. The order of stored positions depends on it.
+pub(super) const SHARDS_AT_ONCE: u32 = 4;
 
 const DAY_SECONDS: i64 = 24 * 60 * 60;
 
@@ -42,10 +46,15 @@ pub(super) struct ExportCheckpoint {
     /// When the previous and the current pass began, in seconds by the cluster's clock.
     previous_began: Option<i64>,
     began: Option<i64>,
-    /// The shard with which the pass continues; `None` if it is complete.
-    pub(super) shard: Option<u32>,
-    /// Where it continues in that shard.
-    pub(super) start: Option<CustomerPosition>,
+    /// The shards that the pass is reading, and where it continues in each.
+    #[serde(default)]
+    pub(super) open_shards: BTreeMap<u32, Option<CustomerPosition>>,
+    /// The first shard that the pass has not opened; `None` if the pass is complete.
+    #[serde(rename = "shard")]
+    next_shard: Option<u32>,
+    /// In layouts 1 and 2, where the pass continues in `next_shard`.
+    #[serde(skip_serializing)]
+    start: Option<CustomerPosition>,
     pub(super) gaps: ExportGaps,
     /// The customers that this part has finished.
     pub(super) positions: Vec<CustomerPosition>,
@@ -111,8 +120,20 @@ impl ExportCheckpoint {
     pub(super) fn begin_pass(&mut self) {
         self.previous_pass = std::mem::replace(&mut self.current_pass, self.part + 1..self.part + 1);
         self.previous_began = self.began.take();
-        self.shard = Some(0);
+        self.next_shard = Some(0);
         self.position_count = 0;
+    }
+
+    pub(super) fn is_in_pass(&self) -> bool {
+        self.next_shard.is_some()
+    }
+
+    /// If no shard is open, opens the next group of shards or else completes the pass.
+    pub(super) fn open_next_shards(&mut self, shard_count: u32) {
+        let Some(first) = self.next_shard.filter(|_| self.open_shards.is_empty()) else { return };
+        let end = shard_count.min((first + 1).next_multiple_of(SHARDS_AT_ONCE));
+        self.open_shards.extend((first..end).map(|shard| (shard, None)));
+        self.next_shard = (first < end).then_some(end);
     }
 
     pub(super) fn begin_part(&mut self) {
@@ -120,7 +141,7 @@ impl ExportCheckpoint {
         self.attempt = uuid::Uuid::new_v4().simple().to_string();
         self.positions.clear();
         self.files.clear();
-        if self.shard.is_some() {
+        if self.is_in_pass() {
             self.current_pass.end = self.part + 1;
         }
     }
@@ -144,8 +165,10 @@ impl ExportCheckpoint {
         };
         self.position_count += page.positions.len();
         self.positions.extend(page.positions.into_iter().map(position));
-        self.start = page.next.map(position);
-        self.shard = Some(shard + u32::from(self.start.is_none())).filter(|next| *next < page.shard_count);
+        match page.next {
+            Some(next) => self.open_shards.insert(shard, Some(position(next))),
+            None => self.open_shards.remove(&shard),
+        };
         let now = page.time.unwrap_or_default().seconds;
         self.began.get_or_insert(now);
         if let Some(previous) = self.previous_began {
@@ -161,7 +184,7 @@ impl ExportCheckpoint {
     pub(super) fn needs(&self, part: u64) -> bool {
         part >= self.part
             || self.current_pass.contains(&part)
-            || (self.shard.is_some() && self.previous_pass.contains(&part))
+            || (self.is_in_pass() && self.previous_pass.contains(&part))
     }
 
     pub(super) fn encode(&self) -> io::Result<Vec<u8>> {
@@ -171,17 +194,49 @@ impl ExportCheckpoint {
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        match serde_json::from_reader::<_, Self>(BufReader::new(GzDecoder::new(bytes))) {
-            Ok(checkpoint) if checkpoint.layout == LAYOUT => Ok(checkpoint),
-            Ok(old) if old.layout == 1 => {
-                Ok(Self { layout: LAYOUT, current_pass: old.previous_pass.end..old.part + 1, ..old })
-            }
-            Ok(_) => Err("it needs a newer version of Baton".to_owned()),
-            Err(error) => Err(format!("it is damaged: {error}")),
+        let mut checkpoint: Self = serde_json::from_reader(BufReader::new(GzDecoder::new(bytes)))
+            .map_err(|error| format!("it is damaged: {error}"))?;
+        match checkpoint.layout {
+            1 => checkpoint.current_pass = checkpoint.previous_pass.end..checkpoint.part + 1,
+            2 | LAYOUT => {}
+            _ => return Err("it needs a newer version of Baton".to_owned()),
         }
+        if let Some(start) = checkpoint.start.take() {
+            checkpoint.next_shard = Some(start.0 + 1);
+            checkpoint.open_shards.insert(start.0, Some(start));
+        }
+        Ok(Self { layout: LAYOUT, ..checkpoint })
     }
 }
 
 pub(super) fn gzip() -> GzEncoder<Vec<u8>> {
     GzEncoder::new(Vec::new(), Compression::default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn interrupted_pass_of_layout_2_continues_where_it_was_and_then_in_groups() {
+        let stored = serde_json::json!({
+            "layout": 2, "origins": {}, "part": 1, "attempt": "a", "previous_pass": {"start": 0, "end": 0},
+            "shard": 1, "start": [1, "ada", 7, 0, 0], "gaps": ExportGaps::default(), "positions": [],
+        });
+        let mut file = gzip();
+        serde_json::to_writer(&mut file, &stored).unwrap();
+        let mut checkpoint = ExportCheckpoint::decode(&file.finish().unwrap()).unwrap();
+        assert_eq!(checkpoint.open_shards[&1].as_ref().unwrap().to_pb().input, 7);
+        let mut groups = Vec::new();
+        while checkpoint.is_in_pass() {
+            checkpoint = ExportCheckpoint::decode(&checkpoint.encode().unwrap()).unwrap();
+            let group: Vec<_> = checkpoint.open_shards.keys().copied().collect();
+            for shard in &group {
+                checkpoint.advance(*shard, pb::ReadHistoriesResponse::default());
+            }
+            checkpoint.open_next_shards(9);
+            groups.push(group);
+        }
+        assert_eq!(groups, [vec![1], vec![2, 3], vec![4, 5, 6, 7], vec![8]]);
+    }
 }

@@ -54,7 +54,7 @@ impl ExportDestination {
             checkpoint = self.checkpoint(part).await?;
             // An interrupted run has not checked its files or reported its gaps. After a complete run, the user may
             // have deleted the files.
-            if self.publish(&checkpoint).await? || checkpoint.shard.is_some() {
+            if self.publish(&checkpoint).await? || checkpoint.is_in_pass() {
                 for dataset in self.unpublished(&checkpoint).await? {
                     checkpoint.gaps.lost_files.push(published_name(checkpoint.part, &dataset));
                 }
