@@ -1,6 +1,7 @@
 //! What a node spends when a company has many documents, long histories and frequent publishes, relative to a small
-//! company. The subcommand `merges` measures what merged customers cost.
+//! company. The subcommand `merges` measures what merged customers cost, and `jobs` the jobs that users wait for.
 
+mod jobs;
 mod merges;
 mod node;
 mod workload;
@@ -65,6 +66,7 @@ struct Options {
 
 #[derive(Debug, Clone, clap::Subcommand)]
 enum OtherBenchmark {
+    Jobs(jobs::JobsBenchmark),
     Merges(merges::MergeBenchmark),
 }
 
@@ -75,8 +77,10 @@ type CostPair = (f64, f64);
 async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
-    if let Some(OtherBenchmark::Merges(merges)) = &options.other {
-        return merges.run(&binary).await;
+    match &options.other {
+        Some(OtherBenchmark::Jobs(jobs)) => return jobs.run(&binary).await,
+        Some(OtherBenchmark::Merges(merges)) => return merges.run(&binary).await,
+        None => {}
     }
     let mut measured: [Vec<CostPair>; 5] = Default::default();
     for _ in 0..options.rounds {

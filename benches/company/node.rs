@@ -26,7 +26,7 @@ const CHUNK: usize = 10_000;
 /// The node under measurement.
 pub struct MeasuredNode {
     cluster: LocalCluster,
-    caller: TestCaller,
+    pub caller: TestCaller,
     sent: PathBuf,
     _directory: tempfile::TempDir,
 }
@@ -137,7 +137,8 @@ impl MeasuredNode {
         }
     }
 
-    fn process(&mut self) -> anyhow::Result<u32> {
+    /// The id of its current process.
+    pub fn process(&mut self) -> anyhow::Result<u32> {
         self.cluster.node_mut(1).process_id().context("the node has exited")
     }
 }

@@ -4,5 +4,6 @@
 //! `cargo xtask bench-quick`.
 
 pub mod memory;
+pub mod newsletter;
 pub mod rule_fixture;
 pub mod shop;
