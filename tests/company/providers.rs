@@ -19,6 +19,7 @@ pub(crate) struct Delivery {
     pub(crate) customer: String,
     pub(crate) channel: String,
     pub(crate) text: String,
+    pub(crate) html: Option<String>,
 }
 
 impl Delivery {
@@ -71,7 +72,13 @@ impl Providers {
     /// An inbox has no provider, so the shop's app records what it has shown.
     pub(crate) fn record_inbox_message(&self, customer: &str, message: &Value) {
         let [id, channel, text] = ["id", "channel", "text"].map(|field| text(&message[field]).to_owned());
-        self.records.lock().unwrap().deliveries.push(Delivery { id, customer: customer.to_owned(), channel, text });
+        self.records.lock().unwrap().deliveries.push(Delivery {
+            id,
+            customer: customer.to_owned(),
+            channel,
+            text,
+            html: None,
+        });
     }
 
     /// The accepted messages, oldest first.
@@ -105,6 +112,7 @@ impl ProviderRecords {
                 customer: subject.to_owned(),
                 channel: text(&data["channel"]).to_owned(),
                 text: text(message.get("text").unwrap_or(&message["body"])).to_owned(),
+                html: message["html"].as_str().map(str::to_owned),
             });
         }
         status

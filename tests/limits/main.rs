@@ -5,6 +5,7 @@
 
 mod documents;
 mod json;
+mod newsletters;
 mod payloads;
 mod requests;
 mod rules;

@@ -54,6 +54,12 @@ pub(crate) async fn send_a_newsletter(company: &mut Company, id: &str) {
     let emails = company.providers.deliveries_of(id);
     assert!(emails.len() >= 8, "{emails:?}");
     for email in emails {
+        // Recipients share the layout, but none of its values.
+        for own in
+            [&format!("{id}: new teas for {}<", email.customer), &format!("={}&amp;utm_", email.id), email.link()]
+        {
+            assert!(email.html.as_ref().unwrap().contains(own), "{own} is not in {email:?}");
+        }
         let outcome = match email.customer.as_str() {
             "bouncing" => "BOUNCED",
             "ada" => "CLICKED",

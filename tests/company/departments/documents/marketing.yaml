@@ -18,7 +18,13 @@ applies_to: all
 trial: {share: 0.5, goal: {event: Order Completed, within: 7d, value: event.properties.total}}
 checks: [{frequency_cap: {scope: global, limit: 4, window: rolling 7d}}]
 ---
-{kind: Template, id: news, subject: New teas, text: '{{ message.journey }}: to leave, visit {{ unsubscribe_url }}'}
+kind: Template
+id: news
+subject: New teas
+utm: {source: newsletter}
+blocks:
+  - text: '{{ message.journey }}: new teas for {{ customer.id }}'
+  - {button: Taste them, link: 'https://shop.example/teas?message={{ message.id }}'}
 ---
 {kind: Template, id: confirm, subject: Please confirm, text: '{{ message.journey }}: {{ message.confirm_url }}'}
 ---
