@@ -17,7 +17,7 @@ use sled::IVec;
 use super::to_record_error;
 
 /// The rows that a range reads per lock acquisition: enough to amortise the lock, and few enough not to stall writers.
-const PAGE_ROWS: usize = 128;
+const PAGE_ROWS_MAX: usize = 128;
 
 /// The values that changed rows had when a snapshot was taken. `None` means that the row did not exist.
 type OriginalRows = BTreeMap<Bytes, Option<Bytes>>;
@@ -94,6 +94,7 @@ impl Records for SledSnapshot {
         until_error(PagedRange {
             snapshot: self.clone(),
             rest: Some(range),
+            page_rows: 1,
             first: VecDeque::new(),
             last: VecDeque::new(),
         })
@@ -101,16 +102,16 @@ impl Records for SledSnapshot {
 }
 
 impl SledSnapshot {
-    /// Reads up to [`PAGE_ROWS`] rows from one end of `range`, outermost first.
-    fn page(&self, range: &KeyRange, from: RangeEnd) -> Result<VecDeque<Row>, RecordError> {
+    /// Reads up to `rows` rows from one end of `range`, outermost first.
+    fn page(&self, range: &KeyRange, from: RangeEnd, rows: usize) -> Result<VecDeque<Row>, RecordError> {
         let bounds = (range.start.clone(), range.end.clone());
         let _guard = self.versioned.block_writers();
         let originals = self.originals.read().unwrap_or_else(PoisonError::into_inner);
         let changed = originals.range::<Bytes, _>(bounds.clone());
         let stored = self.versioned.tree.range::<Bytes, _>(bounds);
         match from {
-            RangeEnd::First => merge(changed, stored, Ordering::Less),
-            RangeEnd::Last => merge(changed.rev(), stored.rev(), Ordering::Greater),
+            RangeEnd::First => merge(changed, stored, Ordering::Less, rows),
+            RangeEnd::Last => merge(changed.rev(), stored.rev(), Ordering::Greater, rows),
         }
     }
 }
@@ -130,11 +131,12 @@ fn merge<'a>(
     changed: impl Iterator<Item = (&'a Bytes, &'a Option<Bytes>)>,
     stored: impl Iterator<Item = sled::Result<(IVec, IVec)>>,
     earlier: Ordering,
+    rows: usize,
 ) -> Result<VecDeque<Row>, RecordError> {
     let mut changed = changed.peekable();
     let mut stored = stored.peekable();
-    let mut page = VecDeque::with_capacity(PAGE_ROWS);
-    while page.len() < PAGE_ROWS {
+    let mut page = VecDeque::with_capacity(rows);
+    while page.len() < rows {
         let order = match (changed.peek(), stored.peek()) {
             (None, None) => break,
             (Some((key, _)), Some(Ok((other, _)))) => key.as_ref().cmp(other.as_ref()),
@@ -162,6 +164,8 @@ struct PagedRange {
     snapshot: SledSnapshot,
     /// The unread part of the range; `None` after the last page or an error.
     rest: Option<KeyRange>,
+    /// The size of the next page. It starts small, because many readers want only the first row.
+    page_rows: usize,
     /// Buffered rows that precede `rest`, in ascending order.
     first: VecDeque<Row>,
     /// Buffered rows that follow `rest`, in descending order.
@@ -171,8 +175,10 @@ struct PagedRange {
 impl PagedRange {
     fn read(&mut self, from: RangeEnd) -> Result<VecDeque<Row>, RecordError> {
         let Some(range) = self.rest.take().filter(|range| !range.is_empty()) else { return Ok(VecDeque::new()) };
-        let page = self.snapshot.page(&range, from)?;
-        if let Some(read) = page.back().filter(|_| page.len() == PAGE_ROWS) {
+        let rows = self.page_rows;
+        self.page_rows = PAGE_ROWS_MAX.min(4 * rows);
+        let page = self.snapshot.page(&range, from, rows)?;
+        if let Some(read) = page.back().filter(|_| page.len() == rows) {
             let cut = Bound::Excluded(read.key.clone());
             self.rest = Some(match from {
                 RangeEnd::First => KeyRange { start: cut, end: range.end },
