@@ -28,12 +28,14 @@ use tokio::time::timeout;
 
 use crate::Secret;
 use connections::SmtpConnectionPool;
+use message_data::MessageData;
 use refusal::{EnvelopeSender, SmtpCommand};
 use reply::{describe, describe_acceptance, text};
 
 mod connections;
 mod email;
 mod html_body;
+mod message_data;
 mod refusal;
 mod reply;
 
@@ -131,12 +133,12 @@ impl SmtpProvider {
         Ok(Self { name, from, timeout, command_timeout, connections })
     }
 
-    async fn attempt(&self, envelope: &Envelope, message: &[u8], waits_for_copies: bool) -> ProviderOutcome {
+    async fn attempt(&self, envelope: &Envelope, message: &str, waits_for_copies: bool) -> ProviderOutcome {
         let (mut connection, refused_copies) = match self.prepare(envelope, message, waits_for_copies).await {
             Ok(prepared) => prepared,
             Err(outcome) => return outcome,
         };
-        match timeout(self.timeout, connection.message(message)).await {
+        match timeout(self.timeout, connection.command(MessageData(message))).await {
             Ok(Ok(response)) => {
                 self.connections.put_back(connection);
                 ProviderOutcome::Accepted {
@@ -161,7 +163,7 @@ impl SmtpProvider {
     async fn prepare(
         &self,
         envelope: &Envelope,
-        message: &[u8],
+        message: &str,
         waits_for_copies: bool,
     ) -> Result<(AsyncSmtpConnection, Vec<String>), ProviderOutcome> {
         loop {
@@ -202,7 +204,7 @@ impl SmtpProvider {
         &self,
         connection: &mut AsyncSmtpConnection,
         envelope: &Envelope,
-        message: &[u8],
+        message: &str,
         waits_for_copies: bool,
     ) -> Result<Vec<String>, EnvelopeError> {
         let parameters = parameters(connection, envelope, message)?;
@@ -270,7 +272,9 @@ impl Provider for SmtpProvider {
             };
             match email::build(email, &delivery, &self.from) {
                 Ok(message) => {
-                    self.attempt(message.envelope(), &message.formatted(), delivery.attempt <= COPY_ATTEMPTS_MAX).await
+                    let text =
+                        String::from_utf8(message.formatted()).expect("headers are text, and bodies are encoded");
+                    self.attempt(message.envelope(), &text, delivery.attempt <= COPY_ATTEMPTS_MAX).await
                 }
                 Err(error) => ProviderOutcome::FailedPermanently { reason: error.to_string() },
             }
@@ -295,7 +299,7 @@ enum EnvelopeError {
 fn parameters(
     connection: &AsyncSmtpConnection,
     envelope: &Envelope,
-    message: &[u8],
+    message: &str,
 ) -> Result<Vec<MailParameter>, EnvelopeError> {
     let mut parameters = Vec::new();
     let addresses = envelope.to().iter().chain(envelope.from());

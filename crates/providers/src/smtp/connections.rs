@@ -101,8 +101,7 @@ impl SmtpConnectionPool {
         let connected = timeout(wait, TcpStream::connect(server)).await;
         let connected = connected.map_err(|_| format!("no connection within {wait:?}"))?;
         let stream = connected.map_err(|error| describe_io(&error))?;
-        // An email and its final dot are two writes. Without this, the dot waits about 40 ms for the relay's delayed
-        // ACK.
+        // Without this, the last packet of an email can wait about 40 ms for the relay's delayed ACK.
         stream.set_nodelay(true).map_err(|error| describe_io(&error))?;
         let greeted = AsyncSmtpConnection::connect_with_transport(Box::new(stream), hello_name).await;
         greeted.map_err(|error| describe(&error))
