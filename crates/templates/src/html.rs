@@ -68,14 +68,20 @@ pub(crate) fn strip_marks(text: &str) -> String {
 /// Returns the final HTML, with markup restored and text escaped.
 pub(crate) fn finish(rendered: &str) -> String {
     let mut html = String::with_capacity(rendered.len());
-    for char in rendered.chars() {
-        match MARKS.iter().find(|(plain, mark, _)| [plain, mark].contains(&&char)) {
-            Some((plain, mark, _)) if *mark == char => html.push(*plain),
-            Some((.., escaped)) => html.push_str(escaped),
-            None => html.push(char),
+    let mut done = 0;
+    // Marks and special characters are ASCII, and none comes after `>`.
+    for (at, char) in rendered.bytes().map(char::from).enumerate().filter(|(_, char)| *char <= '>') {
+        if let Some((plain, mark, escaped)) = MARKS.iter().find(|(plain, mark, _)| char == *plain || char == *mark) {
+            html.push_str(&rendered[done..at]);
+            if char == *mark {
+                html.push(*plain);
+            } else {
+                html.push_str(escaped);
+            }
+            done = at + 1;
         }
     }
-    html
+    html + &rendered[done..]
 }
 
 /// Marks a value that an author wrote as markup, except for characters that are clearly prose, as in `R&D` and

@@ -11,7 +11,7 @@
 
 mod frame;
 
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock};
 
 use baton_ports::channel::{EmailHtml, HtmlPiece, SharedHtml};
 use html5gum::Token;
@@ -120,8 +120,7 @@ impl HtmlLayout {
 
     fn push_without_links(&mut self, html: &str) {
         for (text, index) in split_at_placeholders(html) {
-            let shared = SharedHtml { html: text.to_owned(), quoted_printable: OnceLock::new() };
-            self.pieces.push(LayoutPiece::Constant(HtmlPiece::Shared(Arc::new(shared))));
+            self.pieces.push(LayoutPiece::Constant(HtmlPiece::Shared(SharedHtml::new(text.to_owned()))));
             self.pieces.extend(index.map(LayoutPiece::Value));
         }
     }

@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::ops::Range;
 use std::sync::Arc;
 
-use baton_ports::channel::{EmailHtml, HtmlLink, HtmlPiece};
+use baton_ports::channel::{EmailHtml, HtmlLink, HtmlPiece, SharedHtml};
 use html5gum::{DefaultEmitter, StartTag, Token, Tokenizer};
 
 use crate::html::finish as escaped;
@@ -19,20 +19,23 @@ const URL_BYTES_MAX: usize = 1_200;
 /// Rewrites the web links in `html`. `link` returns the replacement for a URL, or `None` to keep it. `image` is the URL
 /// of a tracking pixel to add.
 pub fn add_tracking(html: &mut EmailHtml, link: &dyn Fn(&str) -> Option<String>, image: Option<&str>) {
-    let mut pieces = Vec::with_capacity(html.0.len() + 1);
-    for piece in html.0.drain(..) {
-        match piece {
-            HtmlPiece::Unsearched(html) => split_at_links(&html, &mut pieces),
-            piece => pieces.push(piece),
-        }
-    }
-    for piece in &mut pieces {
-        if let HtmlPiece::Link(old) = piece
+    let mut pieces = Vec::with_capacity(2 * html.0.len());
+    let mut add = |piece: HtmlPiece| {
+        if let HtmlPiece::Link(old) = &piece
             && old.url.len() <= URL_BYTES_MAX
             && let Some(url) = link(&old.url)
         {
-            let html = ["<", old.element, " href=\"", &escaped(&url), "\"", &old.rest].concat();
-            *old = Arc::new(HtmlLink { html, element: old.element, url, rest: Arc::clone(&old.rest) });
+            let html = ["<", old.element, " href=\"", &escaped(&url), "\""].concat();
+            pieces.push(HtmlPiece::Link(Arc::new(HtmlLink { html, element: old.element, url, rest: None })));
+            pieces.extend(old.rest.clone().map(HtmlPiece::Shared));
+        } else {
+            pieces.push(piece);
+        }
+    };
+    for piece in html.0.drain(..) {
+        match piece {
+            HtmlPiece::Unsearched(html) => split_at_links(&html, &mut add),
+            piece => add(piece),
         }
     }
     if let Some(url) = image {
@@ -66,15 +69,16 @@ pub(crate) fn link_element(tag: &StartTag<usize>) -> Option<&'static str> {
     ["a", "area"].into_iter().find(|name| name.as_bytes() == tag.name.as_slice())
 }
 
-fn split_at_links(html: &str, pieces: &mut Vec<HtmlPiece>) {
+fn split_at_links(html: &str, mut add: impl FnMut(HtmlPiece)) {
     let mut done = 0;
     for (bytes, piece) in tokens(html).filter_map(|token| tracked_piece(html, &token)) {
         if let Some(before) = html.get(done..bytes.start) {
-            pieces.extend([HtmlPiece::Personal(before.to_owned()), piece]);
+            add(HtmlPiece::Personal(before.to_owned()));
+            add(piece);
             done = bytes.end;
         }
     }
-    pieces.push(HtmlPiece::Personal(html[done..].to_owned()));
+    add(HtmlPiece::Personal(html[done..].to_owned()));
 }
 
 /// Returns `None` unless the tag is a link that may be tracked.
@@ -93,7 +97,12 @@ fn web_link(html: &str, tag: &StartTag<usize>) -> Option<HtmlLink> {
         write!(rest, r#" {}="{}""#, String::from_utf8_lossy(name), escaped(&String::from_utf8_lossy(value))).ok()?;
     }
     rest.push_str(if tag.self_closing { "/>" } else { ">" });
-    Some(HtmlLink { html: html.get(tag.span.start..tag.span.end)?.to_owned(), element, url, rest: rest.into() })
+    Some(HtmlLink {
+        html: html.get(tag.span.start..tag.span.end)?.to_owned(),
+        element,
+        url,
+        rest: Some(SharedHtml::new(rest)),
+    })
 }
 
 #[cfg(test)]

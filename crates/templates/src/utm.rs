@@ -15,14 +15,19 @@ pub(crate) fn url_component(text: &str) -> String {
 }
 
 /// The rendered UTM parameters, and the domains whose links get them.
-#[derive(Default)]
 pub(crate) struct UtmParameters<'a> {
-    /// By their names without `utm_`.
-    pub(crate) parameters: Vec<(&'static str, String)>,
-    pub(crate) domains: &'a [String],
+    /// Each name, such as `utm_source=`, with its encoded value.
+    parameters: Vec<(String, String)>,
+    domains: &'a [String],
 }
 
-impl UtmParameters<'_> {
+impl<'a> UtmParameters<'a> {
+    /// The names of the `parameters` lack `utm_`. Without `domains`, all links get them.
+    pub(crate) fn new(parameters: &[(&str, String)], domains: &'a [String]) -> Self {
+        let encoded = parameters.iter().map(|(name, value)| (format!("utm_{name}="), url_component(value)));
+        Self { parameters: encoded.collect(), domains }
+    }
+
     pub(crate) fn in_html(&self, mut html: EmailHtml) -> EmailHtml {
         if !self.parameters.is_empty() {
             add_tracking(&mut html, &|url| self.tagged(url), None);
@@ -44,29 +49,42 @@ impl UtmParameters<'_> {
                 url.trim_end_matches(|letter| ".,;:!?]'*…".contains(letter) || (letter == ')' && !url.contains('(')));
             Some([before, &self.tagged(url)?, &rest[url.len()..]].concat())
         };
-        text.split_inclusive(char::is_whitespace).map(|text| word(text).unwrap_or_else(|| text.to_owned())).collect()
+        let mut tagged = String::with_capacity(2 * text.len());
+        let mut rest = text.as_str();
+        while let Some(at) = rest.find("http") {
+            let start = rest[..at].trim_end_matches(|char: char| !char.is_whitespace()).len();
+            let end = rest[at..].find(char::is_whitespace).map_or(rest.len(), |length| at + length);
+            let original = &rest[start..end];
+            tagged.extend([&rest[..start], word(original).as_deref().unwrap_or(original)]);
+            rest = &rest[end..];
+        }
+        tagged + rest
     }
 
     /// The URL with the parameters that it lacks; `None` if it is to stay as it is.
     fn tagged(&self, url: &str) -> Option<String> {
         let lower = url.to_lowercase();
         let rest = lower.strip_prefix("https://").or(lower.strip_prefix("http://"))?;
-        let host = format!(".{}", rest.split(['/', '?', '#', ':']).next()?);
-        let is_listed = |domain: &String| host.ends_with(&format!(".{}", domain.to_lowercase()));
+        let host = rest.split(['/', '?', '#', ':']).next()?;
+        let is_listed = |domain: &String| {
+            host.strip_suffix(&domain.to_lowercase()).is_some_and(|before| before.is_empty() || before.ends_with('.'))
+        };
         let is_form = ["unsubscribe", SURVEY, CONFIRM].iter().any(|part| lower.contains(part));
         if is_form || !(self.domains.is_empty() || self.domains.iter().any(is_listed)) {
             return None;
         }
         let (page, fragment) = url.split_at(url.find('#').unwrap_or(url.len()));
-        let mut tagged = page.to_owned();
+        let query = page.split_once('?').map(|(_, query)| query);
+        let mut separator = if query.is_some() { "&" } else { "?" };
+        let mut parts = Vec::with_capacity(2 + 3 * self.parameters.len());
+        parts.push(page);
         for (name, value) in &self.parameters {
-            let name = format!("utm_{name}=");
-            if !page.split(['?', '&']).any(|pair| pair.starts_with(&name)) {
-                let separator = if tagged.contains('?') { "&" } else { "?" };
-                tagged.extend([separator, &name, &url_component(value)]);
+            if !query.is_some_and(|query| query.split(['?', '&']).any(|pair| pair.starts_with(name))) {
+                parts.extend([std::mem::replace(&mut separator, "&"), name, value]);
             }
         }
-        Some(tagged + fragment)
+        parts.push(fragment);
+        Some(parts.concat())
     }
 }
 
@@ -76,8 +94,8 @@ mod tests {
 
     #[test]
     fn plain_text_links_get_missing_parameters() {
-        let tags =
-            UtmParameters { parameters: vec![("term", "a&b c".to_owned())], domains: &["shop.example".to_owned()] };
+        let domains = ["shop.example".to_owned()];
+        let tags = UtmParameters::new(&[("term", "a&b c".to_owned())], &domains);
         for (text, expected) in [
             ("See (https://shop.example/a).\n", "See (https://shop.example/a?utm_term=a%26b%20c).\n"),
             (

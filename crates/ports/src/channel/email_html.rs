@@ -33,20 +33,27 @@ pub struct SharedHtml {
 
 /// An opening tag whose URL can be replaced.
 pub struct HtmlLink {
-    /// The whole tag.
+    /// The whole tag or, once the URL is replaced, its start up to the end of `href`.
     pub html: String,
     /// The name of the element.
     pub element: &'static str,
     /// The URL as a browser reads it.
     pub url: String,
-    /// The attributes other than `href`, and the end of the tag.
-    pub rest: Arc<str>,
+    /// The attributes other than `href`, and the end of the tag. Once the URL is replaced, they are the next piece.
+    pub rest: Option<Arc<SharedHtml>>,
 }
 
 impl EmailHtml {
     /// Returns the size of the HTML in bytes.
     pub fn bytes(&self) -> usize {
         self.0.iter().map(|piece| piece.as_str().len()).sum()
+    }
+}
+
+impl SharedHtml {
+    /// Wraps HTML that has not been encoded yet.
+    pub fn new(html: String) -> Arc<Self> {
+        Arc::new(Self { html, quoted_printable: OnceLock::new() })
     }
 }
 

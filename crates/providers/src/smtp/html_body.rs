@@ -41,8 +41,6 @@ fn encode_piece(html: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{Arc, OnceLock};
-
     use base64::prelude::{BASE64_STANDARD, Engine};
     use baton_ports::channel::SharedHtml;
     use proptest::prelude::*;
@@ -67,7 +65,7 @@ mod tests {
         ) {
             let piece = |(html, is_shared)| {
                 if is_shared {
-                    HtmlPiece::Shared(Arc::new(SharedHtml { html, quoted_printable: OnceLock::new() }))
+                    HtmlPiece::Shared(SharedHtml::new(html))
                 } else {
                     HtmlPiece::Personal(html)
                 }

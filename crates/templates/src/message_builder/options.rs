@@ -16,9 +16,8 @@ pub(super) fn assemble<'a>(
     to: &str,
 ) -> (EmailExtras, UtmParameters<'a>) {
     let mut extras = EmailExtras::default();
-    let mut tags = UtmParameters::default();
+    let mut utm = Vec::new();
     let mut copied = BTreeSet::new();
-    tags.domains = options.utm.as_ref().map_or(&[], |utm| &utm.domains);
     let mut copy = |mailbox: &str| {
         let key = address(mailbox).to_lowercase();
         (key.is_ascii() && key != address(to).to_lowercase() && copied.insert(key)).then(|| address(mailbox).to_owned())
@@ -36,11 +35,11 @@ pub(super) fn assemble<'a>(
                 name: file_name(rendered.get(&MessagePart::FileName(position)).map_or("", String::as_str)),
                 ..EmailAttachment::default()
             }),
-            MessagePart::Utm(position) => tags.parameters.push((UtmDocument::NAMES[position], text.clone())),
+            MessagePart::Utm(position) => utm.push((UtmDocument::NAMES[position], text.clone())),
             _ => {}
         }
     }
-    (extras, tags)
+    (extras, UtmParameters::new(&utm, options.utm.as_ref().map_or(&[], |utm| &utm.domains)))
 }
 
 fn address(mailbox: &str) -> &str {
