@@ -3,7 +3,7 @@
 //! Every target is the index of a step of the same journey, every rule is compiled, and every id refers to a document
 //! of the same version.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::budget::Budget;
 use baton_model::form_link::FormLink;
@@ -76,6 +76,8 @@ pub struct Journey {
     pub digest: DocumentDigest,
     /// Hashes of the parts of the journey that its experiments test.
     pub designs: ExperimentDesigns,
+    /// The ids of the steps in its document, which are those that rules can name. Compilation can add further steps.
+    pub written_steps: BTreeSet<StepId>,
     /// The steps, in list order; never empty. The first is where an enrolment starts.
     pub steps: Vec<JourneyStep>,
 }

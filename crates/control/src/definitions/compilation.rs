@@ -135,7 +135,7 @@ impl Revision {
     fn is_conclusive(&self, compiled: &CompiledDocuments) -> bool {
         let keeps_steps = |id: &str| {
             let both = self.before.journeys.get(id).zip(compiled.definitions.journeys.get(id));
-            both.is_none_or(|(old, new)| old.steps.iter().all(|step| new.find(&step.id).is_some()))
+            both.is_none_or(|(old, new)| old.written_steps.is_subset(&new.written_steps))
         };
         let mut faulty = compiled.templates.errors().iter().map(|error| error.template.to_string());
         self.changed.iter().all(|(_, id)| keeps_steps(id))

@@ -83,6 +83,7 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
         running,
         digest: DocumentDigest::default(),
         designs: ExperimentDesigns::default(),
+        written_steps: body.steps.iter().map(|step| step.id.clone()).collect(),
         steps,
     })
 }

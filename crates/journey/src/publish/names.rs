@@ -6,10 +6,10 @@ use baton_model::text_id::{JourneyId, PolicyId, SegmentId, StepId};
 
 use crate::definitions::Definitions;
 use crate::document::{Document, DocumentBody};
-use crate::journey::{EntryTrigger, Journey};
+use crate::journey::EntryTrigger;
 
 /// Ids by kind; topics, purposes and channels are in the taxonomy.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct DocumentIds {
     pub(crate) segments: BTreeSet<SegmentId>,
     pub(crate) journeys: BTreeMap<JourneyId, BTreeSet<StepId>>,
@@ -21,11 +21,10 @@ pub(crate) struct DocumentIds {
 impl DocumentIds {
     /// The ids in a compiled set, and those of the documents that are added to it.
     pub(crate) fn collect(set: &Definitions, documents: &[Document]) -> Self {
-        let steps = |journey: &Journey| journey.steps.iter().map(|step| step.id.clone()).collect();
         let started = set.journeys.values().filter(|journey| matches!(journey.entry.on, EntryTrigger::Started(_)));
         let mut names = Self {
             segments: set.segments.iter().map(|segment| segment.id.clone()).collect(),
-            journeys: set.journeys.iter().map(|(id, journey)| (id.clone(), steps(journey))).collect(),
+            journeys: set.journeys.iter().map(|(id, journey)| (id.clone(), journey.written_steps.clone())).collect(),
             api_journeys: started.map(|journey| journey.id.clone()).collect(),
             policies: set.policies.keys().cloned().collect(),
         };
@@ -48,5 +47,28 @@ impl DocumentIds {
             }
         }
         names
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use baton_model::ids::DefinitionsVersion;
+
+    use super::*;
+    use crate::parse::parse;
+    use crate::text::SourceText;
+
+    const JOURNEYS: &str = "
+{kind: Journey, id: child, category: transactional, entry: {api: true}, steps: [{id: done, exit: completed}]}
+---
+{kind: Journey, id: parent, category: transactional, entry: {event: Go},
+ steps: [{id: go, start_journey: {journey: child, wait: until_exit}}]}";
+
+    /// Otherwise a publish could accept a rule that does not compile when a node starts.
+    #[test]
+    fn compiled_documents_have_the_same_ids_as_their_text() {
+        let documents = parse(&SourceText::new("journeys.yaml", JOURNEYS)).unwrap();
+        let compiled = crate::publish(&documents, DefinitionsVersion(1), "400d".parse().unwrap()).unwrap();
+        assert_eq!(DocumentIds::collect(&compiled, &[]), DocumentIds::collect(&Definitions::empty(), &documents));
     }
 }
