@@ -20,7 +20,7 @@ use baton_delivery::courier::NodeCourier;
 use baton_delivery::items::CatalogItems;
 use baton_delivery::links::MessageLinks;
 use baton_journey::document::DocumentKind;
-use baton_journey::references::parse_document_key;
+use baton_journey::references::{DocumentKey, parse_document_key};
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::clock::Clock;
 use baton_ports::errors::DefinitionsError;
@@ -167,18 +167,21 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             if !kind.is_empty() && DocumentKind::from_name(&kind).is_none() {
                 return Err(DefinitionsError::NotFound { kind, id: "*".to_owned() }.into());
             }
-            let mut documents = deadline.run(self.definitions.views()).await??;
-            documents.retain(|document| kind.is_empty() || document.kind == kind);
-            if !uses.is_empty() {
+            let library = self.definitions.newest();
+            let mut names: Vec<_> = if uses.is_empty() {
+                library.current().documents.iter().cloned().collect()
+            } else {
                 let used = parse_document_key(&uses)
                     .ok_or_else(|| invalid_field("uses", "expected a kind and an id, such as `Segment/buyers`"))?;
-                let users = self.definitions.users(&used);
-                documents.retain(|document| {
-                    users.iter().any(|(kind, id)| kind.name() == document.kind && *id == document.id)
-                });
-            }
-            let mut page = page_of(documents, after.as_deref(), size, &list);
-            let library = self.definitions.newest();
+                library.current().references.dependents().direct(&used).map(|(user, _)| user.clone()).collect()
+            };
+            names.retain(|name| kind.is_empty() || name.0.name() == kind);
+            let next_page_token = keep_page(&mut names, after.as_deref(), size, &list);
+            let mut views =
+                deadline.run(self.definitions.named_views(names.clone(), library.current().version)).await??;
+            let bare = |document: DocumentView| pb::Definition { text: String::new(), ..document_to_pb(document) };
+            let definitions = names.iter().filter_map(|name| views.remove(name)).map(bare).collect();
+            let mut page = pb::ListDefinitionsResponse { definitions, next_page_token };
             for document in &mut page.definitions {
                 let name = DocumentKind::from_name(&document.kind)
                     .and_then(|kind| library.current().names.get(&(kind, document.id.clone())));
@@ -285,16 +288,16 @@ fn names(changed: &[DocumentChange]) -> Vec<String> {
     changed.iter().map(|change| change.name.clone()).collect()
 }
 
-/// The documents after `after`, which is a kind and an id, without their text.
-fn page_of(documents: Vec<DocumentView>, after: Option<&str>, size: usize, list: &str) -> pb::ListDefinitionsResponse {
-    let name = |document: &DocumentView| format!("{}/{}", document.kind, document.id);
-    let mut rest: Vec<_> =
-        documents.into_iter().filter(|document| after.is_none_or(|after| name(document).as_str() > after)).collect();
-    rest.sort_by_key(name);
-    let more = rest.len() > size;
-    rest.truncate(size);
-    let last = rest.last().filter(|_| more);
-    let next_page_token = last.map(|document| page::encode_token(list, &name(document))).unwrap_or_default();
-    let bare = |document: DocumentView| pb::Definition { text: String::new(), ..document_to_pb(document) };
-    pb::ListDefinitionsResponse { definitions: rest.into_iter().map(bare).collect(), next_page_token }
+/// Reduces `names` to the page that follows `after`, ordered by kind and id. Returns the token of the next page.
+fn keep_page(names: &mut Vec<DocumentKey>, after: Option<&str>, size: usize, list: &str) -> String {
+    fn order((kind, id): &DocumentKey) -> (&str, &str) {
+        (kind.name(), id)
+    }
+    let after = after.and_then(|after| after.split_once('/'));
+    names.retain(|name| Some(order(name)) > after);
+    names.sort_by(|one, other| order(one).cmp(&order(other)));
+    let has_more = names.len() > size;
+    names.truncate(size);
+    let last = names.last().filter(|_| has_more);
+    last.map(|(kind, id)| page::encode_token(list, &format!("{kind}/{id}"))).unwrap_or_default()
 }

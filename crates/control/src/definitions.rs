@@ -340,18 +340,13 @@ impl DefinitionStore {
     }
 
     /// Returns those of the named documents that exist at `version`.
-    async fn named_views(
+    pub async fn named_views(
         &self,
         names: Vec<DocumentKey>,
         version: DefinitionsVersion,
     ) -> Result<BTreeMap<DocumentKey, DocumentView>, DefinitionsError> {
         let rows = self.system.read(move |records| named_documents_at(records, &names, version)).await;
         Ok(rows.map_err(|error| unavailable(&error))?.into_iter().map(|(name, row)| (name, view(row))).collect())
-    }
-
-    /// Returns the documents of the newest version that refer directly to `used`.
-    pub fn users(&self, used: &DocumentKey) -> Vec<DocumentKey> {
-        self.newest().current().references.dependents().direct(used).map(|(user, _)| user.clone()).collect()
     }
 
     /// Returns one document as of `version` (`None` for the newest).
