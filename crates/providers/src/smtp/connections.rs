@@ -3,7 +3,7 @@
 //! lettre's own pool hides the phase in which a transaction failed, which determines whether the outcome is *retry* or
 //! *unknown*.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, Once, PoisonError, Weak};
 use std::time::Duration;
 
 use baton_ports::channel::ProviderOutcome;
@@ -12,7 +12,7 @@ use lettre::transport::smtp::client::{AsyncSmtpConnection, TlsParameters};
 use lettre::transport::smtp::commands::Rset;
 use lettre::transport::smtp::extension::ClientId;
 use tokio::net::TcpStream;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::reply::{describe, describe_io};
 use super::{SmtpConfig, SmtpTlsMode};
@@ -25,7 +25,8 @@ pub(super) struct SmtpConnectionPool {
     config: SmtpConfig,
     hello_name: ClientId,
     tls: Option<TlsParameters>,
-    idle: Mutex<Vec<IdleConnection>>,
+    idle: Arc<Mutex<Vec<IdleConnection>>>,
+    expiry_task: Once,
 }
 
 struct IdleConnection {
@@ -37,7 +38,7 @@ impl SmtpConnectionPool {
     pub(super) fn new(config: SmtpConfig, sender_domain: &str, tls: Option<TlsParameters>) -> Self {
         let own = || default_hello_name(ClientId::default(), sender_domain);
         let hello_name = config.hello_name.clone().map_or_else(own, ClientId::Domain);
-        Self { config, hello_name, tls, idle: Mutex::default() }
+        Self { config, hello_name, tls, idle: Arc::default(), expiry_task: Once::new() }
     }
 
     /// A connection that is ready for a transaction, and whether it was idle before.
@@ -61,6 +62,7 @@ impl SmtpConnectionPool {
     pub(super) fn put_back(&self, connection: AsyncSmtpConnection) {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
         idle.push(IdleConnection { connection, since: Instant::now() });
+        self.expiry_task.call_once(|| drop(tokio::spawn(close_expired(Arc::downgrade(&self.idle)))));
     }
 
     /// Resets a refused transaction and returns the connection to the pool, because relays reject clients that open too
@@ -108,6 +110,15 @@ impl SmtpConnectionPool {
     }
 }
 
+/// Closes expired connections until the pool is dropped, because they count towards the relay's limit.
+async fn close_expired(pool: Weak<Mutex<Vec<IdleConnection>>>) {
+    loop {
+        sleep(IDLE_FOR_MAX / 4).await;
+        let Some(idle) = pool.upgrade() else { return };
+        idle.lock().unwrap_or_else(PoisonError::into_inner).retain(|idle| idle.since.elapsed() <= IDLE_FOR_MAX);
+    }
+}
+
 fn retry(reason: String) -> ProviderOutcome {
     ProviderOutcome::RetryLater { reason, after: None }
 }
@@ -124,6 +135,18 @@ fn default_hello_name(machine: ClientId, sender_domain: &str) -> ClientId {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sink::SmtpSink;
+    use crate::testing::relay::{LOOPBACK, config};
+
+    #[tokio::test]
+    async fn idle_connection_is_closed_without_a_further_email() {
+        let sink = SmtpSink::start(LOOPBACK).await.unwrap();
+        let pool = SmtpConnectionPool::new(config(sink.address()), "shop.example", None);
+        pool.put_back(pool.take().await.unwrap().0);
+        tokio::time::pause();
+        sleep(2 * IDLE_FOR_MAX).await;
+        assert!(pool.idle.lock().unwrap().is_empty());
+    }
 
     #[test]
     fn default_hello_name_is_never_localhost() {
