@@ -84,8 +84,10 @@ pub(super) fn build(
 fn with_body(builder: MessageBuilder, email: &EmailMessage, send: &str) -> Result<Message, BuildEmailError> {
     let files = &email.extras.attachments;
     let mixed = MultiPart::mixed().boundary(format!("=_files_{send}"));
+    // SMTP forbids a carriage return without a line feed (RFC 5321 §2.3.8), and lettre converts only line feeds.
+    let text = email.text.as_ref().map(|text| SinglePart::plain(text.replace("\r\n", "\n").replace('\r', "\n")));
     let html = email.html.as_ref().map(|html| SinglePart::html(html_body::encode(html)));
-    let mixed = match (email.text.clone().map(SinglePart::plain), html) {
+    let mixed = match (text, html) {
         (Some(text), Some(html)) => {
             let both = MultiPart::alternative().boundary(format!("=_{send}")).singlepart(text).singlepart(html);
             if files.is_empty() {

@@ -40,6 +40,15 @@ async fn retry_sends_the_same_email() {
     }
 }
 
+#[test]
+fn every_line_of_the_text_ends_in_crlf() {
+    let delivery = testing::email(1, 1);
+    let RenderedMessage::Email(mut message) = delivery.message.clone() else { panic!("expected an email") };
+    message.text = Some("a\rb\nc\r\nd".to_owned());
+    let built = email::build(&message, &delivery, &"hello@shop.example".parse().unwrap()).unwrap();
+    assert!(String::from_utf8(built.formatted()).unwrap().contains("a\r\nb\r\nc\r\nd"));
+}
+
 #[tokio::test]
 async fn many_attempts_at_once_all_arrive() {
     let sink = SmtpSink::start(LOOPBACK).await.unwrap();
