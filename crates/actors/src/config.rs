@@ -19,7 +19,7 @@ pub struct ActorsConfig {
     /// How long a call may be queued before it gets `retry: shard_busy`. The response must come before clients time out
     /// and retry, or an overload would sustain itself.
     pub call_wait_max: Duration,
-    /// The most customers in memory per shard. Above it, those idle for longest are evicted; no command is rejected.
+    /// The most customers in memory per shard. Above it, the next to expire are evicted; no command is rejected.
     pub active_customers_max: usize,
     /// A customer that was idle for this long is evicted.
     pub idle_max: Duration,

@@ -1,7 +1,7 @@
 //! Accounts for the memory of a node's customers, across all shards.
 //!
 //! The numbers are estimates: each customer estimates their size, and each shard periodically reports its total. Above
-//! the limit, every shard evicts the same fraction, starting with the customers that have been idle longest. Warm
+//! the limit, every shard evicts the same fraction, starting with the customers that would expire next. Warm
 //! standbys (the caches of followers) get only the memory that active customers leave.
 
 use std::cell::Cell;

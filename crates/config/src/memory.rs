@@ -13,10 +13,11 @@ impl ActorsSection {
 }
 
 impl StorageConfig {
-    /// The size of the record store's cache.
+    /// The size of the record store's cache. It is small, because every scan fills it, and the operating system's page
+    /// cache has the same blocks.
     pub fn cache_bytes(&self, limit: u64) -> u64 {
         match self.cache_mib {
-            0 => (limit / 32).clamp(32 << 20, 4 << 30),
+            0 => (limit / 256).clamp(32 << 20, 4 << 30),
             mib => mib << 20,
         }
     }
@@ -31,7 +32,7 @@ mod tests {
         assert_eq!(ActorsSection::default().memory_bytes(4 << 30), 2 << 30);
         assert_eq!(ActorsSection { memory_mib: 16, ..Default::default() }.memory_bytes(4 << 30), 16 << 20);
         assert_eq!(
-            [1 << 28, 4 << 30, 1 << 40].map(|limit| StorageConfig::default().cache_bytes(limit) >> 20),
+            [1 << 28, 32 << 30, 1 << 41].map(|limit| StorageConfig::default().cache_bytes(limit) >> 20),
             [32, 128, 4_096]
         );
         assert_eq!(StorageConfig { cache_mib: 8, ..Default::default() }.cache_bytes(1 << 40), 8 << 20);

@@ -34,7 +34,7 @@ const DROPPED_AT_ONCE: usize = 8;
 
 /// How long a customer stays after bulk work, such as an import or a broadcast, which does not make another event
 /// likely. It is long enough for the decisions about one message.
-const BULK_IDLE_MAX: Duration = Duration::from_secs(2);
+const BULK_IDLE_MAX: Duration = Duration::from_secs(1);
 
 /// In a shard with no more customers in memory than this, bulk work keeps them as long as other commands do.
 const FEW_CUSTOMERS: usize = 256;

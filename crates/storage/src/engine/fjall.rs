@@ -41,8 +41,9 @@ const COMPACTION_CHECK_BYTES: u64 = MEMTABLE_BYTES / 2;
 /// The limit for full journals on disk, above which fjall flushes the memtables that pin the oldest one. Crash recovery
 /// replays these journals and the active one, at 20 MB/s. fjall accepts no lower limit.
 const JOURNAL_BYTES_MAX: u64 = 64 << 20;
-/// Bloom filter bits per key of a sorted run, for a false positive rate of 1%.
-const FILTER_BITS: f32 = 10.0;
+/// Bloom filter bits per key by level, where the last applies to all further levels. The first tiers have most of the
+/// sorted runs and few of the keys, so they get a false positive rate of 0.05% instead of 1%.
+const FILTER_BITS: [f32; 4] = [16.0, 16.0, 16.0, 10.0];
 /// The number of fjall threads, which flush memtables and compact the SSTables that [`tiered_compaction`] has left for
 /// too long. The first thread only flushes, and spins while all others are busy, so a pool of two would waste a core
 /// during each compaction. A single thread can deadlock.
@@ -168,7 +169,9 @@ fn keyspace_options(name: &KeyspaceName) -> KeyspaceCreateOptions {
         .max_memtable_size(MEMTABLE_BYTES + u64::from(name_hash(name) >> 8) % MEMTABLE_BYTES)
         .compaction_strategy(Arc::new(tiered_compaction::fallback_strategy()))
         // Filters do not help range reads, but the check whether a customer is new is a point read.
-        .filter_policy(FilterPolicy::all(FilterPolicyEntry::Bloom(BloomConstructionPolicy::BitsPerKey(FILTER_BITS))))
+        .filter_policy(FilterPolicy::new(
+            FILTER_BITS.map(BloomConstructionPolicy::BitsPerKey).map(FilterPolicyEntry::Bloom),
+        ))
 }
 
 /// Returns a hash of `name` that is stable across restarts.
