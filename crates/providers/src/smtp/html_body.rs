@@ -15,12 +15,11 @@ pub(super) fn encode(html: &EmailHtml) -> Body {
     let bytes = html.bytes();
     let mut encoded = String::with_capacity(bytes + bytes / 4);
     for piece in html.0.iter().filter(|piece| !piece.as_str().is_empty()) {
-        if !encoded.is_empty() {
-            encoded.push_str(SOFT_LINE_BREAK);
-        }
         match piece {
-            HtmlPiece::Shared(shared) => encoded += shared.quoted_printable.get_or_init(|| encode_piece(&shared.html)),
-            piece => encoded += &encode_piece(piece.as_str()),
+            HtmlPiece::Shared(shared) => {
+                append(&mut encoded, shared.quoted_printable.get_or_init(|| encode_piece(&shared.html)))
+            }
+            piece => append(&mut encoded, &encode_piece(piece.as_str())),
         }
     }
     if encoded.len() > 2 * bytes {
@@ -28,6 +27,22 @@ pub(super) fn encode(html: &EmailHtml) -> Body {
         return Body::new(html.to_string());
     }
     Body::dangerous_pre_encoded(encoded.into_bytes(), ContentTransferEncoding::QuotedPrintable)
+}
+
+/// Appends an encoded piece, on the same line if it fits, so that the source of a short email stays readable.
+fn append(encoded: &mut String, piece: &str) {
+    let first_line = piece.lines().next().unwrap_or_default();
+    // A space is escaped only because it might have ended a line.
+    if !first_line.is_empty()
+        && let Some(before) = encoded.strip_suffix("=20")
+    {
+        encoded.replace_range(before.len().., " ");
+    }
+    let last_line = encoded.rsplit('\n').next().unwrap_or_default();
+    if last_line.len() + first_line.len() > LINE_CHARS_MAX {
+        encoded.push_str(SOFT_LINE_BREAK);
+    }
+    encoded.push_str(piece);
 }
 
 fn encode_piece(html: &str) -> String {
