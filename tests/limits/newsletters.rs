@@ -1,5 +1,5 @@
-//! The allocations of a designed email, and of a customer who has had a year of newsletters. Lower a limit when you lower
-//! a cost.
+//! The allocations of a designed email, and of a customer who has had a year of newsletters. Lower a limit when you
+//! lower a cost.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 

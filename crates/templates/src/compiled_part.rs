@@ -88,8 +88,8 @@ impl CompiledPart {
         self.finish(text, missing_names.is_some_and(|missing_names| !missing_names.is_empty()))
     }
 
-    /// Renders an HTML or MJML part like [`Self::render`], but shares the work with other recipients. `literals` are the
-    /// strings that documents supply for the template's variables.
+    /// Renders an HTML or MJML part like [`Self::render`], but shares the work with other recipients. `literals` are
+    /// the strings that documents supply for the template's variables.
     pub(crate) fn render_html(
         &self,
         roots: &GlobalVariables,

@@ -6,8 +6,8 @@
 //! *layout*. The cache holds only frames and layouts, and so nothing of a recipient.
 //!
 //! Filling in a layout gives exactly the HTML of a full rendering, provided that no value can change the structure. An
-//! email is therefore rendered in full if a value contains markup, is part of a tag but not of a quoted attribute, or is
-//! an MJML attribute such as a width.
+//! email is therefore rendered in full if a value contains markup, is part of a tag but not of a quoted attribute, or
+//! is an MJML attribute such as a width.
 
 mod frame;
 

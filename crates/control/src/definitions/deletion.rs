@@ -24,8 +24,9 @@ use crate::sole_writer::GroupWriter;
 const ITEM_BATCH_SIZE: usize = 2_000;
 
 impl DefinitionStore {
-    /// Returns the documents of `before` (the published ones) that a request deletes. With `request.exit`, these include
-    /// named journeys that were deleted earlier, so that enrolments which were left to finish can still be ended.
+    /// Returns the documents of `before` (the published ones) that a request deletes. With `request.exit`, these
+    /// include named journeys that were deleted earlier, so that enrolments which were left to finish can still be
+    /// ended.
     pub(super) async fn documents_to_delete(
         &self,
         request: &ApplyRequest,

@@ -1,8 +1,8 @@
 //! `baton export`
 //!
 //! A *pass* visits all customers, several shards at a time and each in order of id. It continues each history from the
-//! position at which the previous pass left it, and is written in *parts*. Memory holds one part, and older positions of
-//! the shards that are being read. The cluster reads only the customers whom the [change feed](changed) names. If it
+//! position at which the previous pass left it, and is written in *parts*. Memory holds one part, and older positions
+//! of the shards that are being read. The cluster reads only the customers whom the [change feed](changed) names. If it
 //! names none, a large export needs no pass.
 
 mod changed;

@@ -1,4 +1,5 @@
-//! Limits the number of documents. Finished broadcasts and their templates cost only memory, so they do not count as live.
+//! Limits the number of documents. Finished broadcasts and their templates cost only memory, so they do not count as
+//! live.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! Encodes the HTML of an email as quoted-printable (RFC 2045 §6.7), piece by piece. Soft line breaks join the pieces, so
-//! one that recipients share is encoded only once.
+//! Encodes the HTML of an email as quoted-printable (RFC 2045 §6.7), piece by piece. Soft line breaks join the pieces,
+//! so one that recipients share is encoded only once.
 
 use baton_ports::channel::{EmailHtml, HtmlPiece};
 use lettre::message::Body;

@@ -20,8 +20,8 @@ pub(crate) struct HtmlFrame {
 }
 
 impl HtmlFrame {
-    /// Returns the frame and the escaped values, or `None` if a value contains markup. Values among `literals` come from
-    /// documents, and stay in the frame.
+    /// Returns the frame and the escaped values, or `None` if a value contains markup. Values among `literals` come
+    /// from documents, and stay in the frame.
     pub(crate) fn new(
         output: &BoundedOutput,
         is_mjml: bool,
@@ -50,8 +50,8 @@ impl HtmlFrame {
         Some((Self { text, is_mjml }, values))
     }
 
-    /// Whether every placeholder has reached the frame's finished `html`, at a position where its value can neither begin
-    /// a tag nor end a comment.
+    /// Whether every placeholder has reached the frame's finished `html`, at a position where its value can neither
+    /// begin a tag nor end a comment.
     pub(super) fn has_inert_placeholders_in(&self, html: &str) -> bool {
         let runs: Vec<_> = split_at_placeholders(html).collect();
         let found: BTreeSet<_> = runs.iter().filter_map(|(_, index)| *index).collect();

@@ -28,7 +28,8 @@ const CAROUSEL_IMAGES_MAX: usize = 50;
 /// only copy.
 const VALUE_BYTES_MAX: usize = 256;
 
-/// The attributes that are withheld at any length. They do not affect the layout, and often contain a recipient's values.
+/// The attributes that are withheld at any length. They do not affect the layout, and often contain a recipient's
+/// values.
 const COPIED_ATTRIBUTES: [&str; 4] = ["alt", "href", "src", "title"];
 
 /// Delimits the number of a placeholder. `mrml` never emits this character, and it is escaped in values.
