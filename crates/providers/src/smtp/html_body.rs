@@ -17,7 +17,7 @@ pub(super) fn encode(html: &EmailHtml) -> Body {
     for piece in html.0.iter().filter(|piece| !piece.as_str().is_empty()) {
         match piece {
             HtmlPiece::Shared(shared) => {
-                append(&mut encoded, shared.quoted_printable.get_or_init(|| encode_piece(&shared.html)))
+                append(&mut encoded, shared.quoted_printable.get_or_init(|| encode_piece(&shared.html)));
             }
             piece => append(&mut encoded, &encode_piece(piece.as_str())),
         }
